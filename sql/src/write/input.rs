@@ -5,7 +5,7 @@ use super::deferred::undeferred;
 use super::target::Target;
 use super::violation::dangling;
 use crate::scan::{TableScan, document_id};
-use crate::tables::{Column, ForeignKey, Start, spelling};
+use crate::tables::{Column, ForeignKey, Index, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::catalog::{Field, FieldKind, Scalar};
@@ -43,6 +43,15 @@ impl Target<'_> {
             self.look_up(foreign_key, keys.filter(|key| !key.iter().any(Value::is_null)).collect())
         };
         self.table.foreign_keys.iter().map(look_up).collect::<Result<_>>().map(Referenced)
+    }
+
+    /// The record that has a row's values in a unique key, if the row gives them all and the key has no `WHERE`.
+    pub fn holder(&self, key: &Index, cells: &Cells) -> Result<Option<DocumentId>> {
+        let values = key.columns.iter().map(|at| cells[*at].clone().filter(|value| !value.is_null()));
+        let values = values.collect::<Option<Row>>().filter(|_| key.predicate.is_none());
+        let Some((values, id)) = values.zip(self.table.id_column) else { return Ok(None) };
+        let columns = [&key.columns[..], &[id]].concat();
+        Ok(self.find(self.table, &columns, BTreeSet::from([values]))?.into_values().next())
     }
 
     /// An input of the collection's Create type.
@@ -116,6 +125,11 @@ impl Target<'_> {
         let target = self.source.schema.tables.of_collection(foreign_key.target).ok_or_else(denied)?;
         let columns = foreign_key.target_columns.iter().map(|name| target.position(name)).chain([target.id_column]);
         let columns: Vec<usize> = columns.collect::<Option<_>>().ok_or_else(denied)?;
+        self.find(target, &columns, keys)
+    }
+
+    /// The records of a table that have these keys. `columns` are those of the key, and then the id.
+    fn find(&self, target: &Table, columns: &[usize], keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {
         let equal = |(at, value): (&usize, Value)| Filter::Compare(*at, Comparison::Equal, value);
         let filters = match columns[..] {
             [column, _] => vec![Filter::In(column, keys.into_iter().flatten().collect())],
@@ -123,7 +137,7 @@ impl Target<'_> {
         };
         let mut found = BTreeMap::new();
         for filter in filters {
-            let scan = Scan { columns: columns.clone(), filter: Some(filter), ..Scan::default() };
+            let scan = Scan { columns: columns.to_vec(), filter: Some(filter), ..Scan::default() };
             for rows in TableScan::new(self.source, target, &scan)? {
                 for mut row in rows? {
                     let value =

@@ -5,7 +5,7 @@ use super::target::Target;
 use super::{Assignments, Cells, Memory};
 use crate::scan::TableSource;
 use crate::session::sqlstate::of_abort;
-use crate::tables::{Filled, ForeignKey, Table};
+use crate::tables::{Filled, ForeignKey, Index, Table};
 use std::collections::BTreeSet;
 use std::slice;
 use vivarium_schema::database::interactive::Inserted;
@@ -207,8 +207,9 @@ impl Target<'_> {
                 later.push((ids.len(), postponed));
             }
             let ready = 1 + batch[1..].iter().take_while(|cells| !keys().any(|key| is_open(cells, &key))).count();
-            let inputs: Vec<_> =
-                batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect::<Result<_>>()?;
+            let inputs: Result<Vec<_>> =
+                batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect();
+            let inputs = inputs.map_err(|error| self.unless_forward(&rows[ids.len()..], error))?;
             ids.extend(self.write(async |transaction| transaction.create(self.table.collection, &inputs).await)?);
             self.settle(&ids[ids.len() - ready..])?;
             self.source.note_drawn()?;
@@ -220,8 +221,41 @@ impl Target<'_> {
         Ok(ids)
     }
 
+    /// A required reference of the first row to itself or to a later one is no violation, but cannot be written.
+    fn unless_forward(&self, rows: &[Cells], error: Error) -> Error {
+        let leads_ahead = |key: &ForeignKey| {
+            let has = |row: &Cells, (name, at): (&String, &usize)| {
+                let wanted = rows[0][*at].as_ref().filter(|value| !value.is_null());
+                wanted.is_some() && self.table.position(name).is_some_and(|own| row[own].as_ref() == wanted)
+            };
+            key.target == self.table.collection
+                && rows.iter().any(|row| key.target_columns.iter().zip(&key.columns).all(|part| has(row, part)))
+        };
+        if error.code != SqlState::FOREIGN_KEY_VIOLATION || !self.table.foreign_keys.iter().any(leads_ahead) {
+            return error;
+        }
+        Error::unsupported("a NOT NULL foreign key to the row itself or to a later row")
+            .with_hint("Make the column nullable, or the key DEFERRABLE INITIALLY DEFERRED.")
+    }
+
+    /// The foreign keys of a row that is not inserted need not hold. Returns the record that it conflicts with, if that
+    /// excuses the error.
+    fn excuse(&self, cells: &Cells, is_arbiter: impl Fn(&Index) -> bool, error: Error) -> Result<DocumentId> {
+        if error.code == SqlState::FOREIGN_KEY_VIOLATION {
+            for key in self.table.indexes.iter().filter(|index| index.is_unique() && is_arbiter(index)) {
+                if let Some(id) = self.holder(key, cells)? {
+                    return Ok(id);
+                }
+            }
+        }
+        Err(error)
+    }
+
     fn create_unless(&self, cells: &Cells, key: Option<IndexId>) -> Result<Inserted> {
-        let input = self.create_input(cells, &self.referenced(slice::from_ref(cells))?)?;
+        let input = match self.create_input(cells, &self.referenced(slice::from_ref(cells))?) {
+            Ok(input) => input,
+            Err(error) => return self.excuse(cells, |index| index.id == key, error).map(Inserted::Existing),
+        };
         let inserted = self.write(async |open| open.create_unless(self.table.collection, &input, key).await)?;
         self.source.note_drawn()?;
         if let Inserted::New(id) = inserted {
@@ -232,7 +266,7 @@ impl Target<'_> {
 
     fn create_if_unique(&self, cells: Cells) -> Result<Option<DocumentId>> {
         let depth = self.source.with(|transaction| transaction.savepoint().map_err(of_abort))?;
-        let created = self.create(vec![cells]);
+        let created = self.create(vec![cells.clone()]);
         self.source.with(|transaction| {
             if created.is_err() {
                 transaction.roll_back_to(depth);
@@ -242,7 +276,8 @@ impl Target<'_> {
         })?;
         match created {
             Err(error) if error.code == SqlState::UNIQUE_VIOLATION => Ok(None),
-            created => Ok(created?.pop()),
+            Err(error) => self.excuse(&cells, |_| true, error).map(|_| None),
+            Ok(mut created) => Ok(created.pop()),
         }
     }
 }

@@ -141,3 +141,20 @@ fn a_key_that_becomes_null_cascades_to_a_column_that_may_be_null() {
     );
     assert_eq!(session.rows("UPDATE a SET code = NULL; UPDATE a SET code = 'y'; SELECT code FROM b"), "NULL");
 }
+
+#[test]
+fn only_the_foreign_keys_of_rows_that_are_written_must_hold() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a, n int);
+         CREATE TABLE tree (id int PRIMARY KEY, up int NOT NULL REFERENCES tree);
+         INSERT INTO a VALUES (1); INSERT INTO b VALUES (1, 1, 0)",
+    );
+    assert_eq!(session.run("INSERT INTO b VALUES (1, 9) ON CONFLICT DO NOTHING"), "INSERT 0 0");
+    assert_eq!(session.rows("INSERT INTO b VALUES (1, 9) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING *"), "1|1|5");
+    session.fails("INSERT INTO b VALUES (1, 9) ON CONFLICT (id) DO UPDATE SET a = excluded.a", "23503");
+    session.fails("INSERT INTO b VALUES (2, 9) ON CONFLICT DO NOTHING", "23503");
+    session.fails("INSERT INTO b VALUES (2, 9) ON CONFLICT (id) DO NOTHING", "23503");
+    session.fails("INSERT INTO tree VALUES (1, 2), (2, 1)", "0A000");
+    session.fails("INSERT INTO tree VALUES (1, 2)", "23503");
+}
