@@ -5,9 +5,7 @@ use super::ids::Ids;
 use super::report::Report;
 use super::shape::Shapes;
 use super::table::{NAME_BYTES_MAX, field_mut};
-use crate::catalog::{
-    Catalog, Deferral, FieldKind, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction,
-};
+use crate::catalog::{Catalog, Deferral, FieldKind, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction};
 
 /// Adds each `@foreignKey` to its field.
 pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {

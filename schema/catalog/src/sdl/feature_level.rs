@@ -4,7 +4,9 @@
 
 use super::{document, extension};
 use crate::Input;
-use crate::catalog::{Catalog, Check, Collection, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule};
+use crate::catalog::{
+    Catalog, Check, Collection, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule,
+};
 
 /// A text that has an annotation has one of these words.
 const ANNOTATION_WORDS: [&str; 8] =
