@@ -11,6 +11,7 @@ Each page has its own working folder. Its requests go to the server that it star
     sh            commands that must succeed. `cargo run -- ...` starts a server.
     sh stream     a command that keeps printing, as a subscription does.
     sh ignore     commands that are not run, because they need more than the binary.
+    graphql ignore  a workload file of the simulator, which a server would refuse.
     json, text    directly after one of these: its response. Whitespace is ignored.
     json stream   the next message of the last subscription.
 
@@ -202,7 +203,7 @@ def lines(process: "subprocess.Popen[str]") -> Iterator[str]:
 def is_example(block: Block) -> bool:
     """A block without a language counts, and fails, so that no example is skipped by accident."""
     language = block.kind.partition(" ")[0]
-    return block.kind != "sh ignore" and (language in ("", "graphql", "sh") or block.kind == "json stream")
+    return not block.kind.endswith(" ignore") and (language in ("", "graphql", "sh") or block.kind == "json stream")
 
 
 def check_operators(reader: Reader) -> None:
