@@ -158,3 +158,6 @@ impl Users {
         nodes.filter_map(|node| node["id"].as_str().map(str::to_owned)).collect()
     }
 }
+
+#[cfg(test)]
+mod file_test;

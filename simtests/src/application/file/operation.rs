@@ -177,15 +177,16 @@ impl<'a> Cutter<'a> {
 
     /// The declarations of variables that only expressions and later steps read. The server would refuse them.
     fn unsent(&self, operation: &Located<'_, OperationDefinition>) -> Vec<Range<usize>> {
-        let node = &operation.node;
+        let (node, text) = (&operation.node, &operation.source.text);
+        let with_comma =
+            |cut: Range<usize>| cut.start..text.len() - text[cut.end..].trim_start_matches([',', ' ']).len();
         let is_annotated = |list: &DirectiveList| list.iter().any(|each| directive::is_ours(each));
         let unsent = node.variables.iter().filter(|variable| {
             !self.used.contains(variable.name.as_str())
                 && (is_annotated(&variable.directives) || is_annotated(&node.directives))
         });
-        let mut cuts: Vec<_> = unsent.map(|variable| range(variable.location())).collect();
+        let mut cuts: Vec<_> = unsent.map(|variable| with_comma(range(variable.location()))).collect();
         if let (Some(first), Some(last), true) = (cuts.first(), cuts.last(), cuts.len() == node.variables.len()) {
-            let text = &operation.source.text;
             // A parenthesis in a comment does not count.
             let is_code = |at: &usize| !text[..*at].rsplit(['\n', '\r']).next().unwrap_or_default().contains('#');
             let open = text[..first.start].rmatch_indices('(').map(|(at, _)| at).find(is_code);

@@ -180,3 +180,6 @@ fn is_optional(place: &Place, of: &str) -> bool {
     let is_paging = matches!(place.field.as_str(), "after" | "before" | "last" | "offset" | "maxAffected");
     is_paging || of == "CommitVersion" || place.owner.starts_with('@')
 }
+
+#[cfg(test)]
+mod values_test;

@@ -420,3 +420,6 @@ impl<'a> Writer<'a> {
 fn is_open(field: &Field) -> bool {
     field.list.is_none() && matches!(field.kind, FieldKind::Scalar(scalar) if scalar != Scalar::Boolean)
 }
+
+#[cfg(test)]
+mod init_test;
