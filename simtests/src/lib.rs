@@ -30,8 +30,12 @@ pub mod nemesis;
 pub mod network;
 #[cfg(madsim)]
 pub mod node;
+#[cfg(madsim)]
+pub mod operations;
 mod overview;
 pub mod plan;
+#[cfg(madsim)]
+pub mod releases;
 pub mod report;
 pub mod rng;
 pub mod simfs;

@@ -8,6 +8,7 @@ use crate::check::{Violation, muted_checkers};
 use crate::nemesis::NodeFault;
 use crate::node::{self, NodeHandle, SharedStatus, Start, StartOptions};
 use crate::plan::Knobs;
+use crate::releases;
 use crate::rng::Rng;
 use crate::simfs::image::Policy;
 use crate::simfs::interpose;
@@ -272,6 +273,7 @@ impl Machine {
         let subject = if self.config.ip.is_some() { format!("disk {}", self.config.number) } else { "disk".to_owned() };
         let drive = Drive::start(&subject, &dir, self.disk.clone());
         self.drive = Some(drive);
+        releases::boot(self.node);
         if let Some(table) = &mut self.rotten_table {
             table.ino = self.disk.holding(STORE, &table.bytes);
             drive.expect_errors();

@@ -7,6 +7,7 @@ use crate::history::{End, Expectations};
 use crate::machine::{Machine, MachineConfig, StartOutcome};
 use crate::nemesis::NodeFault;
 use crate::node::{self, NodeHandle, SharedStatus, Start, StartOptions};
+use crate::operations::Operators;
 use crate::plan::{Plan, ScheduledNodeFault};
 use crate::rng::Rng;
 use crate::simfs::image::Policy;
@@ -41,6 +42,7 @@ pub struct SingleNode {
     simulator: Handle,
     machine: Machine,
     shared: Shared,
+    operators: Operators,
     /// What the last crash left to be checked.
     known: Expectations,
     images: u64,
@@ -56,7 +58,8 @@ pub async fn run(plan: Plan, base: PathBuf, stats: &mut RunStats, shared: Shared
         MachineConfig { number: 1, ip: None, base: base.clone(), seed: plan.seed, knobs: plan.knobs, monitor: None };
     let machine = Machine::new(&simulator, config);
     let known = shared.with_history(|history| history.known(0));
-    let mut single_node = SingleNode { plan, base, simulator, machine, shared, known, images: 0 };
+    let operators = Operators::new(&plan, &shared, 1, &base);
+    let mut single_node = SingleNode { plan, base, simulator, machine, shared, operators, known, images: 0 };
     let result = single_node.run().await;
     *stats = RunStats { images: single_node.images, ..single_node.machine.stats };
     result
@@ -74,6 +77,7 @@ impl SingleNode {
             let client_of_one = Client::of_one(self.shared.clone(), number as u64 + 1);
             machine.spawn(client_of_one.run(client.steps.clone()));
         }
+        self.operators.start(&self.plan);
         timeline::stage("disturbed");
         let mut handle = self.start_until_open(None).await?;
         for scheduled in self.plan.node_faults.clone() {
@@ -86,6 +90,8 @@ impl SingleNode {
         }
         timeline::stage("healed");
         self.finish_workload(&handle).await?;
+        let finished = self.operators.finish().await;
+        self.check_clients().and(finished)?;
         let handle = self.run_epilogue(handle).await?;
         timeline::stage("audit");
         self.final_checks(handle).await?;
@@ -273,6 +279,7 @@ impl SingleNode {
         let policy = self.machine.draw_policy();
         self.crash(Some(policy));
         let handle = self.start_until_open(None).await?;
+        self.operators.audit().await?;
         self.close(&handle).await?;
         self.start_until_open(None).await?;
         self.crash(None);

@@ -1,14 +1,18 @@
 //! The checkers, and the violations that they report.
 
 pub mod access;
+pub mod backups;
+pub mod cells;
 pub mod certificate;
 pub mod content;
+pub mod databases;
 pub mod dump;
 pub mod elle;
 pub mod explain;
 pub mod import;
 pub mod isolation;
 pub mod ledger;
+pub mod levels;
 pub mod linear;
 pub mod model;
 pub mod muted_checkers;
@@ -33,17 +37,20 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 27] = [
+pub const CHECKERS: [&str; 30] = [
     "access",
+    "backup",
     "bank",
     "certificate",
     "counter",
+    "databases",
     "durability",
     "elle",
     "expiry",
     "import",
     "index",
     "ledger",
+    "levels",
     "linear",
     "live",
     "liveness",

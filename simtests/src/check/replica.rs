@@ -1,8 +1,8 @@
 //! Replicas agree: nodes that are at the same version hold the same cells, byte for byte.
 
 use super::Violation;
-use std::collections::BTreeMap;
-use vivarium_consensus::{Consistency, Node, Result};
+use super::cells::Cells;
+use vivarium_consensus::{Consistency, Node, Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::now;
 use vivarium_storage::{KeyRange, Space};
@@ -10,14 +10,16 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Greater than every key.
 const GREATEST_KEY: [u8; 64] = [0xFF; 64];
-const SPACES: [Space; 4] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
+/// All spaces of a store.
+pub const SPACES: [Space; 4] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
 
 /// All cells of a store: space and key, the version that wrote it, and a hash of its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dump {
     /// The newest commit in it.
     pub version: u64,
-    cells: BTreeMap<(u8, Vec<u8>), (u64, u64)>,
+    /// The cells.
+    pub cells: Cells,
 }
 
 impl Dump {
@@ -28,13 +30,9 @@ impl Dump {
     pub async fn of(node: &Node) -> Result<Dump> {
         let mut transaction = node.begin(Consistency::Stale, now()).await?;
         transaction.read_only();
-        let mut cells = BTreeMap::new();
+        let mut cells = Cells::new();
         for space in SPACES {
-            let range = KeyRange { start: Box::from(&b""[..]), end: Box::from(GREATEST_KEY) };
-            let rows = transaction.scan_many(space, &[Scan { range, reverse: false, limit: usize::MAX }]).await?;
-            for (key, cell) in rows.into_iter().flatten() {
-                cells.insert((space as u8, key.to_vec()), (cell.version.0, xxh3_64(&cell.value)));
-            }
+            cells.extend(read_cells(&mut transaction, space).await?);
         }
         Ok(Dump { version: transaction.version().0, cells })
     }
@@ -50,6 +48,17 @@ impl Dump {
     }
 }
 
+/// All cells of a space, as a transaction reads them.
+///
+/// # Errors
+/// If a read fails.
+pub async fn read_cells(transaction: &mut Transaction, space: Space) -> Result<Cells> {
+    let range = KeyRange { start: Box::from(&b""[..]), end: Box::from(GREATEST_KEY) };
+    let rows = transaction.scan_many(space, &[Scan { range, reverse: false, limit: usize::MAX }]).await?;
+    let rows = rows.into_iter().flatten();
+    Ok(rows.map(|(key, cell)| ((space, key.to_vec()), (cell.version.0, xxh3_64(&cell.value)))).collect())
+}
+
 /// Compares the contents of nodes that are at the same version.
 ///
 /// # Errors
@@ -61,7 +70,7 @@ pub fn compare(dumps: &[(String, Dump)]) -> std::result::Result<(), Violation> {
         let differs = keys.find(|key| expected.cells.get(*key) != dump.cells.get(*key));
         if let Some(key @ (space, bytes)) = differs {
             let detail = format!(
-                "at version {} {first} has {:?} and {name} has {:?} (version and hash) in space {space} at key {}",
+                "at version {} {first} has {:?} and {name} has {:?} (version and hash) in space {space:?} at key {}",
                 dump.version,
                 expected.cells.get(key),
                 dump.cells.get(key),

@@ -1,12 +1,10 @@
 //! Shards at rest: each has its replicas, in different zones and equal to each other, and no store has rows of others.
-//! An export through any node has what a transaction reads.
 
 use super::Violation;
+use super::cells::Cells;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-use vivarium_consensus::{Consistency, Node, Result, ShardStatus};
-use vivarium_storage::engine::{Chunk, Chunks, Holdings, Scan, Shard, ShardSet};
-use vivarium_storage::runtime::{now, sometimes};
+use vivarium_consensus::{Node, Result, ShardStatus};
+use vivarium_storage::engine::{Holdings, Scan, Shard, ShardSet};
 use vivarium_storage::{KeyRange, Space};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -19,8 +17,6 @@ pub struct StoreDump {
     holdings: Holdings,
     shards: BTreeMap<Shard, Cells>,
 }
-
-type Cells = BTreeMap<(Space, Vec<u8>), (u64, u64)>;
 
 impl StoreDump {
     /// What the node's own store has now.
@@ -87,40 +83,6 @@ pub fn check_placement(status: &ShardStatus) -> std::result::Result<(), Violatio
         }
     }
     Ok(())
-}
-
-/// Exports all shards through a node, and compares the cells with those that a transaction reads at the same version.
-///
-/// # Errors
-/// The outer error if a read fails; the inner one is the first difference.
-pub async fn check_export(node: &Node) -> Result<std::result::Result<(), Violation>> {
-    // Nothing suspends between the two, so both have the same snapshot.
-    let mut transaction = node.begin(Consistency::Stale, now()).await?;
-    let mut export = node.export_all_shards(node.store()?.snapshot().export_newest()).await?;
-    let (mut chunks, mut exported) = (Chunks::new(Path::new("export")), BTreeMap::new());
-    while let Some(chunk) = export.next().await? {
-        match chunks.take(&chunk) {
-            Ok(Chunk::Rows(rows)) => {
-                let Some(space) = rows.newest().filter(|space| *space != Space::Meta) else { continue };
-                exported.extend(rows.cells().map(|(key, value)| ((space, key.to_vec()), xxh3_64(value))));
-            }
-            Ok(Chunk::Begin { .. } | Chunk::End) => {}
-            Err(error) => return Ok(Err(Violation::new("shards", "export-malformed", error.to_string()))),
-        }
-    }
-    transaction.read_only();
-    let mut read = BTreeMap::new();
-    for space in SHARDED_SPACES {
-        let rows = transaction.scan_many(space, &[everything()]).await?.concat();
-        read.extend(rows.into_iter().map(|(key, cell)| ((space, key.to_vec()), xxh3_64(&cell.value))));
-    }
-    sometimes("an export of all shards is checked");
-    let differs = read.keys().chain(exported.keys()).find(|key| read.get(*key) != exported.get(*key));
-    Ok(differs.map_or(Ok(()), |key| {
-        let detail =
-            format!("at {key:?} a transaction reads {:?} and the export has {:?}", read.get(key), exported.get(key));
-        Err(Violation::new("shards", "export-differs", detail))
-    }))
 }
 
 fn everything() -> Scan {

@@ -84,6 +84,11 @@ impl Shared {
         };
     }
 
+    /// The handle of a machine's node, while it serves.
+    pub fn handle(&self, machine: usize) -> Option<NodeHandle> {
+        self.inner().handles.get(&machine).cloned()
+    }
+
     /// Records an audit's calls: its retries of unanswered mutations, and its reads.
     pub fn note_audited(&self, handle: &NodeHandle, answered: Answered) {
         for (key, action, reply) in answered {
@@ -149,7 +154,8 @@ impl Shared {
         self.with_history(History::forget_versions);
     }
 
-    fn report(&self, violation: Violation) {
+    /// Keeps the first violation that a task beside the supervisor finds, unless its checker is muted.
+    pub fn report(&self, violation: Violation) {
         if !muted_checkers::note(&violation) {
             self.inner().violation.get_or_insert(violation);
         }

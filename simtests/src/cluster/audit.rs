@@ -20,6 +20,7 @@ impl Cluster {
             let known = self.shared.with_history(|history| history.known(interpose::stamp()));
             self.audit_node(index, &known).await?;
         }
+        self.poll_during(self.operators.clone().audit()).await?;
         self.compare_replicas().await
     }
 

@@ -128,8 +128,11 @@ impl Cluster {
             }
             Fault::Unmount { node } => self.unmount(*node, lasts).await?,
             Fault::Wipe { node, wipe } => self.wipe(*node, *wipe).await?,
-            request @ (Fault::Replicas { .. } | Fault::PauseMoves | Fault::Backup { .. }) => {
-                self.request_of_shards(request, lasts)
+            request @ (Fault::Replicas { .. } | Fault::PauseMoves) => self.request_of_shards(request, lasts),
+            Fault::Backup { target } => {
+                if let Some(index) = resolve(target, &topology).first() {
+                    self.operators.back_up(*index);
+                }
             }
             change => self.change(change)?,
         }

@@ -13,6 +13,7 @@ mod membership;
 mod procedures;
 mod set_up;
 mod shards;
+mod upgrade;
 mod wiped_folder;
 
 use crate::check::isolation::{IsolatedNode, IsolationChecker};
@@ -24,7 +25,9 @@ use crate::machine::{Machine, MachineConfig};
 use crate::machine_slot::MachineSlot;
 use crate::nemesis::{Atlas, Topology};
 use crate::network::Network;
+use crate::operations::Operators;
 use crate::plan::{self, Plan};
+use crate::releases;
 use crate::simfs::interpose;
 use crate::slow_disk;
 use crate::timeline;
@@ -38,6 +41,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::time::Duration;
+use upgrade::Upgrades;
 use vivarium_consensus::{NodeStatus, Role};
 
 /// How often the supervisor polls.
@@ -58,6 +62,8 @@ pub struct Cluster {
     members: BTreeSet<usize>,
     membership: Membership,
     shard_requests: ShardRequests,
+    operators: Operators,
+    upgrades: Upgrades,
     network: Network,
     statuses: StatusChecker,
     atlas: Atlas,
@@ -109,6 +115,8 @@ pub async fn run(
     let network = Network::new(slots.iter().map(|slot| slot.machine.id()).collect(), plan.seed);
     let statuses = StatusChecker::default();
     let mut run = Cluster {
+        operators: Operators::new(&plan, &shared, slots.len(), &base),
+        upgrades: Upgrades::new(),
         plan,
         cluster,
         shared,
@@ -147,8 +155,11 @@ impl Cluster {
             let client_of_several = Client::of_several(self.shared.clone(), number, machines, self.plan.seed);
             machine.spawn(client_of_several.run(client.steps.clone()));
         }
+        self.operators.start(&self.plan);
+        self.schedule_upgrades();
         self.inject_faults().await?;
         self.heal();
+        self.finish_upgrades();
         self.resume_moves().await?;
         self.settle_membership().await?;
         self.settle_shards().await?;
@@ -159,6 +170,7 @@ impl Cluster {
             self.set_up_at = interpose::stamp();
         }
         self.finish_workload().await?;
+        self.poll_during(self.operators.clone().finish()).await?;
         self.probe("healed", &self.members.clone()).await?;
         self.inject_isolated_faults().await?;
         self.abandon_schema_change().await?;
@@ -177,6 +189,7 @@ impl Cluster {
             slot.crash(None, &self.shared);
         }
         self.shared.with_history(|history| oracles::check(history))?;
+        releases::end();
         timeline::stage("crash images");
         self.audit_images().await
     }
@@ -229,6 +242,7 @@ impl Cluster {
             self.slots[index].poll(&self.shared)?;
         }
         self.poll_membership();
+        self.poll_upgrades()?;
         // A machine that lost its log counts as repaired once its new node is a voter.
         let is_agreed = self.is_agreed();
         let is_repaired = |slot: &MachineSlot| slot.handle().is_some() && !slot.machine.has_rotten_tables();

@@ -4,6 +4,7 @@ use super::{Cluster, HANG_TIMEOUT, POLL_INTERVAL, now};
 use crate::check::Violation;
 use crate::machine_slot::State;
 use crate::node::{NodeHandle, Start};
+use crate::releases;
 use crate::simfs::interpose;
 use madsim::time::sleep;
 
@@ -15,6 +16,9 @@ impl Cluster {
                 slot.machine.skew(skew, None);
             }
         }
+        if self.older_level().is_some() {
+            releases::begin(&self.shared);
+        }
         let address = self.slots[0].machine.address();
         self.slots[0].start(Start::Founder { address: address.clone() })?;
         let first = self.until_up(0).await?;
@@ -23,6 +27,7 @@ impl Cluster {
         declared
             .ok_or_else(|| Violation::new("liveness", "hangs", "the schema is not declared in time"))?
             .map_err(|error| Violation::new("liveness", "no-schema", error))?;
+        self.install_older_release(&first).await?;
         self.members.insert(0);
         self.membership.token = Some(token.clone());
         for index in 1..self.founding_machines() {

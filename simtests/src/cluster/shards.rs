@@ -2,7 +2,7 @@
 
 use super::{Cluster, now};
 use crate::check::{Violation, muted_checkers, shards};
-use crate::nemesis::{Fault, resolve};
+use crate::nemesis::Fault;
 use crate::node::{AdminResult, NodeHandle};
 use crate::{timeline, trace};
 use madsim::task::{JoinHandle, spawn};
@@ -16,7 +16,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The operator's requests that are in progress.
 #[derive(Default)]
-pub(super) struct ShardRequests(Vec<JoinHandle<Result<(), Violation>>>);
+pub(super) struct ShardRequests(Vec<JoinHandle<()>>);
 
 impl Cluster {
     /// Spreads the data as the plan says.
@@ -31,24 +31,15 @@ impl Cluster {
 
     /// Begins a request. Whether it succeeds shows in the shard map.
     pub(super) fn request_of_shards(&mut self, fault: &Fault, lasts: Duration) {
-        let handle = match fault {
-            Fault::Backup { target } => {
-                resolve(target, &self.topology()).first().and_then(|index| self.slots[*index].handle().cloned())
-            }
-            _ => self.serving_member(None),
-        };
-        let (Some(handle), fault) = (handle, fault.clone()) else { return };
+        let (Some(handle), fault) = (self.serving_member(None), fault.clone()) else { return };
         self.shard_requests.0.push(spawn(async move {
-            match fault {
-                Fault::Replicas { replicas } => drop(handle.set_replicas(replicas).await),
-                Fault::PauseMoves => {
-                    handle.set_moves(Moves::Paused).await;
-                    sleep(lasts).await;
-                    handle.set_moves(Moves::Running).await;
-                }
-                _ => return handle.check_export().await.unwrap_or(Ok(())),
+            if let Fault::Replicas { replicas } = fault {
+                handle.set_replicas(replicas).await;
+            } else {
+                handle.set_moves(Moves::Paused).await;
+                sleep(lasts).await;
+                handle.set_moves(Moves::Running).await;
             }
-            Ok(())
         }));
     }
 
@@ -72,8 +63,7 @@ impl Cluster {
     /// Awaits the operator's requests, and resumes moves that were left paused.
     pub(super) async fn resume_moves(&mut self) -> Result<(), Violation> {
         for request in std::mem::take(&mut self.shard_requests.0) {
-            let result = self.poll_during(async { Ok(request.await.unwrap_or(Ok(()))) }).await?;
-            muted_checkers::unless_muted(result)?;
+            self.poll_during(async { Ok(request.await.is_ok()) }).await?;
         }
         if !self.cluster.faults.iter().any(|scheduled| scheduled.fault == Fault::PauseMoves) {
             return Ok(());
@@ -103,7 +93,7 @@ impl Cluster {
         }
     }
 
-    /// Compares the stores of all members, and exports through one.
+    /// Compares the stores of all members.
     pub(super) async fn compare_shards(&mut self) -> Result<(), Violation> {
         if self.cluster.sharding.is_none() {
             return Ok(());
@@ -113,11 +103,7 @@ impl Cluster {
             let Some(handle) = slot.handle() else { continue };
             dumps.extend(handle.dump_store().await.map(|dump| (slot.machine.name(), dump)));
         }
-        muted_checkers::unless_muted(shards::compare(&dumps))?;
-        let mut checked = Ok(());
-        let export = async |handle: NodeHandle| handle.check_export().await.map(|result| checked = result).is_some();
-        self.insist("all shards are exported", export).await?;
-        muted_checkers::unless_muted(checked).map(drop)
+        muted_checkers::unless_muted(shards::compare(&dumps)).map(drop)
     }
 
     fn is_at_rest(&self, status: &ShardStatus) -> bool {

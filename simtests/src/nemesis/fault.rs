@@ -164,7 +164,7 @@ pub enum Fault {
     },
     /// An operator pauses the moves of shards, and resumes them.
     PauseMoves,
-    /// A node exports all shards. The export must equal what a transaction reads at the same version.
+    /// A node makes a backup, which must restore to what a transaction reads at the same version.
     Backup {
         /// The first of these.
         target: Target,

@@ -11,10 +11,11 @@ use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 use vivarium_consensus::{QueueDepths, Token};
-use vivarium_schema::database::VerifyReport;
 use vivarium_schema::database::bulk::BulkBatch;
+use vivarium_schema::database::{Databases, VerifyReport};
 use vivarium_schema::{Request, Response};
 use vivarium_storage::Version;
+use vivarium_storage::runtime::BoxFuture;
 
 /// One request to a node.
 pub(super) enum NodeRequest {
@@ -38,7 +39,11 @@ pub(super) enum NodeRequest {
     Transfer(Option<u64>, oneshot::Sender<AdminResult>),
     Shards(ShardRequest),
     Skew(i64),
+    Run(Work),
 }
+
+/// Work that runs as a task of a node.
+pub(super) type Work = Box<dyn FnOnce(Databases) -> BoxFuture<'static, ()> + Send>;
 
 /// The result of a membership change or leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -151,6 +156,24 @@ impl NodeHandle {
         let (answer, answered) = oneshot::channel();
         self.requests.send(ask(answer)).ok()?;
         timeout(ANSWER_TIME_MAX, answered).await.ok()?.ok()
+    }
+
+    /// Runs work as a task of the node, and waits for it without a timeout. `None` if the node dies first.
+    pub async fn run<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        &self,
+        work: impl FnOnce(Databases) -> F + Send + 'static,
+    ) -> Option<T> {
+        let (answer, mut answered) = oneshot::channel();
+        // The receiver is dropped when the run ends.
+        let work: Work = Box::new(|databases| Box::pin(async move { drop(answer.send(work(databases).await)) }));
+        self.requests.send(NodeRequest::Run(work)).ok()?;
+        while !self.is_off() {
+            if let Ok(answer) = timeout(RETRY, &mut answered).await {
+                // What a node says after its power was cut is not on its disk.
+                return answer.ok().filter(|_| !self.is_off());
+            }
+        }
+        None
     }
 
     /// Retries while the node reopens, which it does when a read finds corruption.

@@ -4,6 +4,7 @@
 //! The node dies with its simulated machine; the handle then returns no responses.
 
 mod access;
+mod backup;
 mod handle;
 mod interactive;
 mod ledger;
@@ -16,6 +17,7 @@ pub use notes::Pull;
 
 use crate::check::replica::Dump;
 use crate::plan::Knobs;
+use crate::releases;
 use crate::simfs::Drive;
 use crate::timeline;
 use crate::trace;
@@ -212,22 +214,22 @@ struct OpenedNode {
 
 async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
     let OpenedNode { databases, declared, token, stopped } = opened;
-    let database = databases.main();
     let (requests, mut inbox) = mpsc::unbounded_channel();
     let rebuilt = !start_options.is_rotten && is_rebuilt(&start_options.dir);
     let workload = start_options.knobs.workload;
     let drive = start_options.drive;
     let number = start_options.number;
     timeline::machine(number, timeline::State::Up, "");
-    timeline::schema(number, database.schema_version());
+    timeline::schema(number, databases.main().schema_version());
     let _ = ready.send(Ok(NodeHandle { number, requests, stopped, drive, declared, token, rebuilt, workload }));
     while let Some(ask) = inbox.recv().await {
-        madsim::task::spawn(respond(database.clone(), number, workload, ask));
+        madsim::task::spawn(respond(databases.clone(), number, workload, ask));
     }
 }
 
 /// Answers one request to the node on machine `number`.
-async fn respond(database: Database, number: u64, workload: Workloads, ask: NodeRequest) {
+async fn respond(databases: Databases, number: u64, workload: Workloads, ask: NodeRequest) {
+    let database = databases.main().clone();
     match ask {
         NodeRequest::Execute(request, answer) => {
             let response = database.execute((*request).into(), &Session::admin()).await;
@@ -295,6 +297,7 @@ async fn respond(database: Database, number: u64, workload: Workloads, ask: Node
             let _ = answer.send(AdminResult::of(handed));
         }
         NodeRequest::Shards(request) => Box::pin(shards::respond(database.node(), request)).await,
+        NodeRequest::Run(work) => work(databases).await,
         NodeRequest::Skew(micros) => database.node().runtime().skew(micros),
     }
 }
@@ -317,6 +320,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
     });
     let databases = Databases::new(node.clone(), Limits::default());
     let Start::Alone { declares } = start_options.start else {
+        madsim::task::spawn(releases::watch(node.clone()));
         madsim::task::spawn(publish_status(node.clone(), Arc::clone(&start_options.status)));
         while matches!(start_options.start, Start::Listed { .. }) && !vivarium_consensus::is_replicated(&node.status())
         {

@@ -2,8 +2,7 @@
 
 use super::handle::NodeRequest;
 use super::{AdminResult, CHANGE_TIME_MAX, NodeHandle};
-use crate::check::Violation;
-use crate::check::shards::{StoreDump, check_export};
+use crate::check::shards::StoreDump;
 use tokio::sync::oneshot;
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{Consistency, Moves, Node, ShardStatus};
@@ -19,7 +18,6 @@ pub(super) enum ShardRequest {
     Held(oneshot::Sender<Option<ShardSet>>),
     Status(oneshot::Sender<Option<ShardStatus>>),
     Dump(oneshot::Sender<Option<StoreDump>>),
-    Export(oneshot::Sender<Option<Result<(), Violation>>>),
 }
 
 /// Answers a request. Its receiver is dropped when the run ends.
@@ -42,7 +40,6 @@ pub(super) async fn respond(node: &Node, request: ShardRequest) {
         }
         ShardRequest::Status(answer) => drop(answer.send(node.shard_status().await.ok())),
         ShardRequest::Dump(answer) => drop(answer.send(StoreDump::of(node).ok())),
-        ShardRequest::Export(answer) => drop(answer.send(check_export(node).await.ok())),
     }
 }
 
@@ -83,10 +80,5 @@ impl NodeHandle {
     /// The cells in its own store. `None` when they could not be read.
     pub async fn dump_store(&self) -> Option<StoreDump> {
         self.ask(|answer| NodeRequest::Shards(ShardRequest::Dump(answer))).await?
-    }
-
-    /// Exports all shards, and checks the result. `None` when the export failed.
-    pub async fn check_export(&self) -> Option<Result<(), Violation>> {
-        self.ask(|answer| NodeRequest::Shards(ShardRequest::Export(answer))).await?
     }
 }

@@ -5,12 +5,14 @@
 mod bursts;
 mod cluster;
 mod founding;
+mod operations;
 mod procedure;
 mod sharding;
 mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
+pub use operations::{DatabaseChange, Feature, Operation, ScheduledOperation};
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
@@ -79,6 +81,12 @@ pub enum Profile {
     Cluster,
     /// What applications meet: three nodes, crashes, partitions, pauses, and lost or late requests and answers.
     Application,
+    /// Further databases are created, written, dropped, undropped and purged, under the faults of other profiles.
+    Databases,
+    /// Backup files and a continuous backup are taken under the faults of other profiles, and restored.
+    Backups,
+    /// A cluster of an older release is upgraded node by node, and its feature level is raised.
+    Upgrades,
 }
 
 impl Profile {
@@ -99,6 +107,9 @@ impl Profile {
             | Profile::Shards
             | Profile::Procedures
             | Profile::Application
+            | Profile::Databases
+            | Profile::Backups
+            | Profile::Upgrades
             | Profile::Cluster => true,
         }
     }
@@ -200,6 +211,9 @@ pub struct Plan {
     /// The faults of a single node, in order.
     #[serde(default, skip_serializing_if = "is_default", alias = "incidents")]
     pub node_faults: Vec<ScheduledNodeFault>,
+    /// What operators do beside the clients, in order.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub operations: Vec<ScheduledOperation>,
     /// The clients.
     #[serde(default, skip_serializing_if = "is_default")]
     pub clients: Vec<Client>,
@@ -235,7 +249,7 @@ impl Plan {
             Profile::Mix => *rng.pick(&one),
             Profile::Swarm if rng.chance(1, 5) => *rng.pick(&one),
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
-            profile => profile,
+            profile => operations::faults_of(profile, seed),
         };
         let is_varied = is_swarm || matches!(profile, Profile::Shards | Profile::Procedures);
         let workload = match options.workload {
@@ -288,6 +302,7 @@ impl Plan {
                 ..draw_knobs(profile, workload, &mut Rng::stream(seed, "knobs"))
             },
             images: Images { count: images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
+            operations: operations::draw(options.profile, seed, cluster.as_ref(), &bursts),
             cluster,
             node_faults,
             clients,

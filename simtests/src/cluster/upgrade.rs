@@ -1,0 +1,93 @@
+//! A cluster that begins with an older release, and whose machines are upgraded one by one.
+
+use super::{Cluster, now};
+use crate::check::Violation;
+use crate::machine_slot::{PlannedCrash, State};
+use crate::node::NodeHandle;
+use crate::plan::Operation;
+use crate::{releases, trace};
+use std::collections::VecDeque;
+use std::time::Duration;
+use vivarium_storage::runtime::sometimes;
+
+/// The level of shards.
+const SHARDS_LEVEL: u8 = 4;
+
+/// The upgrades that are yet to come, with their times.
+pub(super) type Upgrades = VecDeque<(Duration, Operation)>;
+
+impl Cluster {
+    /// The level of the plan's older release, if it has one.
+    pub(super) fn older_level(&self) -> Option<u8> {
+        self.plan.operations.iter().find_map(|scheduled| match scheduled.operation {
+            Operation::OlderRelease { level } => Some(level),
+            _ => None,
+        })
+    }
+
+    /// Gives all machines the older release, while the founder is alone and has the schema. That release must be able to
+    /// run the workload.
+    pub(super) async fn install_older_release(&mut self, founder: &NodeHandle) -> Result<(), Violation> {
+        let Some(level) = self.older_level() else { return Ok(()) };
+        let required = founder.run(|databases| async move { releases::required(databases.main().node()) }).await;
+        let (_, required) = required.flatten().ok_or_else(|| Violation::new("harness", "level", "it is unreadable"))?;
+        let level = level.max(required).max(if self.cluster.sharding.is_some() { SHARDS_LEVEL } else { 0 });
+        trace::event("operator", &format!("all machines have a release of level {level}"), &[]);
+        for slot in &self.slots {
+            releases::set(slot.machine.id(), level);
+        }
+        Ok(())
+    }
+
+    /// Schedules the plan's upgrades from now on.
+    pub(super) fn schedule_upgrades(&mut self) {
+        let upgrades = self.plan.operations.iter().filter(|it| matches!(it.operation, Operation::Upgrade { .. }));
+        self.upgrades = upgrades.map(|it| (now() + Duration::from_millis(it.at_ms), it.operation)).collect();
+    }
+
+    /// Makes the upgrades that are due, and checks the release of each member that stays.
+    pub(super) fn poll_upgrades(&mut self) -> Result<(), Violation> {
+        while let Some((_, upgrade)) = self.upgrades.pop_front_if(|(at, _)| *at <= now()) {
+            let Operation::Upgrade { node, kills, down_ms } = upgrade else { continue };
+            let Some(index) = (0..self.slots.len()).find(|index| *index as u64 + 1 == node) else { continue };
+            let down = Duration::from_millis(down_ms);
+            if self.install_this_release(index) {
+                sometimes("a node is upgraded while faults go on");
+                match self.slots[index].state {
+                    State::Up(_) if !kills && !self.slots[index].machine.is_paused() => {
+                        self.slots[index].close(down, &self.shared);
+                    }
+                    _ => self.slots[index].schedule_crash(PlannedCrash { power: None, down }, 0),
+                }
+            }
+        }
+        if self.older_level().is_none() {
+            return Ok(());
+        }
+        for slot in self.members.iter().map(|index| &self.slots[*index]).filter(|slot| !slot.is_leaving) {
+            let release = releases::of(slot.machine.id());
+            releases::check(|history| history.check_member(&slot.machine.name(), release))?;
+        }
+        Ok(())
+    }
+
+    /// Upgrades the machines that are left. A node that was refused for its release can then join.
+    pub(super) fn finish_upgrades(&mut self) {
+        self.upgrades.clear();
+        for index in 0..self.slots.len() {
+            if self.install_this_release(index) {
+                self.slots[index].crash(None, &self.shared);
+            }
+        }
+    }
+
+    /// True if the machine's node must be restarted for it.
+    fn install_this_release(&self, index: usize) -> bool {
+        let slot = &self.slots[index];
+        let is_older = releases::upgrade(slot.machine.id());
+        if is_older {
+            trace::event("operator", &format!("upgrades {}", slot.machine.name()), &[]);
+        }
+        is_older && matches!(slot.state, State::Up(_) | State::Opening(_))
+    }
+}

@@ -1,0 +1,81 @@
+//! Asks for features that raise the level which the data requires.
+
+use super::{Nodes, RETRY_DELAY, note};
+use crate::check::Violation;
+use crate::plan::Feature;
+use crate::releases;
+use madsim::time::sleep;
+use vivarium_schema::database::{ApplyOptions, Databases, Error, MAIN_NAME, Quotas};
+use vivarium_schema::{Code, Session, TransactionError};
+use vivarium_storage::runtime::sometimes;
+
+/// The database of [`Feature::Expiry`], and its schema.
+const EXPIRING: &str = "expiring";
+const EXPIRING_SCHEMA: &str = "type Lease @collection @ttl(field: \"expiresAt\") { id: ID! expiresAt: DateTime! }";
+/// A quota that restricts nothing.
+const AMPLE: u32 = 1_000_000;
+
+#[derive(Debug)]
+enum Answer {
+    /// With the level that the node's store requires afterwards, if that can be read.
+    Granted(Option<u8>),
+    Refused,
+    Unknown,
+}
+
+/// Asks one node once. True if the feature was granted.
+pub(super) async fn try_to_use(nodes: &Nodes, feature: Feature) -> Result<bool, Violation> {
+    let handle = nodes.any().await;
+    let answer = handle.run(move |databases| async move { ask(&databases, feature).await }).await;
+    note(&format!("{feature:?} through n{}: {answer:?}", handle.number));
+    match answer {
+        Some(Answer::Granted(stored)) => {
+            releases::check(|history| history.grant(feature.level(), stored.unwrap_or(feature.level())))?;
+            return Ok(true);
+        }
+        Some(Answer::Refused) => sometimes("a feature is refused until all members are upgraded"),
+        Some(Answer::Unknown) | None => {}
+    }
+    Ok(false)
+}
+
+/// Returns once the newest feature is granted, as it must be when all members have this release.
+pub(super) async fn use_newest(nodes: &Nodes) -> Result<(), Violation> {
+    while !try_to_use(nodes, Feature::SessionQuota).await? {
+        sleep(RETRY_DELAY).await;
+    }
+    Ok(())
+}
+
+async fn ask(databases: &Databases, feature: Feature) -> Answer {
+    // An older release has no such command.
+    if releases::of_caller() < feature.level() {
+        return Answer::Unknown;
+    }
+    let admin = Session::admin();
+    let quotas = match feature {
+        Feature::Quota => Quotas { requests_per_second: Some(AMPLE), ..Quotas::default() },
+        Feature::SessionQuota => Quotas { sessions: Some(AMPLE), ..Quotas::default() },
+        Feature::Expiry => return declare_expiry(databases).await,
+    };
+    match databases.set_quotas(&admin, MAIN_NAME, move |_| quotas).await {
+        Ok(_) => granted(databases),
+        Err(TransactionError::Failed(failure)) if failure.code == Code::PreconditionFailed => Answer::Refused,
+        Err(_) => Answer::Unknown,
+    }
+}
+
+async fn declare_expiry(databases: &Databases) -> Answer {
+    // It may exist already; any other failure shows below.
+    let _ = databases.create(&Session::admin(), EXPIRING, Quotas::default()).await;
+    let Ok(Some(database)) = databases.get(EXPIRING).await else { return Answer::Unknown };
+    match database.apply_schema(EXPIRING_SCHEMA, ApplyOptions::default()).await {
+        Ok(_) => granted(databases),
+        Err(Error::Refused(_)) => Answer::Refused,
+        Err(_) => Answer::Unknown,
+    }
+}
+
+fn granted(databases: &Databases) -> Answer {
+    Answer::Granted(releases::required(databases.main().node()).map(|(_, level)| level))
+}

@@ -1,0 +1,228 @@
+//! A continuous backup: the product's follower on a simulated disk of its own, which crashes as the plan says.
+//!
+//! What it has stored survives every crash. After healing it catches up, and is restored to the recovery points.
+
+use super::backups::{Backups, compare, unusable};
+use super::{Nodes, RETRY_DELAY, note};
+use crate::check::Violation;
+use crate::check::backups::RecoveryPoint;
+use crate::node::NodeHandle;
+use crate::rng::Rng;
+use crate::simfs::{Disk, Drive, Policy, interpose};
+use madsim::task::{JoinHandle, spawn_local};
+use madsim::time::sleep;
+use std::cell::RefCell;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
+use vivarium_backup::archive::{self, Generation};
+use vivarium_backup::recovery_point::{LATEST, open_log};
+use vivarium_backup::{Error, ErrorKind, Fetch, FetchError, FollowOptions, Follower, Notice, Plain, restore_archive};
+use vivarium_consensus::LogGap;
+use vivarium_storage::runtime::{Runtime, sometimes};
+use vivarium_storage::{DatabaseId, Version};
+
+/// The operator of the continuous backup. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct ContinuousBackup {
+    nodes: Nodes,
+    backups: Backups,
+    seed: u64,
+    state: Rc<RefCell<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Returns the folder once the follower has stopped.
+    task: Option<JoinHandle<Option<PathBuf>>>,
+    only: Option<DatabaseId>,
+    drive: Option<Drive>,
+    /// How the machine crashes next, and for how long.
+    crash: (Option<Policy>, Duration),
+    /// The newest version that the follower has called stored.
+    stored: Option<Version>,
+    is_told_to_stop: bool,
+    points: Vec<RecoveryPoint>,
+}
+
+impl ContinuousBackup {
+    pub fn new(nodes: Nodes, backups: Backups, seed: u64) -> ContinuousBackup {
+        ContinuousBackup { nodes, backups, seed, state: Rc::default() }
+    }
+
+    /// Starts the follower, unless it runs.
+    pub fn start(&self, snapshot_interval: Option<Duration>, only: Option<DatabaseId>) {
+        let (mut state, backup) = (self.state.borrow_mut(), self.clone());
+        if state.task.is_none() {
+            state.only = only;
+            state.task = Some(spawn_local(async move {
+                let stopped = backup.supervise(snapshot_interval).await;
+                stopped.map_err(|violation| backup.nodes.shared.report(violation)).ok()
+            }));
+        }
+    }
+
+    /// Crashes its machine at the n-th change of its disk from now.
+    pub fn crash(&self, power: Option<Policy>, after_changes: u64, down: Duration) {
+        let mut state = self.state.borrow_mut();
+        if let Some(drive) = state.drive {
+            state.crash = (power, down);
+            drive.cut_after(after_changes);
+        }
+    }
+
+    /// Reads what the cluster holds, for a restore after healing.
+    pub async fn note_point(&self, back_micros: u64) {
+        let point = self.read_point(back_micros).await;
+        self.state.borrow_mut().points.push(point);
+    }
+
+    /// Stops the follower as a signal does, and restores its folder to each recovery point and to its end.
+    pub async fn finish(&self) -> Result<(), Violation> {
+        let Some(task) = self.state.borrow_mut().task.take() else { return Ok(()) };
+        let last = self.read_point(0).await;
+        self.state.borrow_mut().is_told_to_stop = true;
+        let Ok(Some(dir)) = task.await else { return Ok(()) };
+        let periods = periods(&dir)?;
+        let end = periods.iter().map(|period| period.end().0).max().unwrap_or(0);
+        if end < last.version {
+            let detail = format!("the backup was stopped after {} was read, and ends at {end}", last.version);
+            return Err(Violation::new("backup", "stale", detail));
+        }
+        let (points, only) = {
+            let mut state = self.state.borrow_mut();
+            (std::mem::take(&mut state.points), state.only)
+        };
+        for point in points.iter().chain([&last]) {
+            // Without a moment, a restore goes as far as the backup reaches.
+            let at = (point.version != end).then_some(Version(point.version));
+            let folder = self.backups.new_folder()?;
+            match restore_archive(&folder, &dir, at, &Plain).await {
+                Ok(_) => compare(folder, point, only).await?,
+                Err(Error { kind: ErrorKind::Incomplete, message })
+                    if !periods.iter().any(|period| period.contains(&Version(point.version))) =>
+                {
+                    note(&message);
+                    sometimes("a restore is refused for a moment that the backup lacks");
+                    continue;
+                }
+                Err(error) => return Err(unusable(error)),
+            }
+            match at {
+                Some(_) if point.is_past => sometimes("a continuous backup is restored to a moment"),
+                Some(_) => sometimes("a continuous backup is restored to a version"),
+                None => sometimes("a continuous backup is restored to its end"),
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_point(&self, back_micros: u64) -> RecoveryPoint {
+        self.nodes.insist(async |handle: NodeHandle| handle.recovery_point(back_micros).await).await
+    }
+
+    /// Boots the machine until the follower has stopped cleanly. Returns its folder.
+    async fn supervise(&self, snapshot_interval: Option<Duration>) -> Result<PathBuf, Violation> {
+        let (mut disk, mut rng) = (Disk::default(), Rng::stream(self.seed, "disk/follower"));
+        loop {
+            let (dir, image) = (self.backups.new_path()?, disk.image(Policy::KEEP, &mut rng));
+            let put = interpose::unrecorded(|| image.put(&dir));
+            put.map_err(|error| Violation::new("harness", "image", error.to_string()))?;
+            let drive = Drive::start("disk of the follower", &dir, disk);
+            self.state.borrow_mut().drive = Some(drive);
+            let nodes = (1..=self.nodes.machines).map(|number| format!("n{number}")).collect();
+            let options = FollowOptions { dir: dir.clone(), nodes, snapshot_interval };
+            let has_stopped = self.run(Follower::new(options, Plain, Runtime::seeded(rng.next())), &dir, drive).await?;
+            let recording = drive.stop().expect("a started machine is recorded");
+            if let Some(call) = recording.escaped.first() {
+                return Err(Violation::new("harness", "escape", call.clone()));
+            }
+            if has_stopped {
+                return Ok(dir);
+            }
+            let (power, down) = if recording.cut { self.state.borrow().crash } else { (None, RETRY_DELAY) };
+            note(&format!("the follower goes down: {power:?}"));
+            disk = match power {
+                Some(policy) => Disk::from_image(&recording.after.image(policy, &mut rng)),
+                None => recording.after,
+            };
+            sleep(down).await;
+        }
+    }
+
+    /// One run of `backup --follow`. True if it has stopped cleanly; false if it is to be started again.
+    async fn run(&self, mut follower: Follower<Plain>, dir: &Path, drive: Drive) -> Result<bool, Violation> {
+        let _lock = archive::lock(dir).map_err(unusable)?;
+        let end = periods(dir)?.iter().map(|period| *period.end()).max();
+        follower.resume().map_err(unusable)?;
+        let stored = self.state.borrow().stored;
+        if end < stored || end.is_some() != follower.last_frame().is_some() {
+            let notices = follower.take_notices();
+            let detail = format!("{stored:?} was stored, and after a crash the backup ends at {end:?}: {notices:?}");
+            return Err(Violation::new("backup", "lost", detail));
+        }
+        loop {
+            let is_stopping = self.state.borrow().is_told_to_stop;
+            let last = follower.final_request().ok().filter(|_| is_stopping);
+            let is_last = last.is_some();
+            let body = self.fetch(follower.node(), last.map_or_else(|| follower.next_fetch(), Fetch::Log)).await?;
+            // The operator signals only a follower that makes progress.
+            let stops = is_last && body.is_ok();
+            let response = body.map(std::io::Cursor::new);
+            let pause = match stops {
+                true => follower.receive_final(response).map(|has_more| has_more.then_some(Duration::ZERO)),
+                false => follower.receive(response).map(Some),
+            };
+            // Nothing after the cut has reached the disk, or the server.
+            if drive.is_cut() {
+                return Ok(false);
+            }
+            self.record(&mut follower);
+            match pause {
+                Ok(Some(pause)) => sleep(pause).await,
+                Ok(None) => return Ok(true),
+                // The command gives up if no node answers its first request.
+                Err(Error { kind: ErrorKind::Unreachable, .. }) if self.state.borrow().stored.is_none() => {
+                    return Ok(false);
+                }
+                Err(error) => return Err(Violation::new("backup", "gives-up", error.message)),
+            }
+        }
+    }
+
+    async fn fetch(&self, machine: usize, fetch: Fetch) -> Result<Result<Vec<u8>, FetchError>, Violation> {
+        let only = self.state.borrow().only;
+        let body = match self.nodes.shared.handle(machine) {
+            Some(handle) => handle.fetch(fetch, only).await,
+            None => Err(Error::new(ErrorKind::Unreachable, "The connection was refused.").into()),
+        };
+        match body {
+            Err(FetchError::Gap(reason)) if reason == LogGap::Diverged.to_string() => Err(Violation::new(
+                "backup",
+                "diverged",
+                format!("n{} answers without a recovery: {reason}", machine + 1),
+            )),
+            body => Ok(body),
+        }
+    }
+
+    /// Notes what the follower says.
+    fn record(&self, follower: &mut Follower<Plain>) {
+        for Notice::Progress(text) | Notice::Warning(text) in follower.take_notices() {
+            note(&text);
+        }
+        let mut state = self.state.borrow_mut();
+        state.stored = state.stored.max(follower.last_frame().map(|frame| frame.end.version));
+    }
+}
+
+/// For each generation, the versions from its snapshot to its last commit. No crash may damage a log.
+fn periods(dir: &Path) -> Result<Vec<RangeInclusive<Version>>, Violation> {
+    let period = |generation: &Generation| {
+        let mut log = open_log(generation)?;
+        log.skip_to(LATEST).map_err(|fault| Error::unusable(&generation.log(), &fault))?;
+        Ok(log.start.version..=log.last_version())
+    };
+    Generation::list(dir).and_then(|generations| generations.iter().map(period).collect()).map_err(unusable)
+}

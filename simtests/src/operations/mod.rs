@@ -1,0 +1,193 @@
+//! The operators of a run: they perform the plan's operations while clients work and faults are injected.
+//!
+//! An operator waits for every answer until the node dies, so no request of theirs arrives after its successor.
+
+mod backups;
+mod databases;
+mod features;
+mod follower;
+
+use crate::check::{Violation, muted_checkers};
+use crate::client::Shared;
+use crate::node::NodeHandle;
+use crate::plan::{Operation, Plan};
+use crate::rng::Rng;
+use crate::trace;
+use backups::Backups;
+use databases::Tenants;
+use follower::ContinuousBackup;
+use madsim::task::{JoinHandle, spawn_local};
+use madsim::time::{Instant, sleep, sleep_until, timeout};
+use std::cell::RefCell;
+use std::path::Path;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// The pause before a request is sent again.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// A healed cluster lets the operators finish within this time.
+const FINISH_TIME_MAX: Duration = Duration::from_secs(200);
+
+/// The operators. Cheap to clone.
+#[derive(Clone)]
+pub struct Operators {
+    nodes: Nodes,
+    tenants: Tenants,
+    backups: Backups,
+    follower: ContinuousBackup,
+    has_releases: bool,
+    tasks: Rc<RefCell<Vec<JoinHandle<()>>>>,
+}
+
+/// The nodes, as an operator reaches them.
+#[derive(Clone)]
+struct Nodes {
+    shared: Shared,
+    machines: usize,
+    rng: Rc<RefCell<Rng>>,
+}
+
+impl Operators {
+    /// The operators of `machines` machines. They keep their files below `base`, and report violations to `shared`.
+    pub fn new(plan: &Plan, shared: &Shared, machines: usize, base: &Path) -> Operators {
+        let rng = Rc::new(RefCell::new(Rng::stream(plan.seed, "operators")));
+        let nodes = Nodes { shared: shared.clone(), machines, rng };
+        let backups = Backups::new(nodes.clone(), base.join("backups"), plan);
+        Operators {
+            tenants: Tenants::new(nodes.clone()),
+            follower: ContinuousBackup::new(nodes.clone(), backups.clone(), plan.seed),
+            backups,
+            nodes,
+            has_releases: plan.operations.iter().any(|it| matches!(it.operation, Operation::OlderRelease { .. })),
+            tasks: Rc::default(),
+        }
+    }
+
+    /// Begins the plan's operations, whose times count from now.
+    pub fn start(&self, plan: &Plan) {
+        let began = Instant::now();
+        let mut changes = Vec::new();
+        for scheduled in &plan.operations {
+            let (at, operators) = (began + Duration::from_millis(scheduled.at_ms), self.clone());
+            match scheduled.operation {
+                Operation::Database { name, change } => changes.push((at, name, change)),
+                operation => self.spawn(async move {
+                    sleep_until(at).await;
+                    operators.perform(operation).await
+                }),
+            }
+        }
+        if changes.is_empty() {
+            return;
+        }
+        let tenants = self.tenants.clone();
+        self.spawn(async move {
+            for (at, name, change) in changes {
+                sleep_until(at).await;
+                tenants.change(name, change).await?;
+            }
+            Ok(())
+        });
+    }
+
+    /// Begins a backup through the node of a machine.
+    pub fn back_up(&self, machine: usize) {
+        let backups = self.backups.clone();
+        self.spawn(async move { backups.try_through(machine).await });
+    }
+
+    /// Lets the operators finish on the healed cluster, and checks what they have left.
+    ///
+    /// # Errors
+    /// The first violation. Those of the operations themselves go to the run's [`Shared`].
+    pub async fn finish(&self) -> Result<(), Violation> {
+        in_time("the operators finish", async {
+            for task in self.tasks.take() {
+                // A panic ends the run by itself.
+                let _ = task.await;
+            }
+            if self.has_releases {
+                features::use_newest(&self.nodes).await?;
+            }
+            self.tenants.finish().await?;
+            self.follower.finish().await
+        })
+        .await
+    }
+
+    /// Audits the further databases of an idle cluster. If a backup was wanted, one must succeed now.
+    ///
+    /// # Errors
+    /// The first violation.
+    pub async fn audit(&self) -> Result<(), Violation> {
+        in_time("the further databases are read", self.tenants.audit()).await?;
+        in_time("a backup succeeds", self.backups.insist()).await
+    }
+
+    async fn perform(&self, operation: Operation) -> Result<(), Violation> {
+        match operation {
+            Operation::Write { name, records, pause_ms } => {
+                self.tenants.write(name, records, Duration::from_millis(pause_ms)).await
+            }
+            Operation::BackUp { node } => self.backups.try_through((node as usize).saturating_sub(1)).await,
+            Operation::Follow { snapshot_every_ms, only_main } => {
+                let interval = (snapshot_every_ms > 0).then(|| Duration::from_millis(snapshot_every_ms));
+                self.follower.start(interval, only_main.then_some(vivarium_schema::database::MAIN));
+                Ok(())
+            }
+            Operation::CrashFollower { power, after_changes, down_ms } => {
+                self.follower.crash(power, after_changes, Duration::from_millis(down_ms));
+                Ok(())
+            }
+            Operation::RecoveryPoint { back_micros } => {
+                self.follower.note_point(back_micros).await;
+                Ok(())
+            }
+            Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
+            // Changes of databases have one task together, and the cluster restarts its machines.
+            Operation::Database { .. } | Operation::OlderRelease { .. } | Operation::Upgrade { .. } => Ok(()),
+        }
+    }
+
+    fn spawn(&self, work: impl Future<Output = Result<(), Violation>> + 'static) {
+        let shared = self.nodes.shared.clone();
+        self.tasks
+            .borrow_mut()
+            .push(spawn_local(async move { work.await.unwrap_or_else(|found| shared.report(found)) }));
+    }
+}
+
+impl Nodes {
+    /// A node that serves; waits for one.
+    async fn any(&self) -> NodeHandle {
+        loop {
+            let serving: Vec<NodeHandle> = (0..self.machines).filter_map(|index| self.shared.handle(index)).collect();
+            if !serving.is_empty() {
+                return self.rng.borrow_mut().pick(&serving).clone();
+            }
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Asks drawn nodes until one has an answer.
+    async fn insist<T>(&self, ask: impl AsyncFn(NodeHandle) -> Option<T>) -> T {
+        loop {
+            if let Some(answer) = ask(self.any().await).await {
+                return answer;
+            }
+            sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+async fn in_time(what: &str, work: impl Future<Output = Result<(), Violation>>) -> Result<(), Violation> {
+    let detail = format!("after {FINISH_TIME_MAX:?} without faults, this still does not hold: {what}");
+    let checked =
+        timeout(FINISH_TIME_MAX, Box::pin(work)).await.map_err(|_| Violation::new("liveness", "hangs", detail))?;
+    muted_checkers::unless_muted(checked).map(drop)
+}
+
+/// Adds an operator's event to the trace.
+fn note(what: &str) {
+    trace::event("operator", what, &[]);
+}

@@ -1,0 +1,294 @@
+//! What operators do beside the workload: keep further databases, take backups, and upgrade the nodes.
+//!
+//! Each of the three has its own random stream, and an operation that does not apply at its time does nothing.
+
+use super::bursts::Bursts;
+use super::{BURST_MS, Cluster, Profile};
+use crate::defaults::is_default;
+use crate::rng::Rng;
+use crate::simfs::image::Policy;
+use serde::{Deserialize, Serialize};
+
+/// The swarm draws each kind of operations in one of this many runs.
+const SWARM_ONE_IN: u64 = 6;
+/// The names of further databases. Each costs every node a compiled schema.
+const DATABASES_MAX: u64 = 2;
+
+/// An operation and its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScheduledOperation {
+    /// Virtual milliseconds after the clients began.
+    pub at_ms: u64,
+    /// What happens.
+    pub operation: Operation,
+}
+
+/// What an operator does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Operation {
+    /// Changes the registry of databases. Changes are made in order, and each is retried until its outcome is known.
+    Database {
+        /// The number in its name.
+        name: u64,
+        /// The change.
+        change: DatabaseChange,
+    },
+    /// A session on one node writes to a further database, and reads it after each write.
+    Write {
+        /// The number in its name.
+        name: u64,
+        /// How many records.
+        records: u64,
+        /// Virtual milliseconds between two.
+        pause_ms: u64,
+    },
+    /// Backs the cluster up to a file, and restores that.
+    BackUp {
+        /// The machine that is asked.
+        node: u64,
+    },
+    /// Starts a continuous backup, unless one runs.
+    Follow {
+        /// Virtual milliseconds between two snapshots; 0 for a single one.
+        #[serde(default, skip_serializing_if = "is_default")]
+        snapshot_every_ms: u64,
+        /// It covers only the database `main`.
+        #[serde(default, skip_serializing_if = "is_default")]
+        only_main: bool,
+    },
+    /// The machine of the continuous backup crashes, and starts again.
+    CrashFollower {
+        /// Which unsynced changes survive, if the power fails too.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        power: Option<Policy>,
+        /// At the n-th change of its disk from now.
+        after_changes: u64,
+        /// Virtual milliseconds that it stays down.
+        down_ms: u64,
+    },
+    /// Records what the cluster holds. After healing, the continuous backup is restored to that point.
+    RecoveryPoint {
+        /// How long before the newest commit the point lies; 0 for that commit's version.
+        #[serde(default, skip_serializing_if = "is_default")]
+        back_micros: u64,
+    },
+    /// All machines begin with an older release, whatever the time of this operation.
+    OlderRelease {
+        /// Its feature level, unless the workload needs a higher one.
+        level: u8,
+    },
+    /// A machine is restarted with this release.
+    Upgrade {
+        /// Its number.
+        node: u64,
+        /// Its node is killed; otherwise it closes.
+        #[serde(default, skip_serializing_if = "is_default")]
+        kills: bool,
+        /// Virtual milliseconds that it stays down.
+        down_ms: u64,
+    },
+    /// Asks once for a feature that raises the level, which is refused while a member lacks it.
+    Use {
+        /// Which.
+        feature: Feature,
+    },
+}
+
+/// A change of the registry of databases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DatabaseChange {
+    /// Creates it, and applies its schema.
+    Create,
+    /// Hides it.
+    Drop,
+    /// Brings it back.
+    Undrop,
+    /// Deletes a dropped one for good.
+    Purge,
+}
+
+/// A feature that needs a level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Feature {
+    /// A quota of requests.
+    Quota,
+    /// A schema with `@ttl`, in a database of its own.
+    Expiry,
+    /// A quota of sessions.
+    SessionQuota,
+}
+
+impl Feature {
+    /// The level that docs/internals/wire.md gives it.
+    pub fn level(self) -> u8 {
+        match self {
+            Feature::Quota => 2,
+            Feature::Expiry => 3,
+            Feature::SessionQuota => 5,
+        }
+    }
+}
+
+/// The profile whose nodes and faults a run has: the profiles of operations borrow those of others.
+pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
+    let choices: &[Profile] = match profile {
+        Profile::Databases => &[Profile::Disk, Profile::Cluster, Profile::Cluster, Profile::Shards],
+        Profile::Backups => &[Profile::Crash, Profile::Cluster, Profile::Partition, Profile::Shards, Profile::Shards],
+        Profile::Upgrades => &[Profile::Cluster, Profile::Membership, Profile::Membership],
+        other => return other,
+    };
+    *Rng::stream(seed, "faults of operations").pick(choices)
+}
+
+/// The operations of a seed under the requested profile, in the order of their starts.
+pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, bursts: &Bursts) -> Vec<ScheduledOperation> {
+    // A forced recovery gives up commits, which the models of operations do not follow.
+    if cluster.is_some_and(|cluster| cluster.lost_majority.is_some()) {
+        return Vec::new();
+    }
+    let machines = cluster.map_or(1, |cluster| cluster.nodes + cluster.spares);
+    let burst_ms = BURST_MS[usize::from(cluster.is_none())];
+    let mut all = Vec::new();
+    let mut add = |kind: Profile, stream: &str, draw: fn(&mut Draft)| {
+        let mut draft = Draft { rng: Rng::stream(seed, stream), bursts, burst_ms, machines, operations: &mut all };
+        if profile == kind || (profile == Profile::Swarm && draft.rng.chance(1, SWARM_ONE_IN)) {
+            draw(&mut draft);
+        }
+    };
+    add(Profile::Databases, "databases", draw_databases);
+    add(Profile::Backups, "backups", draw_backups);
+    if profile == Profile::Backups && Rng::stream(seed, "databases in backups").chance(1, 3) {
+        add(Profile::Backups, "databases", draw_databases);
+    }
+    if cluster.is_some() {
+        add(Profile::Upgrades, "upgrades", draw_upgrades);
+    }
+    all.sort_by_key(|scheduled| scheduled.at_ms);
+    all
+}
+
+/// The operations of one kind, while they are drawn.
+struct Draft<'a> {
+    rng: Rng,
+    bursts: &'a Bursts,
+    burst_ms: u64,
+    machines: u64,
+    operations: &'a mut Vec<ScheduledOperation>,
+}
+
+impl Draft<'_> {
+    /// A time when faults are likely too.
+    fn moment_ms(&mut self) -> u64 {
+        self.bursts.moment_ms(self.burst_ms, &mut self.rng)
+    }
+
+    fn add(&mut self, at_ms: u64, operation: Operation) {
+        self.operations.push(ScheduledOperation { at_ms, operation });
+    }
+
+    /// Adds an operation at a drawn time.
+    fn scatter(&mut self, operation: Operation) {
+        let at_ms = self.moment_ms();
+        self.add(at_ms, operation);
+    }
+}
+
+fn draw_databases(draft: &mut Draft) {
+    use DatabaseChange::{Create, Drop, Purge, Undrop};
+    let lives: [&[DatabaseChange]; 5] = [
+        &[Create, Drop],
+        &[Create, Drop, Purge],
+        &[Create, Drop, Undrop, Drop, Purge],
+        &[Create, Drop, Create, Purge],
+        &[Create, Drop, Purge, Create],
+    ];
+    for name in 1..=DATABASES_MAX {
+        let life = *draft.rng.pick(&lives);
+        let mut times_ms: Vec<u64> = life[1..].iter().map(|_| draft.moment_ms()).collect();
+        times_ms.sort_unstable();
+        let mut shift_ms = 0;
+        for (change, at_ms) in life.iter().copied().zip([0].into_iter().chain(times_ms)) {
+            draft.add(at_ms + shift_ms, Operation::Database { name, change });
+            if matches!(change, Create | Undrop) {
+                // Long enough to last into the next change, now and then.
+                let (records, pause_ms) = (draft.rng.between(3, 12), draft.rng.spread(8, 1500));
+                draft.add(at_ms + shift_ms, Operation::Write { name, records, pause_ms });
+                shift_ms += 300;
+            }
+        }
+    }
+}
+
+fn draw_backups(draft: &mut Draft) {
+    let at_ms = if draft.rng.chance(3, 4) { 0 } else { draft.moment_ms() };
+    let snapshot_every_ms = if draft.rng.chance(1, 2) { draft.rng.between(2000, 20_000) } else { 0 };
+    let only_main = draft.rng.chance(1, 4);
+    draft.add(at_ms, Operation::Follow { snapshot_every_ms, only_main });
+    for _ in 0..draft.rng.between(0, 3) {
+        let power = draft.rng.chance(3, 4).then(|| *draft.rng.pick(&Policy::ALL));
+        let (after_changes, down_ms) = (draft.rng.spread(1, 8), draft.rng.spread(10, 8000));
+        draft.scatter(Operation::CrashFollower { power, after_changes, down_ms });
+    }
+    for _ in 0..draft.rng.between(2, 3) {
+        let back_micros = if draft.rng.chance(1, 2) { draft.rng.spread(1, 500_000) } else { 0 };
+        draft.scatter(Operation::RecoveryPoint { back_micros });
+    }
+    for _ in 0..draft.rng.between(0, 2) {
+        let node = draft.rng.between(1, draft.machines);
+        draft.scatter(Operation::BackUp { node });
+    }
+}
+
+fn draw_upgrades(draft: &mut Draft) {
+    let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
+    draft.add(0, Operation::OlderRelease { level });
+    let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::SessionQuota];
+    for node in 1..=draft.machines {
+        // The last machines are the spare ones. Healing upgrades those that are left.
+        if draft.rng.chance(1, if node == draft.machines { 2 } else { 10 }) {
+            continue;
+        }
+        // Early, so that the level rises while faults go on.
+        let at_ms = draft.moment_ms().min(draft.moment_ms()) / 2;
+        let (kills, down_ms) = (draft.rng.chance(1, 2), draft.rng.spread(10, 2000));
+        draft.add(at_ms, Operation::Upgrade { node, kills, down_ms });
+        let back_ms = at_ms + down_ms + draft.rng.spread(1, 2000);
+        draft.add(back_ms, Operation::Use { feature: Feature::SessionQuota });
+    }
+    for _ in 0..draft.rng.between(4, 10) {
+        let feature = *draft.rng.pick(&features);
+        draft.scatter(Operation::Use { feature });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::{Plan, RunOptions};
+
+    fn plans(profile: Profile) -> Vec<Plan> {
+        let options =
+            RunOptions { profile, workload: None, time_s: 10, mutants: Vec::new(), images: 0, black_box: false };
+        (0..60).map(|seed| Plan::draw(seed, &options)).collect()
+    }
+
+    #[test]
+    fn each_kind_is_in_every_run_of_its_profile_and_in_some_of_the_swarm() {
+        let swarm = plans(Profile::Swarm);
+        let check = |profile, is_of_kind: fn(Operation) -> bool| {
+            let has = |plan: &Plan| plan.operations.iter().any(|scheduled| is_of_kind(scheduled.operation));
+            assert!(swarm.iter().any(has) && !swarm.iter().all(has), "{profile:?}");
+            for plan in plans(profile) {
+                assert!(has(&plan), "{profile:?} {}", plan.seed);
+                assert_eq!(Plan::parse(&plan.print()).unwrap().operations, plan.operations);
+            }
+        };
+        check(Profile::Databases, |operation| matches!(operation, Operation::Database { .. }));
+        check(Profile::Backups, |operation| matches!(operation, Operation::Follow { .. }));
+        check(Profile::Upgrades, |operation| matches!(operation, Operation::OlderRelease { .. }));
+        assert!(plans(Profile::Cluster).iter().all(|plan| plan.operations.is_empty()));
+    }
+}
