@@ -118,6 +118,14 @@ impl ClientNetwork {
         fate
     }
 
+    /// As [`ClientNetwork::fate`], drawn from the caller's stream, so that other calls do not shift it.
+    pub fn fate_from(&mut self, rng: &mut Rng, client: u64, index: usize) -> CallFate {
+        std::mem::swap(&mut self.rng, rng);
+        let fate = self.fate(client, index);
+        std::mem::swap(&mut self.rng, rng);
+        fate
+    }
+
     fn draw(&mut self) -> CallFate {
         let Calls { requests_lost, answers_lost, late, doubled, late_ms_max } = self.calls;
         if requests_lost + answers_lost + late + doubled == 0 {

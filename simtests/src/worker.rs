@@ -82,7 +82,10 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     let ended = simulate(plan.clone(), base.clone(), shared.clone());
     let _ = std::fs::remove_dir_all(&base);
     let (hash, events) = trace::digest();
-    let stats = STATS.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default();
+    let mut stats = STATS.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default();
+    let application = shared.application().map(|run| run.record());
+    stats.acknowledged +=
+        application.iter().flat_map(|record| &record.operations).map(|each| each.succeeded).sum::<u64>();
     let (virtual_ms, result) = match ended {
         Ok((virtual_ms, result)) => (virtual_ms, result),
         Err(()) => {
@@ -109,7 +112,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
         last: if passed { Vec::new() } else { trace::last() },
         marks: runtime::marks().into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
         mutants: runtime::reached(),
-        application: None,
+        application,
     }
 }
 

@@ -1,11 +1,19 @@
 //! Simulation of a user's application, given as GraphQL files: see docs/internals/simulation.md.
 
+#[cfg(madsim)]
+mod check;
 pub mod file;
 pub mod init;
 mod plan;
+mod planner;
 pub mod record;
+#[cfg(madsim)]
+mod run;
 pub mod values;
 
 pub use file::Source;
 pub use plan::{ApplicationPlan, Migration, PlannedFlow, TIME_S, TIME_S_MAX};
+pub use planner::{Application, Loaded};
 pub use record::{Blame, Finding, Record};
+#[cfg(madsim)]
+pub use run::Run;

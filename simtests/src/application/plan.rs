@@ -5,6 +5,7 @@
 use super::file::Source;
 use crate::defaults::is_default;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The default length of an application's run, in virtual seconds.
 pub const TIME_S: u64 = 30;
@@ -49,4 +50,11 @@ pub struct PlannedFlow {
     pub pause_micros: u64,
     /// Seeds its values, its choice of nodes and the fates of its calls.
     pub stream: u64,
+}
+
+impl ApplicationPlan {
+    /// The numbers of the clients that have a flow.
+    pub fn clients(&self) -> BTreeSet<u64> {
+        self.flows.iter().map(|flow| flow.client).collect()
+    }
 }

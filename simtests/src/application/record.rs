@@ -211,6 +211,13 @@ pub enum Blame {
     Vivarium,
 }
 
+impl Outcome {
+    /// The version of a success.
+    pub fn version(&self) -> Option<u64> {
+        if let Outcome::Succeeded { version } = self { Some(*version) } else { None }
+    }
+}
+
 impl Blame {
     /// Whose fault the findings of a checker are.
     pub fn of(checker: &str) -> Blame {

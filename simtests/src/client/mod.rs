@@ -10,6 +10,7 @@ mod subscriber;
 pub use epilogue::{AGE_MICROS, Epilogue};
 
 use crate::answer;
+use crate::application::Run;
 use crate::audit::Answered;
 use crate::check::{Violation, muted_checkers};
 use crate::client_network::{CallFate, ClientNetwork};
@@ -58,6 +59,7 @@ struct Inner {
     /// Wall clocks jump, so a snapshot may expire between two calls.
     snapshots_age: bool,
     subscribers: Subscribers,
+    application: Option<Run>,
 }
 
 impl Shared {
@@ -114,7 +116,7 @@ impl Shared {
     }
 
     /// Lets a request proceed, whether or not its client still waits.
-    fn detach(&self, way: impl Future<Output = ()> + Send + 'static) {
+    pub fn detach(&self, way: impl Future<Output = ()> + Send + 'static) {
         self.inner().detached_requests += 1;
         let shared = self.clone();
         madsim::task::spawn(async move {
@@ -126,6 +128,21 @@ impl Shared {
     /// Clients that have done all their steps.
     pub fn finished(&self) -> usize {
         self.inner().finished
+    }
+
+    /// Notes that a client has done all its steps.
+    pub fn note_finished(&self) {
+        self.inner().finished += 1;
+    }
+
+    /// Notes that the run is an application's.
+    pub fn set_application(&self, run: Run) {
+        self.inner().application = Some(run);
+    }
+
+    /// The run of the plan's application, once it has begun.
+    pub fn application(&self) -> Option<Run> {
+        self.inner().application.clone()
     }
 
     /// A violation that a client found.
@@ -213,7 +230,7 @@ impl Client {
                 }
             }
         }
-        self.shared.inner().finished += 1;
+        self.shared.note_finished();
     }
 
     /// A second instance of the same client, possibly at another node.
@@ -285,7 +302,15 @@ impl Client {
         });
     }
 
-    async fn connect(&mut self) -> (usize, NodeHandle) {
+    /// Switches to a random node, possibly the same.
+    pub fn move_on(&mut self) {
+        if let Some(client_policy) = &mut self.client_policy {
+            client_policy.move_on();
+        }
+    }
+
+    /// Waits for a node that serves, and returns it with the index of its machine.
+    pub async fn connect(&mut self) -> (usize, NodeHandle) {
         let mut delay = RECONNECT_DELAY;
         loop {
             let at = self.client_policy.as_mut().map_or(0, ClientPolicy::choose);
@@ -295,9 +320,7 @@ impl Client {
                 _ => sleep(delay).await,
             }
             delay = (delay * 2).min(RECONNECT_DELAY_MAX);
-            if let Some(client_policy) = &mut self.client_policy {
-                client_policy.move_on();
-            }
+            self.move_on();
         }
     }
 }

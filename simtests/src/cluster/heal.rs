@@ -107,8 +107,8 @@ impl Cluster {
     }
 
     pub(super) async fn finish_workload(&mut self) -> Result<(), Violation> {
-        let since = now();
-        while self.shared.finished() < self.plan.clients.len() || self.shared.detached_requests() > 0 {
+        let (since, clients) = (now(), self.plan.client_count());
+        while self.shared.finished() < clients || self.shared.detached_requests() > 0 {
             self.poll()?;
             if now() - since > HANG_TIMEOUT {
                 return Err(Violation::new("liveness", "hangs", "the clients do not finish"));
@@ -120,6 +120,9 @@ impl Cluster {
 
     /// Each of these nodes answers reads and writes.
     pub(super) async fn probe(&mut self, phase: &str, these: &BTreeSet<usize>) -> Result<(), Violation> {
+        if self.plan.application.is_some() {
+            return self.probe_nodes(these).await;
+        }
         let workload = self.plan.knobs.workload;
         // What was added once cannot be added again.
         let fresh = PROBES * self.slots.len() * usize::from(phase == "core");

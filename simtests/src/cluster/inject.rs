@@ -35,7 +35,7 @@ impl Cluster {
         let mut schedule = schedule.collect::<Vec<_>>().into_iter().peekable();
         let time = Duration::from_secs(self.plan.time_s);
         let time_max = if time.is_zero() { SAFETY_TIME_MAX } else { time };
-        let mut lost = self.cluster.lost_majority.clone();
+        let (mut lost, clients) = (self.cluster.lost_majority.clone(), self.plan.client_count());
         while now() - begun < time_max || lost.is_some() {
             self.poll()?;
             if let Some(lost) = lost.take_if(|lost| now() - begun >= Duration::from_millis(lost.at_ms)) {
@@ -45,7 +45,9 @@ impl Cluster {
                 self.begin(&scheduled).await?;
             }
             let quiet = schedule.peek().is_none() && self.heal_steps.is_empty() && lost.is_none();
-            if time.is_zero() && quiet && self.shared.finished() == self.plan.clients.len() {
+            // An application's run has no use for idle time.
+            let may_end = time.is_zero() || self.plan.application.is_some();
+            if may_end && quiet && self.shared.finished() == clients {
                 break;
             }
             sleep(POLL_INTERVAL).await;

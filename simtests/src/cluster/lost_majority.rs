@@ -78,6 +78,9 @@ impl Cluster {
         let found = self.shared.with_history(|history| oracles::black_box_violations(history));
         found.into_iter().try_for_each(|violation| muted_checkers::unless_muted(Err(violation)).map(|_| ()))?;
         let given_up = self.shared.with_history(|history| history.give_up_after(kept));
+        if let Some(application) = self.shared.application() {
+            application.give_up_after(kept);
+        }
         trace::event("nemesis", &format!("kept up to version {kept}; {given_up} commits are given up"), &[]);
         if given_up > 0 {
             sometimes("acknowledged commits are lost with their majority");

@@ -1,6 +1,7 @@
 //! A cluster run: set-up, faults under load, healing, liveness checks, audits and crash images.
 
 mod abandoned_schema_change;
+mod application;
 mod audit;
 mod epilogue;
 mod heal;
@@ -134,7 +135,10 @@ pub async fn run(
         set_up_at: 0,
         stats: RunStats::default(),
     };
-    let result = run.run(&simulator).await;
+    let result = match run.plan.application.clone() {
+        Some(application) => run.run_application(&application, &base).await,
+        None => run.run(&simulator).await,
+    };
     *stats = run.stats();
     result
 }

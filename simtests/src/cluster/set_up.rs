@@ -23,10 +23,14 @@ impl Cluster {
         self.slots[0].start(Start::Founder { address: address.clone() })?;
         let first = self.until_up(0).await?;
         let token = first.token.clone().ok_or_else(|| Violation::new("harness", "token", "there is none"))?;
-        let declared = first.declare().await;
-        declared
-            .ok_or_else(|| Violation::new("liveness", "hangs", "the schema is not declared in time"))?
-            .map_err(|error| Violation::new("liveness", "no-schema", error))?;
+        match self.shared.application() {
+            Some(application) => application.set_up(&first).await?,
+            None => first
+                .declare()
+                .await
+                .ok_or_else(|| Violation::new("liveness", "hangs", "the schema is not declared in time"))?
+                .map_err(|error| Violation::new("liveness", "no-schema", error))?,
+        }
         self.install_older_release(&first).await?;
         self.members.insert(0);
         self.membership.token = Some(token.clone());

@@ -310,6 +310,11 @@ impl Plan {
         }
     }
 
+    /// The number of its clients, or of those of its application.
+    pub fn client_count(&self) -> usize {
+        self.application.as_ref().map_or(self.clients.len(), |application| application.clients().len())
+    }
+
     /// True if the versions in responses are discarded. Those of some workloads have none.
     pub fn forgets_versions(&self) -> bool {
         self.black_box || !self.knobs.workload.iter().any(Workload::has_versions)

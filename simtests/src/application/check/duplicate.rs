@@ -1,0 +1,65 @@
+//! The checker `duplicate`: one step committed twice, and the second commit changed data.
+//!
+//! It does not count that the second commit restored what the first had written, or met what others wrote in between:
+//! then it acted as the step would have, had it come only once and late. Nor does `@updatedAt` count.
+
+use super::past::{Past, unreadable};
+use crate::application::record::Finding;
+use crate::application::run::Log;
+use crate::check::Violation;
+use std::collections::BTreeMap;
+use vivarium_schema::catalog::{Collection, Field};
+use vivarium_storage::runtime::sometimes;
+use vivarium_storage::{Cell, Document, DocumentId, Space, Version, key};
+
+/// The first duplicate of each operation.
+pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Violation> {
+    let (mut findings, mut earlier) = (BTreeMap::new(), BTreeMap::new());
+    for (commit, step) in past.step_commits() {
+        let place = log.steps[step].place;
+        let Some(first) = earlier.insert(step, commit.version).filter(|_| !findings.contains_key(&place)) else {
+            continue;
+        };
+        sometimes("a step of an application commits twice");
+        if let Some(change) = change(past, log, (first, commit.version)).await? {
+            let message = format!("it committed twice, and the second commit {change}");
+            findings.insert(place, log.finding("duplicate", step, message));
+        }
+    }
+    Ok(findings.into_values().collect())
+}
+
+/// What the second of two commits did that the first had not done already.
+async fn change(past: &Past<'_>, log: &Log, (first, second): (u64, u64)) -> Result<Option<String>, Violation> {
+    for collection in &log.workload.catalog.collections {
+        let mut transaction = past.begin(second).await?;
+        let page = transaction.changes(past.database.id(), collection.id, Version(second - 1), 1).await;
+        for change in page.map_err(unreadable)?.commits.into_iter().flat_map(|commit| commit.changes) {
+            let mut cells = [None, None, None];
+            for (cell, version) in cells.iter_mut().zip([first, second - 1, second]) {
+                *cell = stored(past, collection, change.id, version).await?;
+            }
+            if let Some(change) = difference(collection, first, &cells) {
+                return Ok(Some(change));
+            }
+        }
+    }
+    Ok(None)
+}
+
+async fn stored(past: &Past<'_>, of: &Collection, id: DocumentId, version: u64) -> Result<Option<Cell>, Violation> {
+    let keys = [key::document(past.database.id(), of.id, id)];
+    Ok(past.begin(version).await?.get_many(Space::Document, &keys).await.map_err(unreadable)?.pop().flatten())
+}
+
+/// Compares a record after the first commit, before the second, and after it.
+fn difference(collection: &Collection, first: u64, [once, before, twice]: &[Option<Cell>; 3]) -> Option<String> {
+    let name = &collection.name;
+    let Some(before) = before else { return Some(format!("created another {name}")) };
+    let once = once.as_ref().filter(|once| once.version.0 == first || once.version == before.version)?;
+    let Some(twice) = twice else { return Some(format!("deleted another {name}")) };
+    let value = |cell: &Cell, field: &Field| Document::trusted(&cell.value).field(field.id).to_value();
+    let differs = |field: &&Field| [once, before].iter().all(|cell| value(cell, field) != value(twice, field));
+    let field = collection.fields.iter().filter(|field| !field.updated_at).find(differs)?;
+    Some(format!("changed {name}.{} again", field.name))
+}

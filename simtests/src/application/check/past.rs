@@ -1,0 +1,153 @@
+//! The past of a run: which requests committed, in which order, and what a query answered at any version.
+
+use super::buckets::BucketReads;
+use crate::application::record::Outcome;
+use crate::application::run::{Log, data_of, outcome_of};
+use crate::check::Violation;
+use crate::trace;
+use madsim::time::sleep;
+use serde_json::Value;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Transaction};
+use vivarium_schema::database::WitnessedCommit;
+use vivarium_schema::{Database, Request, Response, Session};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{Runtime, now};
+
+/// A healed node begins a transaction within this time.
+const BEGIN_TIME_MAX: Duration = Duration::from_secs(30);
+/// Attempts of a read. One fails while its node reopens, which it does when it meets a rotten table.
+const ATTEMPTS_MAX: usize = 20;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// A database whose clients have finished.
+pub(super) struct Past<'d> {
+    pub(super) database: &'d Database,
+    /// Those of the setup and of the steps, by version.
+    pub(super) commits: Vec<Commit>,
+    /// The newest version that is checked.
+    pub(super) last_version: u64,
+    pub(super) buckets: BucketReads,
+}
+
+/// A request that committed.
+#[derive(Clone)]
+pub(super) struct Commit {
+    pub(super) version: u64,
+    /// None for the setup.
+    pub(super) step: Option<usize>,
+    /// When, as nearly as the leader's clock and the client's tell.
+    pub(super) micros: u64,
+    pub(super) request: Arc<Request>,
+    pub(super) session: Session,
+    pub(super) witnessed: WitnessedCommit,
+}
+
+/// What a query answers at a version.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Answer {
+    Data(Value),
+    Refused {
+        code: String,
+        message: String,
+    },
+    /// It has no past, or the node could not tell.
+    Unknown,
+}
+
+impl<'d> Past<'d> {
+    /// Finds the commits, and notes them in the attempts of the log.
+    pub(super) async fn new(database: &'d Database, log: &mut Log) -> Result<Past<'d>, Violation> {
+        let last_version = newest_version(database).await?;
+        let epoch = Runtime::seeded(0).now_micros() - trace::micros();
+        let commit_of = |request: &Arc<Request>, session: &Session, step| {
+            let witnessed = database.commit_of(request).map_err(unreadable)?;
+            let commit = witnessed.and_then(|witnessed| {
+                let version = witnessed.response.version?.0;
+                let (micros, request, session) = (version.saturating_sub(epoch), request.clone(), session.clone());
+                Some(Commit { version, step, micros, request, session, witnessed })
+            });
+            Ok::<_, Violation>(commit.filter(|commit| commit.version <= last_version))
+        };
+        let mut commits = Vec::new();
+        for request in &log.setup {
+            commits.extend(commit_of(request, &Session::admin(), None)?);
+        }
+        for (index, step) in log.steps.iter_mut().enumerate() {
+            for (call, attempt) in step.calls.iter().zip(&mut step.record.attempts) {
+                let Some(commit) = commit_of(&call.request, &step.session, Some(index))? else { continue };
+                attempt.committed = Some(commit.version);
+                let latest = attempt.outcome.version().map_or(u64::MAX, |_| attempt.ended_micros);
+                commits.push(Commit { micros: commit.micros.clamp(attempt.begun_micros, latest), ..commit });
+            }
+        }
+        commits.sort_by_key(|commit| commit.version);
+        Ok(Past { database, commits, last_version, buckets: BucketReads::default() })
+    }
+
+    /// The commits of steps, each with its step.
+    pub(super) fn step_commits(&self) -> impl DoubleEndedIterator<Item = (&Commit, usize)> {
+        self.commits.iter().filter_map(|commit| Some((commit, commit.step?)))
+    }
+
+    pub(super) async fn answer(&self, version: u64, request: &Request, session: &Session) -> Result<Answer, Violation> {
+        let mut attempts = 0;
+        loop {
+            let Some(response) = self.database.execute_at(Version(version), request, session).await else {
+                return Ok(self.buckets.answer(version, request, session));
+            };
+            match Answer::of(&response) {
+                Answer::Unknown => {}
+                Answer::Refused { code, .. } if code == "TRANSACTION_CONFLICT" => {}
+                answer => return Ok(answer),
+            }
+            attempts += 1;
+            if attempts == ATTEMPTS_MAX {
+                let body = String::from_utf8_lossy(&response.body);
+                return Err(unreadable(format!("{} at version {version}: {body}", request.query)));
+            }
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// A transaction that reads `version`.
+    pub(super) async fn begin(&self, version: u64) -> Result<Transaction, Violation> {
+        let begun = self.database.node().begin(Consistency::At(Version(version)), now() + BEGIN_TIME_MAX).await;
+        let mut transaction = begun.map_err(unreadable)?;
+        transaction.read_only();
+        Ok(transaction)
+    }
+}
+
+/// A version that is no older than any acknowledged commit.
+pub async fn newest_version(database: &Database) -> Result<u64, Violation> {
+    let begun = database.node().begin(Consistency::Strong, now() + BEGIN_TIME_MAX).await;
+    Ok(begun.map_err(unreadable)?.version().0)
+}
+
+/// A read that a healed cluster must answer has failed.
+pub(super) fn unreadable(error: impl Debug) -> Violation {
+    Violation::new("recovery", "unreadable", format!("a read of the past fails: {error:?}"))
+}
+
+impl Answer {
+    pub(super) fn of(response: &Response) -> Answer {
+        match outcome_of(response) {
+            (Outcome::Succeeded { .. }, body) => Answer::Data(data_of(body)),
+            (Outcome::Refused { code, message }, _) => Answer::Refused { code, message },
+            (Outcome::Unknown { .. } | Outcome::Skipped, _) => Answer::Unknown,
+        }
+    }
+}
+
+impl std::fmt::Display for Answer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Answer::Data(data) => write!(f, "{data}"),
+            Answer::Refused { code, message } => write!(f, "{code}: {message}"),
+            Answer::Unknown => f.write_str("unknown"),
+        }
+    }
+}

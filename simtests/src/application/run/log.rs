@@ -1,0 +1,202 @@
+//! All that the clients of an application sent and received, and what the checkers make of it.
+
+use crate::application::file::{self, Caller, ME, Operation, Step, Variables};
+use crate::application::plan::ApplicationPlan;
+use crate::application::record::{
+    APPLICATION_CHECKERS, Blame, Finding, InvariantRecord, MigrationRecord, OperationCounts, Outcome, Record,
+    StepRecord,
+};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use vivarium_schema::auth::ViewAs;
+use vivarium_schema::{Request, ResumeToken, Session};
+
+/// The log of one run.
+#[derive(Clone)]
+pub struct Log {
+    pub plan: Arc<ApplicationPlan>,
+    pub workload: Arc<file::Application>,
+    /// The mutations of the setup, including those that create users.
+    pub setup: Vec<Arc<Request>>,
+    /// The ids of the users of each caller.
+    pub users: BTreeMap<Caller, Vec<String>>,
+    /// The newest version after the setup.
+    pub first_version: u64,
+    pub began_micros: u64,
+    pub steps: Vec<LoggedStep>,
+    pub migration: Option<MigrationRecord>,
+    /// A forced recovery took place, so answers may rest on commits that are gone.
+    pub has_lost_commits: bool,
+    pub invariants: Vec<InvariantRecord>,
+    pub findings: Vec<Finding>,
+}
+
+/// A step that a client reached.
+#[derive(Clone)]
+pub struct LoggedStep {
+    pub record: StepRecord,
+    /// The index of its flow in the workload, and its own in that flow.
+    pub place: (usize, usize),
+    pub session: Session,
+    /// One for each attempt of the record.
+    pub calls: Vec<Call>,
+}
+
+/// What the record leaves out of an attempt.
+#[derive(Clone)]
+pub struct Call {
+    pub request: Arc<Request>,
+    /// The `data` that the client received.
+    pub data: Value,
+    /// Where a change stream resumes after this message.
+    pub token: Option<ResumeToken>,
+}
+
+/// A caller with one of its users.
+#[derive(Clone)]
+pub struct Sender {
+    /// As in [`StepRecord::caller`].
+    pub name: String,
+    pub session: Session,
+    /// The values that a flow begins with.
+    pub scope: Variables,
+}
+
+impl Log {
+    pub fn new(plan: Arc<ApplicationPlan>, workload: Arc<file::Application>) -> Log {
+        let invariant = |invariant: &file::Invariant| InvariantRecord {
+            name: invariant.operation.name.clone(),
+            location: location(&invariant.operation),
+            ..InvariantRecord::default()
+        };
+        Log {
+            invariants: workload.invariants.iter().map(invariant).collect(),
+            plan,
+            workload,
+            setup: Vec::new(),
+            users: BTreeMap::new(),
+            first_version: 0,
+            began_micros: 0,
+            steps: Vec::new(),
+            migration: None,
+            has_lost_commits: false,
+            findings: Vec::new(),
+        }
+    }
+
+    /// The caller as each of its users; at least one, once the setup is done.
+    pub fn senders(&self, caller: &Caller) -> Vec<Sender> {
+        let with_roles = |roles: BTreeSet<String>| Session::admin().view_as(ViewAs::Roles(roles));
+        let session = match caller {
+            Caller::Admin => Session::admin(),
+            Caller::Public => with_roles(BTreeSet::new()),
+            Caller::Key(role) => with_roles([role.clone()].into()),
+            Caller::User(_) => {
+                let user = |(index, id): (usize, &String)| Sender {
+                    name: format!("{caller} {}", index + 1),
+                    session: Session::admin().view_as(ViewAs::User(id.clone())),
+                    scope: Variables::from_iter([(ME.to_owned(), id.as_str().into())]),
+                };
+                return self.users.get(caller).into_iter().flatten().enumerate().map(user).collect();
+            }
+        };
+        vec![Sender { name: caller.to_string(), session, scope: Variables::new() }]
+    }
+
+    /// The declaration of a logged step.
+    pub fn declared(&self, step: usize) -> &Step {
+        let (flow, step) = self.steps[step].place;
+        &self.workload.flows[flow].steps[step]
+    }
+
+    /// A finding at a step, about its operation.
+    pub fn finding(&self, checker: &str, step: usize, message: String) -> Finding {
+        Finding { step: Some(step), ..Finding::about(checker, &self.declared(step).operation, message) }
+    }
+
+    /// Revokes the answers that are newer than `kept`.
+    pub fn give_up_after(&mut self, kept: u64) {
+        self.has_lost_commits = true;
+        for StepRecord { outcome, attempts, .. } in self.steps.iter_mut().map(|step| &mut step.record) {
+            for outcome in attempts.iter_mut().map(|attempt| &mut attempt.outcome).chain([outcome]) {
+                if outcome.version().is_some_and(|version| version > kept) {
+                    *outcome = Outcome::Unknown { reason: "only the lost majority knew it".to_owned() };
+                }
+            }
+        }
+    }
+
+    /// The first finding of each checker and subject: Vivarium's, then bad input, then the application's.
+    pub fn ranked_findings(&self) -> Vec<Finding> {
+        let mut seen = BTreeSet::new();
+        let first = self.findings.iter().filter(|finding| seen.insert((&finding.checker, &finding.subject)));
+        let mut findings: Vec<Finding> = first.cloned().collect();
+        for finding in &mut findings {
+            let names = [finding.checker.clone(), format!("{}:{}", finding.checker, finding.subject)];
+            finding.is_allowed = Blame::of(&finding.checker) == Blame::Application
+                && self.plan.allow.iter().any(|allowed| names.contains(allowed));
+        }
+        findings.sort_by_key(|finding| {
+            let is_input = Blame::of(&finding.checker) == Blame::Input;
+            (APPLICATION_CHECKERS.iter().position(|checker| *checker == finding.checker), is_input)
+        });
+        findings
+    }
+
+    pub fn record(&self) -> Record {
+        let places = self.workload.flows.iter().enumerate();
+        let places = places.flat_map(|(index, flow)| (0..flow.steps.len()).map(move |step| (index, step)));
+        Record {
+            began_micros: self.began_micros,
+            operations: places.map(|place| self.counts(place)).collect(),
+            steps: self.steps.iter().map(|step| step.record.clone()).collect(),
+            invariants: self.invariants.clone(),
+            migration: self.migration.clone(),
+            findings: self.ranked_findings(),
+        }
+    }
+
+    fn counts(&self, place: (usize, usize)) -> OperationCounts {
+        let flow = &self.workload.flows[place.0];
+        let operation = &flow.steps[place.1].operation;
+        let (name, flow) = (operation.name.clone(), flow.name.clone());
+        let mut counts = OperationCounts { name, flow, location: location(operation), ..OperationCounts::default() };
+        for step in self.steps.iter().filter(|step| step.place == place) {
+            match &step.record.outcome {
+                Outcome::Succeeded { .. } => counts.succeeded += 1,
+                Outcome::Skipped => counts.skipped += 1,
+                Outcome::Refused { code, message } => {
+                    let refusals = counts.refusals.entry(code.clone()).or_default();
+                    refusals.count += 1;
+                    if refusals.count == 1 {
+                        refusals.message = message.clone();
+                    }
+                }
+                Outcome::Unknown { .. } => {}
+            }
+        }
+        counts
+    }
+}
+
+impl LoggedStep {
+    /// The attempts that were answered without an error, each with its version.
+    pub fn answers(&self) -> impl Iterator<Item = (&Call, u64)> {
+        let attempts = self.calls.iter().zip(&self.record.attempts);
+        attempts.filter_map(|(call, attempt)| Some((call, attempt.outcome.version()?)))
+    }
+}
+
+impl Finding {
+    /// A finding about an operation, at no step.
+    pub(in crate::application) fn about(checker: &str, operation: &Operation, message: String) -> Finding {
+        let (checker, subject, location) = (checker.to_owned(), operation.name.clone(), location(operation));
+        Finding { checker, subject, location, message, step: None, related: Vec::new(), is_allowed: false }
+    }
+}
+
+/// Where an operation is declared, as `file:line`.
+pub fn location(operation: &Operation) -> String {
+    format!("{}:{}", operation.position.file, operation.position.line)
+}

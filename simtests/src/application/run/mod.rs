@@ -1,0 +1,109 @@
+//! An application's run: its setup, its clients and its migration, which all write to one [`Log`].
+//!
+//! Every mutation is sent under an idempotency key and with a witness, so that its commit can be found afterwards.
+
+mod client;
+mod log;
+mod migration;
+mod network;
+mod setup;
+mod subscriber;
+
+pub(super) use log::{Call, Log, LoggedStep, Sender, location};
+pub(super) use network::{data_of, outcome_of};
+pub(super) use setup::input;
+
+use super::plan::ApplicationPlan;
+use super::planner::flow_named;
+use super::record::{INPUT, Record};
+use super::values::Values;
+use super::{check, file};
+use crate::check::Violation;
+use crate::client::Shared;
+use crate::node::NodeHandle;
+use crate::trace;
+use client::Client;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// One run. Cheap to clone.
+#[derive(Clone)]
+pub struct Run {
+    plan: Arc<ApplicationPlan>,
+    workload: Arc<file::Application>,
+    /// The SDL of the plan's migration.
+    next_schema: Option<Arc<str>>,
+    values: Arc<Mutex<Values>>,
+    log: Arc<Mutex<Log>>,
+    seed: u64,
+}
+
+impl Run {
+    /// Parses the plan's files. From now on, nodes drop no versions.
+    ///
+    /// # Errors
+    /// The files are invalid, or lack a flow of the plan.
+    pub fn new(plan: &ApplicationPlan, seed: u64) -> Result<Run, Violation> {
+        let invalid = |message: String| Violation::new(INPUT, "files", message);
+        let workload = Arc::new(file::Application::parse(&plan.files).map_err(|errors| invalid(errors.to_string()))?);
+        let next_schema = plan.migration.as_ref().map(|migration| workload.migration(&migration.schema)).transpose();
+        let next_schema = next_schema.map_err(|errors| invalid(errors.to_string()))?.map(Arc::from);
+        plan.flows.iter().try_for_each(|flow| flow_named(&workload, &flow.name).map(drop)).map_err(invalid)?;
+        vivarium_consensus::KEEPS_ALL_VERSIONS.store(true, Ordering::Relaxed);
+        let values = Arc::new(Mutex::new(Values::new(&workload, seed)));
+        let plan = Arc::new(plan.clone());
+        let log = Arc::new(Mutex::new(Log::new(plan.clone(), workload.clone())));
+        Ok(Run { plan, workload, next_schema, values, log, seed })
+    }
+
+    /// Starts the clients of `machines` machines, and the migration.
+    pub fn start(&self, shared: &Shared, machines: u64) {
+        self.log().began_micros = trace::micros();
+        for number in self.plan.clients() {
+            madsim::task::spawn(Client::new(self.clone(), shared.clone(), number, machines).run());
+        }
+        if self.plan.migration.is_some() {
+            madsim::task::spawn(self.clone().migrate_on_time(shared.clone(), machines));
+        }
+    }
+
+    /// Notes that a forced recovery has kept only the commits up to `kept`.
+    pub fn give_up_after(&self, kept: u64) {
+        self.log().give_up_after(kept);
+    }
+
+    /// Runs the checkers on a node of the healed cluster. The replay keeps its data in `dir`.
+    ///
+    /// # Errors
+    /// The node does not answer. Findings are not errors: see [`Run::verdict`].
+    pub async fn check(&self, handle: &NodeHandle, dir: PathBuf) -> Result<(), Violation> {
+        let log = self.log().clone();
+        let checked = handle.run(|databases| async move { check::all(databases.main(), log, &dir).await }).await;
+        *self.log() = checked.ok_or_else(|| Violation::new("liveness", "down", "the node went down"))??;
+        Ok(())
+    }
+
+    /// The gravest finding that is not allowed.
+    ///
+    /// # Errors
+    /// That finding.
+    pub fn verdict(&self) -> Result<(), Violation> {
+        let findings = self.log().ranked_findings();
+        let mut violations = findings.iter().filter(|finding| !finding.is_allowed).map(super::Finding::violation);
+        violations.find(|violation| !crate::check::muted_checkers::note(violation)).map_or(Ok(()), Err)
+    }
+
+    /// What was recorded so far.
+    pub fn record(&self) -> Record {
+        self.log().record()
+    }
+
+    fn log(&self) -> MutexGuard<'_, Log> {
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn values(&self) -> MutexGuard<'_, Values> {
+        self.values.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,100 @@
+//! What precedes the faults: the schema, `@setup`, the users, and a first look at the invariants.
+
+use super::{Run, data_of, outcome_of};
+use crate::application::check;
+use crate::application::file::{Error, Operation, Users, Variables};
+use crate::application::record::{INPUT, Outcome};
+use crate::check::Violation;
+use crate::node::NodeHandle;
+use crate::rng::Rng;
+use serde_json::Value;
+use std::sync::Arc;
+use vivarium_schema::database::ApplyOptions;
+use vivarium_schema::{Database, OperationKind, Request, Session};
+
+/// The users that a caller gets if the setup made none.
+const USERS: usize = 3;
+
+impl Run {
+    /// Prepares the database of a cluster that has only this node so far.
+    ///
+    /// # Errors
+    /// A setup that fails, or an invariant that does not hold after it.
+    pub async fn set_up(&self, handle: &NodeHandle) -> Result<(), Violation> {
+        let run = self.clone();
+        let done = handle.run(|databases| async move { run.prepare(databases.main()).await }).await;
+        done.ok_or_else(|| Violation::new("liveness", "down", "the node went down during the setup"))?
+    }
+
+    async fn prepare(&self, database: &Database) -> Result<(), Violation> {
+        let applied = database.apply_schema(&self.workload.schema, ApplyOptions::default()).await;
+        applied.map_err(|error| Violation::new(INPUT, "schema", format!("The schema is refused: {error}")))?;
+        let rng = &mut Rng::stream(self.seed, "setup");
+        for setup in &self.workload.setup {
+            for _ in 0..setup.times {
+                self.execute(database, &setup.operation, rng).await?;
+            }
+        }
+        for users in &self.workload.users {
+            let mut ids = Users::ids(&self.execute(database, &users.list, rng).await?);
+            if ids.is_empty() {
+                for _ in 0..USERS {
+                    self.execute(database, &users.create, rng).await?;
+                }
+                ids = Users::ids(&self.execute(database, &users.list, rng).await?);
+            }
+            if ids.is_empty() {
+                let message = format!("No user has the role \"{}\": create some with @setup.", users.caller);
+                return Err(input(&users.list, &message));
+            }
+            self.log().users.insert(users.caller.clone(), ids);
+        }
+        for survey in &self.workload.surveys {
+            self.execute(database, survey, rng).await?;
+        }
+        let version = check::newest_version(database).await?;
+        self.log().first_version = version;
+        let log = self.log().clone();
+        check::first_state(database, &log).await
+    }
+
+    /// Runs an operation as an admin, and returns its data.
+    async fn execute(&self, database: &Database, operation: &Operation, rng: &mut Rng) -> Result<Value, Violation> {
+        let mut scope = Variables::new();
+        let variables = self.values().bind(operation, &mut scope, rng);
+        let variables = variables.ok_or_else(|| input(operation, "A variable of this setup has no value."))?;
+        let variables = Value::Object(variables).to_string();
+        let mut request = Request { query: operation.text.clone(), ..Request::default() };
+        request.variables = Some(variables.clone());
+        if operation.kind == OperationKind::Mutation {
+            request.idempotency_key = Some(format!("setup-{}", self.log().setup.len()));
+            request.witness = Some(Arc::default());
+        }
+        let request = Arc::new(request);
+        self.log().setup.extend(request.witness.as_ref().map(|_| request.clone()));
+        let response = database.execute(request, &Session::admin()).await;
+        let (outcome, body) = outcome_of(&response);
+        let reason = match outcome {
+            Outcome::Refused { code, message } => format!("{code}: {message}"),
+            Outcome::Unknown { reason } => return Err(Violation::new("liveness", "no-answer", reason)),
+            Outcome::Succeeded { .. } | Outcome::Skipped => {
+                self.values().learn(operation, &scope, &body);
+                return Ok(data_of(body));
+            }
+        };
+        let with = if scope.is_empty() { String::new() } else { format!(" with {variables}") };
+        let mut users = self.workload.users.iter();
+        Err(match users.find(|users| std::ptr::eq(&users.create, operation)) {
+            Some(Users { caller, .. }) => {
+                let message = format!("No {caller} can be created{with}: {reason} Create some users with @setup.");
+                input(operation, &message)
+            }
+            None => input(operation, &format!("The setup {} fails{with}: {reason}", operation.name)),
+        })
+    }
+}
+
+/// Bad input at an operation.
+pub fn input(operation: &Operation, message: &str) -> Violation {
+    Violation::new(INPUT, &operation.name, Error::new(&operation.position, message).to_string())
+}
