@@ -18,10 +18,10 @@ pub(super) const REPLAY_LIMIT: Duration = Duration::from_secs(3600);
 /// The wall-clock limit of a run in the other commands.
 pub(super) const RUN_LIMIT: Duration = Duration::from_secs(120);
 
-fn seeds(run: &Run) -> std::ops::Range<u64> {
+pub(super) fn seeds(run: &Run) -> std::ops::Range<u64> {
     match run.seed {
-        Some(seed) => seed..seed + 1,
-        None => run.from..run.from + run.seeds,
+        Some(seed) => seed..seed.saturating_add(1),
+        None => run.from..run.from.saturating_add(run.seeds),
     }
 }
 
@@ -166,9 +166,15 @@ fn run_seeds(run: &Run) -> Result<Totals, String> {
     write_error.map_or(Ok(totals), Err)
 }
 
-fn append(path: &Path) -> Result<fs::File, String> {
-    let opened = OpenOptions::new().create(true).append(true).open(path);
-    opened.map_err(|error| format!("{}: {error}", path.display()))
+/// Opens a file for appending; `-` is standard output.
+pub(super) fn append(path: &Path) -> Result<Box<dyn Write>, String> {
+    if path == Path::new("-") {
+        return Ok(Box::new(std::io::stdout()));
+    }
+    match OpenOptions::new().create(true).append(true).open(path) {
+        Ok(file) => Ok(Box::new(file)),
+        Err(error) => Err(format!("{}: {error}", path.display())),
+    }
 }
 
 /// Saves the plan of a failed run, and returns the command that reproduces it.

@@ -1,10 +1,14 @@
 //! The command line's subcommands and options.
 
+use super::application::{ApplicationOptions, Init, output_path};
 use crate::plan::{Plan, Profile, RunOptions, TIME_S, TIME_S_MAX};
 use crate::workload::Workloads;
-use clap::{Args, Parser, Subcommand};
+use clap::parser::ValueSource;
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::path::PathBuf;
 
+/// The default number of seeds of an application.
+const APPLICATION_SEEDS: u64 = 100;
 /// `vivarium sim` and the packaging accept only the plain number.
 const VERSION: &str = if cfg!(madsim) {
     env!("CARGO_PKG_VERSION")
@@ -12,7 +16,7 @@ const VERSION: &str = if cfg!(madsim) {
     concat!(env!("CARGO_PKG_VERSION"), " (without the simulator)")
 };
 
-/// Deterministic simulation testing of Vivarium nodes and clusters under injected faults.
+/// Deterministic simulation testing of an application, or of Vivarium itself, under injected faults.
 #[derive(Parser)]
 #[command(name = "vivarium-sim", version = VERSION)]
 pub struct Arguments {
@@ -21,12 +25,47 @@ pub struct Arguments {
     pub command: Command,
 }
 
+impl Arguments {
+    /// Parses the command line of this process, or exits. A run of an application has other defaults.
+    pub fn read() -> Arguments {
+        let matches = Arguments::command().bin_name(super::program()).get_matches();
+        let mut arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+        if let (Command::Run { run, application }, Some((_, matches))) = (&mut arguments.command, matches.subcommand())
+            && application.is_given()
+        {
+            let is_default = |id: &str| matches.value_source(id) == Some(ValueSource::DefaultValue);
+            if is_default("seeds") {
+                run.seeds = APPLICATION_SEEDS;
+            }
+            if is_default("profile") {
+                run.scenario.profile = Profile::Application;
+            }
+            if is_default("time") {
+                run.scenario.time = crate::application::TIME_S;
+            }
+            if is_default("jobs") {
+                run.jobs = std::thread::available_parallelism().map_or(run.jobs, usize::from);
+            }
+        }
+        arguments
+    }
+}
+
 /// What to do.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Run seeds.
-    Run(Run),
-    /// Replay one saved plan or one seed, optionally with its trace.
+    /// Run seeds of an application's GraphQL files; without files, of Vivarium's own workloads.
+    Run {
+        /// The seeds.
+        #[command(flatten)]
+        run: Run,
+        /// The application.
+        #[command(flatten)]
+        application: Box<ApplicationOptions>,
+    },
+    /// Print generated operations for a schema, to edit.
+    Init(Init),
+    /// Replay one saved plan or one seed, optionally with corrected files or with its trace.
     Replay(Replay),
     /// Render one run as an HTML timeline of nodes, calls, faults and the violation.
     Report(HtmlReport),
@@ -127,8 +166,8 @@ pub struct Run {
     /// The time limit of one run, in seconds.
     #[arg(long, default_value_t = 120)]
     pub limit_s: u64,
-    /// Append each report to this file, as a line of JSON.
-    #[arg(long)]
+    /// Append lines of JSON to this file, or print them: each report, or with files each event.
+    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-", value_parser = output_path)]
     pub json: Option<PathBuf>,
     /// Save the plans of failed runs in this folder.
     #[arg(long, default_value = "sim-failures")]
@@ -190,12 +229,28 @@ pub struct Replay {
     /// The run.
     #[command(flatten)]
     pub source: Source,
+    /// Corrected files of the application. Each replaces the saved one with its name.
+    #[arg(requires = "plan")]
+    pub files: Vec<PathBuf>,
+    /// The corrected schema of the plan's migration.
+    #[arg(long, value_name = "FILE", requires = "plan")]
+    pub migrate: Option<PathBuf>,
     /// Print every event.
     #[arg(long, value_parser = ["full"])]
     pub trace: Option<String>,
     /// Write all calls and their responses to this file, for `check`.
     #[arg(long)]
     pub history: Option<PathBuf>,
+}
+
+impl Replay {
+    /// True if it names files, or a plan that has some.
+    pub fn is_of_application(&self) -> bool {
+        // A pipe can be read only once.
+        let is_rereadable = self.source.plan.as_ref().is_none_or(|path| path.is_file());
+        let has_files = || is_rereadable && self.source.plan().is_ok_and(|plan| plan.application.is_some());
+        !self.files.is_empty() || self.migrate.is_some() || has_files()
+    }
 }
 
 /// Options of `minimise`.

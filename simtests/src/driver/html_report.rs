@@ -2,8 +2,8 @@
 
 use super::campaign::REPLAY_LIMIT;
 use super::command::HtmlReport;
-use super::print_info;
 use super::process::{self, Outputs};
+use super::{interrupt, print_info, program};
 use crate::check::explain;
 use crate::history::History;
 use crate::plan::Plan;
@@ -11,11 +11,11 @@ use crate::report::{self, PageData};
 use crate::timeline::Timeline;
 use crate::verdict::{Report, Verdict};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Runs a plan or a seed, and writes the page about it.
 pub fn report(draw: &HtmlReport) -> Result<bool, String> {
-    let repeat = format!("vivarium-sim replay {}", draw.source.words());
+    let repeat = format!("{} replay {}", program(), draw.source.words());
     let report = write(&draw.source.plan()?, &repeat, &draw.output)?;
     print_info(&format!("{}: {}", draw.output.display(), report.verdict.word()));
     Ok(report.verdict == Verdict::Pass)
@@ -26,38 +26,30 @@ pub fn report(draw: &HtmlReport) -> Result<bool, String> {
 /// # Errors
 /// When a file cannot be written, or the run left nothing.
 pub fn write(plan: &Plan, repeat: &str, page: &Path) -> Result<Report, String> {
-    let kept = TempFiles::beside(page);
-    let outputs = Outputs { trace: false, history: Some(kept.history.clone()), timeline: Some(kept.timeline.clone()) };
-    let report = process::run(plan, REPLAY_LIMIT, &outputs);
-    let (timeline, history) = kept.take();
-    let (timeline, history) = (timeline?, history?);
-    let page_data = PageData::new(plan, &report, (&timeline, &history), explain::explain(&history), repeat);
-    fs::write(page, report::page(&page_data)).map_err(|error| format!("{}: {error}", page.display()))?;
+    let (report, page_data) = record(plan, repeat, Outputs::default());
+    fs::write(page, report::page(&page_data?)).map_err(|error| format!("{}: {error}", page.display()))?;
     Ok(report)
 }
 
-/// The files that a run leaves for its page.
-struct TempFiles {
-    history: PathBuf,
-    timeline: PathBuf,
+/// Runs a plan, and returns the content of its page, or why the run left none.
+pub fn record(plan: &Plan, repeat: &str, outputs: Outputs) -> (Report, Result<PageData, String>) {
+    let folder = interrupt::folder_of(std::process::id());
+    let (history, timeline) = (outputs.history.unwrap_or_else(|| folder.join("history")), folder.join("timeline"));
+    // If this fails, the worker reports that it cannot write there.
+    let _ = fs::create_dir_all(&folder);
+    let outputs = Outputs { history: Some(history.clone()), timeline: Some(timeline.clone()), ..outputs };
+    let report = process::run(plan, REPLAY_LIMIT, &outputs);
+    let page_data = read(&timeline, &history).map(|(timeline, history)| {
+        PageData::new(plan, &report, (&timeline, &history), explain::explain(&history), repeat)
+    });
+    let _ = fs::remove_dir_all(&folder);
+    (report, page_data)
 }
 
-impl TempFiles {
-    fn beside(page: &Path) -> TempFiles {
-        let named = |extension: &str| page.with_extension(format!("{}.{extension}", std::process::id()));
-        TempFiles { history: named("calls"), timeline: named("record") }
-    }
-
-    /// Reads and deletes the files. A run that died left none.
-    fn take(&self) -> (Result<Timeline, String>, Result<History, String>) {
-        let read = |path: &Path| {
-            let text = fs::read_to_string(path);
-            let _ = fs::remove_file(path);
-            text.map_err(|error| format!("the run wrote no recording: {}: {error}", path.display()))
-        };
-        let timeline = read(&self.timeline).and_then(|text| {
-            serde_json::from_str(&text).map_err(|error| format!("{}: {error}", self.timeline.display()))
-        });
-        (timeline, read(&self.history).and_then(|text| History::parse(&text)))
-    }
+fn read(timeline: &Path, history: &Path) -> Result<(Timeline, History), String> {
+    let text = |path: &Path| {
+        fs::read_to_string(path).map_err(|error| format!("the run wrote no recording: {}: {error}", path.display()))
+    };
+    let events = serde_json::from_str(&text(timeline)?).map_err(|error| format!("{}: {error}", timeline.display()))?;
+    Ok((events, History::parse(&text(history)?)?))
 }

@@ -1,7 +1,8 @@
 //! The command line: generates plans, starts one worker process per run, and collects and summarises their reports.
 //!
-//! Exit codes: 0 all passed, 1 something failed, 2 wrong use or wrong build.
+//! Exit codes: 0 all passed, 1 something failed, 2 wrong use or wrong build. `application/` has its own.
 
+mod application;
 mod campaign;
 mod command;
 mod html_report;
@@ -15,7 +16,6 @@ mod strace;
 mod strace_audit;
 
 use crate::verdict::{Report, Verdict};
-use clap::Parser;
 use command::{Arguments, Command};
 use std::process::ExitCode;
 
@@ -31,7 +31,7 @@ If you did, RUSTFLAGS is set, which overrides the flags of that alias. Unset it,
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::read();
     if !cfg!(madsim) {
         print_info(WRONG_BUILD);
         return ExitCode::from(MISUSED);
@@ -41,7 +41,10 @@ pub fn main() -> ExitCode {
     }
     let ended = match arguments.command {
         Command::Worker(worker) => worker_main(&worker),
-        Command::Run(run) => campaign::run(&run),
+        Command::Run { run, application } if application.is_given() => return application::run(&run, &application),
+        Command::Run { run, .. } => campaign::run(&run),
+        Command::Init(init) => return application::init(&init),
+        Command::Replay(replay) if replay.is_of_application() => return application::replay(&replay),
         Command::Replay(replay) => campaign::replay(&replay),
         Command::Check(check) => campaign::check(&check),
         Command::Report(report) => html_report::report(&report),
@@ -60,6 +63,17 @@ pub fn main() -> ExitCode {
             print_info(&reason);
             ExitCode::from(MISUSED)
         }
+    }
+}
+
+/// The command by which the user started this program.
+fn program() -> &'static str {
+    if std::env::args_os().next().is_some_and(|name| name == "vivarium sim") {
+        "vivarium sim"
+    } else if std::env::var_os("CARGO_PKG_NAME").is_some_and(|name| name == env!("CARGO_PKG_NAME")) {
+        "cargo sim"
+    } else {
+        "vivarium-sim"
     }
 }
 

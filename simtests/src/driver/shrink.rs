@@ -25,7 +25,8 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
         print_failure(&report, "this command");
         return Err("only a failing plan can be minimised".into());
     };
-    let Found { small, runs } = shrink(&plan, &report, violation, Duration::from_secs(arguments.budget));
+    let limits = Limits { budget: Duration::from_secs(arguments.budget), jobs: JOBS };
+    let Found { small, runs } = shrink(&plan, &report, violation, limits, &mut |_, _| {});
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
     fs::write(&output, small.print()).map_err(|error| format!("{}: {error}", output.display()))?;
     print_info(&format!("{} ({}): {runs} runs", violation.checker, violation.class));
@@ -43,29 +44,49 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     Ok(true)
 }
 
-/// What a search found.
-struct Found {
-    small: Plan,
-    runs: usize,
+/// What a search may use.
+#[derive(Clone, Copy)]
+pub struct Limits {
+    /// No candidate starts after this time.
+    pub budget: Duration,
+    /// The number of parallel runs.
+    pub jobs: usize,
 }
 
-fn shrink(plan: &Plan, report: &Report, violation: &Violation, budget: Duration) -> Found {
-    let deadline = Instant::now() + budget;
+/// What a search found.
+pub struct Found {
+    /// The smallest plan that fails.
+    pub small: Plan,
+    /// The number of candidates that ran.
+    pub runs: usize,
+}
+
+/// Minimises a plan that failed with this report. `progress` gets each smaller plan, and the number of runs so far.
+pub fn shrink(
+    plan: &Plan,
+    report: &Report,
+    violation: &Violation,
+    limits: Limits,
+    progress: &mut dyn FnMut(&Plan, usize),
+) -> Found {
+    let deadline = Instant::now() + limits.budget;
     let limit = TIMEOUT_MIN.max(TIMEOUT_FACTOR * Duration::from_millis(report.wall_ms));
     let mut runs = 0;
-    let small = minimise::minimise(plan, |candidates| {
+    let small = minimise::minimise(plan, report.application.as_ref(), |candidates| {
         if Instant::now() >= deadline {
             return Trial::Over;
         }
-        let mut found = None;
-        process::run_all(candidates.iter().cloned(), JOBS, limit, |candidate, report| {
+        let mut failing = Vec::new();
+        process::run_all(candidates.iter().cloned(), limits.jobs, limit, |candidate, report| {
             runs += 1;
-            if found.is_none() && is_same(&report, violation) {
-                found = candidates.iter().position(|one| one.seed == candidate.seed);
+            if is_same(&report, violation) {
+                failing.push(candidate.seed);
             }
-            found.is_none() && Instant::now() < deadline
+            failing.is_empty() && Instant::now() < deadline
         });
-        found.map_or(Trial::Holds, Trial::Fails)
+        // The first in order, not in time, so that the result does not depend on the machine's load.
+        let found = candidates.iter().position(|candidate| failing.contains(&candidate.seed));
+        found.inspect(|place| progress(&candidates[*place], runs)).map_or(Trial::Holds, Trial::Fails)
     });
     Found { small, runs }
 }

@@ -18,17 +18,27 @@ pub(super) enum List {
     FoundingFaults,
     /// The steps of all clients, one client after the other.
     Steps,
+    /// The flows of an application.
+    Flows,
 }
 
 /// All lists, those with the largest elements first.
-pub(super) const LISTS: [List; 6] =
-    [List::Clients, List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::FoundingFaults, List::Steps];
+pub(super) const LISTS: [List; 7] = [
+    List::Clients,
+    List::Flows,
+    List::ClusterFaults,
+    List::NodeFaults,
+    List::IsolatedFaults,
+    List::FoundingFaults,
+    List::Steps,
+];
 
 impl List {
     pub(super) fn len(self, plan: &Plan) -> usize {
         match self {
             List::Clients => plan.clients.len(),
             List::ClusterFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len()),
+            List::Flows => plan.application.as_ref().map_or(0, |application| application.flows.len()),
             List::NodeFaults => plan.node_faults.len(),
             List::IsolatedFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.isolated_faults.len()),
             List::FoundingFaults => plan.cluster.iter().flat_map(|one| &one.founding).map(|one| one.faults.len()).sum(),
@@ -41,6 +51,7 @@ impl List {
         let mut plan = plan.clone();
         match self {
             List::Clients => drop(plan.clients.drain(range.clone())),
+            List::Flows => plan.application.iter_mut().for_each(|one| drop(one.flows.drain(range.clone()))),
             List::NodeFaults => drop(plan.node_faults.drain(range.clone())),
             List::ClusterFaults => {
                 if let Some(cluster) = &mut plan.cluster {

@@ -2,12 +2,15 @@
 //!
 //! Fewer events change the schedule, so each candidate may fail under any of a few seeds.
 
+mod application;
 mod cut;
 
+use crate::application::record::Record;
 use crate::nemesis::Fault;
 use crate::plan::{Calls, Messages, Plan};
 use crate::workload::Sent;
 use cut::{LISTS, List};
+use std::collections::BTreeSet;
 
 /// The number of seeds to try a large cut with, starting with the plan's own. Large cuts are worth more tries.
 const SEEDS_FOR_MANY: u64 = 8;
@@ -33,7 +36,7 @@ pub enum Trial {
 pub struct Size {
     /// The number of faults.
     pub faults: usize,
-    /// The number of client operations.
+    /// The number of client operations, or of an application's flows.
     pub operations: usize,
     /// Clients.
     pub clients: usize,
@@ -44,10 +47,11 @@ pub struct Size {
 impl Size {
     /// The size of a plan.
     pub fn of(plan: &Plan) -> Size {
+        let flows = plan.application.iter().flat_map(|application| &application.flows);
         Size {
             faults: List::ClusterFaults.len(plan) + List::NodeFaults.len(plan) + List::IsolatedFaults.len(plan),
-            operations: List::Steps.len(plan),
-            clients: plan.clients.len(),
+            operations: List::Steps.len(plan) + List::Flows.len(plan),
+            clients: plan.clients.len() + flows.map(|flow| flow.client).collect::<BTreeSet<_>>().len(),
             nodes: plan.cluster.as_ref().map_or(1, |cluster| cluster.nodes),
         }
     }
@@ -61,8 +65,12 @@ impl std::fmt::Display for Size {
 }
 
 /// The smallest plan that was found to fail, beginning with one that does. `trial` runs candidates.
-pub fn minimise(plan: &Plan, trial: impl FnMut(&[Plan]) -> Trial) -> Plan {
+/// `record` is what its run recorded, if it is of an application.
+pub fn minimise(plan: &Plan, record: Option<&Record>, trial: impl FnMut(&[Plan]) -> Trial) -> Plan {
     let mut search = Search { plan: plan.clone(), trial, over: false };
+    if let Some(record) = record {
+        search.focus(record);
+    }
     search.run();
     search.plan
 }
@@ -90,6 +98,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
                 break;
             }
         }
+        self.tidy_application();
         self.shrink_numbers();
     }
 
@@ -161,6 +170,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
                 cluster.broken_minority = None;
             }
         });
+        self.simplify_application();
         self.drop_membership_changes();
         for nodes in [1, 3, 5] {
             self.try_change(|plan| {
@@ -270,7 +280,7 @@ mod tests {
             let faults = &plan.cluster.as_ref().unwrap().faults;
             wanted.iter().all(|key| keys.contains(&key.as_str())) && faults.iter().any(|one| one.fault == fault)
         };
-        let small = minimise(&plan, |candidates| {
+        let small = minimise(&plan, None, |candidates| {
             runs += 1;
             candidates.iter().position(fails).map_or(Trial::Holds, Trial::Fails)
         });
@@ -289,7 +299,8 @@ mod tests {
         cluster.faults.push(ScheduledFault { wait_ms: 5, lasts_ms: 5, fault: removal.clone() });
         cluster.broken_minority = Some(BrokenMinority { broken: Target::Leader, cut_off: true });
         let has = |plan: &Plan| plan.cluster.as_ref().unwrap().faults.iter().any(|one| one.fault == removal);
-        let small = minimise(&plan, |candidates| candidates.iter().position(has).map_or(Trial::Holds, Trial::Fails));
+        let small =
+            minimise(&plan, None, |candidates| candidates.iter().position(has).map_or(Trial::Holds, Trial::Fails));
         let cluster = small.cluster.unwrap();
         assert_eq!((cluster.faults.len(), cluster.spares, cluster.broken_minority), (1, 0, None));
     }
@@ -297,12 +308,12 @@ mod tests {
     #[test]
     fn a_candidate_may_fail_under_another_seed_and_time_has_an_end() {
         let plan = plan();
-        let small = minimise(&plan, |candidates| {
+        let small = minimise(&plan, None, |candidates| {
             let odd = candidates.iter().position(|plan| plan.seed % 2 == 0);
             odd.map_or(Trial::Holds, Trial::Fails)
         });
         assert_eq!((small.seed % 2, Size::of(&small).operations), (0, 0));
-        let same = minimise(&plan, |_| Trial::Over);
+        let same = minimise(&plan, None, |_| Trial::Over);
         assert_eq!(Plan { acknowledged_min: plan.acknowledged_min, ..same }, plan);
     }
 

@@ -1,6 +1,12 @@
 //! Describes parts of a plan in readable text, with units.
 
+use crate::nemesis::Fault;
 use serde_json::Value;
+
+/// The kind of a fault, as in `partition`.
+pub fn fault_kind(what: &Fault) -> String {
+    fault(&serde_json::to_value(what).unwrap_or(Value::Null), None).0
+}
 
 /// Describes a fault as its kind and its details. `leader` is the leader at that time.
 pub fn fault(what: &Value, leader: Option<u64>) -> (String, String) {
@@ -85,4 +91,18 @@ pub fn time(micros: i64) -> String {
     };
     let text = format!("{:.1}", micros as f64 / f64::from(size));
     format!("{} {unit}", text.strip_suffix(".0").unwrap_or(&text))
+}
+
+/// Truncates a text, and says by how much.
+pub fn cut(text: &str, chars_max: usize) -> String {
+    let mut shown: String = text.chars().take(chars_max).collect();
+    if shown.len() < text.len() {
+        shown += &format!("… (+{})", text.chars().count() - chars_max);
+    }
+    shown
+}
+
+/// A number with its noun, as in `1 flow` and `2 flows`.
+pub fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -36,12 +36,12 @@ function callDetails(call) {
   return [
     element('h2', {}, (name ? `${name} · ` : '') + `${clientName(call.client)}: ${call.kind}`),
     facts([
-      ['ended', ENDS[call.end]], ['through', call.node ? `n${call.node}` : ''], ['began', seconds(call.from)],
+      ['ended', ENDS[call.end]], ['flow', call.step?.flow_name], ['as', call.step?.caller], ['through', call.node ? `n${call.node}` : ''], ['began', seconds(call.from)],
       ['took', call.until === null ? 'never ended' : span(call.until - call.from)],
       ['version', call.version], ['key', call.key], ['call', call.place],
     ]),
     ...(why.length ? [element('h3', {}, 'In the cycle'), ...why.map((step) => element('p', { class: 'quiet' }, `${step.number}. ${step.words}`))] : []),
-    ...(call.answer ? [element('h3', {}, call.end === 'done' ? 'Answer' : 'What came back'), element('pre', { tabindex: 0, 'aria-label': 'Answer' }, pretty(call.answer))] : []),
+    ...(call.answer ? [element('h3', {}, call.end === 'done' ? (application ? 'Exports' : 'Answer') : 'What came back'), element('pre', { tabindex: 0, 'aria-label': 'Answer' }, pretty(call.answer))] : []),
     element('h3', {}, 'Variables'), element('pre', { tabindex: 0, 'aria-label': 'Variables' }, pretty(call.variables)),
     element('h3', {}, 'Request'), element('pre', { tabindex: 0, 'aria-label': 'Request' }, layOut(data.documents[call.document])),
   ];

@@ -18,15 +18,19 @@ function zoom(factor, centre = (view.from + view.to) / 2) {
 }
 const move = (part) => look(view.from + (view.to - view.from) * part, view.to + (view.to - view.from) * part);
 
+function* ticks(step) {
+  for (let tick = Math.ceil((view.from - ZERO) / step) * step + ZERO; tick <= view.to; tick += step) yield tick;
+}
+
 function drawAxis() {
   const { pen, width, height } = sized($('axis'), 24);
   const length = view.to - view.from, wanted = length / Math.max(2, (width - GUTTER) / 110);
   const unit = 10 ** Math.floor(Math.log10(wanted)), step = [1, 2, 5, 10].map((one) => one * unit).find((one) => one >= wanted);
   const digits = Math.max(0, Math.min(6, -Math.floor(Math.log10(step / 1e6))));
-  for (let tick = Math.ceil(view.from / step) * step; tick <= view.to; tick += step) {
+  for (const tick of ticks(step)) {
     const px = x(tick, width);
     pen.fillStyle = colours.rule; pen.fillRect(Math.round(px), 16, 1, 8);
-    if (px + 46 < width) text(pen, `${(tick / 1e6).toFixed(digits)} s`, px + 4, 16, { colour: 'ink-2', mono: true, size: 11 });
+    if (px + 46 < width) text(pen, `${((tick - ZERO) / 1e6).toFixed(digits)} s`, px + 4, 16, { colour: 'ink-2', mono: true, size: 11 });
   }
   pen.fillStyle = colours['surface-1']; pen.fillRect(0, 0, GUTTER - 1, height);
   text(pen, 'virtual time', 8, 16, { colour: 'ink-3', size: 11 });
@@ -116,6 +120,7 @@ function drawNode(pen, lane, width) {
 }
 
 function placeOf(call, width) {
+  if (application) return { left: x(call.from, width), right: x(call.to, width), top: call.lane.top + FLOW_TOP + call.row * FLOW_CALL_HEIGHT, height: FLOW_CALL_HEIGHT - 3 };
   return { left: x(call.from, width), right: x(call.to, width), top: call.lane.top + 5 + call.row * CALL_HEIGHT, height: CALL_HEIGHT - 3 };
 }
 
@@ -169,7 +174,7 @@ function drawSteps(pen, width) {
 
 function drawLanes({ step }) {
   const { pen, width, height } = sized($('lanes'), lanesHeight);
-  for (let tick = Math.ceil(view.from / step) * step; tick <= view.to; tick += step) { pen.fillStyle = faded(colours.rule, 55); pen.fillRect(Math.round(x(tick, width)), 0, 1, height); }
+  for (const tick of ticks(step)) { pen.fillStyle = faded(colours.rule, 55); pen.fillRect(Math.round(x(tick, width)), 0, 1, height); }
   for (const lane of lanes) {
     pen.fillStyle = colours.rule; pen.fillRect(0, lane.top + lane.height - 1, width, 1);
     pen.save(); pen.beginPath(); pen.rect(GUTTER - 1, 0, width, height); pen.clip();
@@ -189,11 +194,13 @@ function drawLanes({ step }) {
       text(pen, `${one.kind} · ${one.words}`, left + 6, top + 12, { size: 10.5, room: Math.max(right - left, next - left) - 12 });
     }
     if (lane.kind === 'node') drawNode(pen, lane, width);
+    if (lane.kind === 'client' && application) drawFlows(pen, lane, width);
     if (lane.kind === 'client') drawClient(pen, lane, width);
+    if (lane.kind === 'invariant') drawInvariant(pen, lane, width);
     pen.restore();
-    text(pen, lane.name, 8, lane.top + (lane.kind === 'node' ? 18 : 16), { mono: true, weight: lane.kind === 'node' ? 600 : 400, size: 12, colour: lane.kind === 'stages' || lane.kind === 'faults' ? 'ink-3' : 'ink-1' });
+    text(pen, lane.name, 8, lane.top + (lane.kind === 'node' ? 18 : lane.kind === 'invariant' ? 22 : 16), { mono: true, room: GUTTER - 12, weight: lane.kind === 'node' ? 600 : 400, size: 12, colour: lane.kind === 'stages' || lane.kind === 'faults' ? 'ink-3' : 'ink-1' });
     if (lane.kind === 'node') { const schema = lane.node.schemas.filter((change) => change[1] > 0 && change[0] <= view.to).at(-1); if (schema) text(pen, `schema ${schema[1]}`, 8, lane.top + 34, { colour: 'ink-3', size: 10.5, room: 84 }); }
-    if (lane.kind === 'client') text(pen, `${lane.calls.length} calls`, 8, lane.top + 29, { colour: 'ink-3', size: 10.5, room: lane.height > 32 ? 80 : 0 });
+    if (lane.kind === 'client') text(pen, `${lane.calls.length} ${lane.calls.length === 1 ? 'call' : 'calls'}`, 8, lane.top + 29, { colour: 'ink-3', size: 10.5, room: lane.height > 32 ? 80 : 0 });
   }
   pen.save(); pen.beginPath(); pen.rect(GUTTER, 0, width, height); pen.clip();
   drawSteps(pen, width);
@@ -201,6 +208,7 @@ function drawLanes({ step }) {
     const px = x(data.violation.at, width);
     pen.fillStyle = colours.bad; pen.fillRect(px - 1, 0, 2, height);
   }
+  for (const lane of lanes) if (lane.kind === 'client' && application) drawLabels(pen, lane, width);
   pen.restore();
 }
 
@@ -226,6 +234,7 @@ function under(event) {
     const near = lane.calls.filter((call) => { const place = placeOf(call, width); return py >= place.top - 1 && py <= place.top + place.height + 2 && px >= place.left - 2 && px <= Math.max(place.right, place.left + 3) + 2; });
     return { at: at(px, width), call: near.at(-1) };
   }
+  if (lane.kind === 'invariant') return { at: at(px, width), invariant: lane.invariant };
   if (lane.kind === 'faults') {
     const row = Math.floor((py - lane.top - 4) / ROW_HEIGHT);
     return { at: at(px, width), fault: lane.items.filter((one) => one.row === row && x(one.from, width) - 6 <= px && px <= x(one.to, width) + 6).at(-1) };
@@ -236,6 +245,7 @@ function under(event) {
 function jump() {
   const wrong = data.violation;
   if (!wrong) return;
+  if (storyLines.length) { showStory(); return; }
   const calls = [...blamed.keys()].map((order) => callOf.get(order)).filter(Boolean);
   const from = Math.min(wrong.at, ...calls.map((call) => call.from)), to = Math.max(wrong.at, ...calls.map((call) => call.to));
   const margin = Math.max((to - from) * 0.12, 20000);
@@ -267,8 +277,9 @@ function build() {
   $('title').append(data.title, element('span', { class: `verdict is-${data.verdict}` }, data.verdict));
   $('facts').append(...data.facts.map(([name, value]) => element('div', {}, element('dt', {}, name), element('dd', {}, value))));
   const wrong = $('wrong'), violation = data.violation;
-  wrong.append(element('h2', { id: 'wrong-title' }, violation ? `${violation.checker} (${violation.class}) ${violation.of_image ? 'in a crash image of' : 'at'} ${seconds(violation.at)}` : data.verdict === 'pass' ? 'Everything held' : 'Nothing was proved'));
-  if (!violation) wrong.className = 'is-green'; else wrong.append(element('p', { class: 'detail', tabindex: 0 }, violation.detail));
+  if (application?.story) wrong.append(...storyParts(application.story));
+  else wrong.append(element('h2', { id: 'wrong-title' }, violation ? `${violation.checker} (${violation.class}) ${violation.of_image ? 'in a crash image of' : 'at'} ${seconds(violation.at)}` : data.verdict === 'pass' ? 'Everything held' : 'Nothing was proved'));
+  if (!violation) wrong.className = 'is-green'; else if (!application?.story) wrong.append(element('p', { class: 'detail', tabindex: 0 }, violation.detail));
   for (const found of data.explanations) {
     if (violation && found.checker === violation.checker && !found.steps.length) continue;
     wrong.append(element('p', { class: 'found' }, element('b', {}, `${found.checker} (${found.class})`), found.steps.length ? ` finds a cycle of ${found.steps.length} calls:` : `: ${found.words.join('; ')}`));
@@ -278,7 +289,7 @@ function build() {
     }, element('i', { 'aria-hidden': 'true' }, String(step.number)), element('span', {}, step.words))))));
   }
   wrong.append(element('div', { class: 'repeat' }, 'Repeat it:', element('code', {}, data.repeat),
-    element('button', { class: 'small', onclick: (event) => { navigator.clipboard?.writeText(data.repeat); event.target.textContent = 'Copied'; } }, 'Copy')));
+    element('button', { class: 'small', onclick: (event) => { navigator.clipboard?.writeText(data.repeat).then(() => { event.target.textContent = 'Copied'; }, () => { event.target.textContent = 'Select it to copy'; }); } }, 'Copy')));
   $('jump').disabled = !violation;
   const kinds = [['write, done', { end: 'done', writes: true }], ['read, done', { end: 'done' }], ['refused', { end: 'refused' }], ['lost: outcome unknown', { end: 'lost' }]];
   for (const [name, call] of kinds) {
@@ -303,7 +314,7 @@ function listen() {
   });
   lanes.addEventListener('pointerup', (event) => {
     lanes.classList.remove('is-dragged');
-    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.fault) show(faultDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
+    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.invariant) show(invariantDetails(found.invariant, found.at)); else if (found.fault) show(faultDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
     drag = null;
   });
   lanes.addEventListener('dblclick', (event) => { const found = under(event); if (found.at !== undefined) zoom(0.4, found.at); });
@@ -335,4 +346,4 @@ readColours();
 build();
 listen();
 legends.forEach((one) => one());
-if (location.hash === '#table') toggle(true); else if (location.hash === '#violation') jump(); else draw();
+if (location.hash === '#table') toggle(true); else if (location.hash === '#violation' || storyLines.length) jump(); else draw();

@@ -6,11 +6,16 @@ use super::PageData;
 pub fn page(page_data: &PageData) -> String {
     // `<` could close the element that holds the data.
     let data = serde_json::to_string(page_data).expect("the page data is serializable").replace('<', "\\u003c");
-    let script = concat!(include_str!("scene.js"), include_str!("details.js"), include_str!("page.js"));
+    let script = concat!(
+        include_str!("scene.js"),
+        include_str!("details.js"),
+        include_str!("application.js"),
+        include_str!("page.js")
+    );
     let parts = [
         ("/*styles*/", include_str!("page.css")),
         ("/*script*/", script),
-        ("/*title*/", &page_data.title.replace('<', "&lt;")),
+        ("/*title*/", &page_data.title.replace('&', "&amp;").replace('<', "&lt;").replace('*', "&ast;")),
         // The data is substituted last, so that it is not searched for placeholders.
         ("/*data*/", &data),
     ];

@@ -2,9 +2,12 @@
 //!
 //! Built from the timeline and the history, never from log text. Texts are truncated to bound the page's size.
 
-use super::describe;
+use super::application::ShownApplication;
+use super::describe::{self, cut};
+use crate::application::record::Blame;
 use crate::check::explain::Explanation;
 use crate::history::{Call, End, History};
+use crate::minimise::Size;
 use crate::plan::Plan;
 use crate::timeline::{EventKind, State, Timeline};
 use crate::verdict::{Report, Verdict};
@@ -13,9 +16,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The size budget for a page's calls; the rest of the page is small.
-const CALLS_BYTES_MAX: usize = 1_500_000;
+pub(super) const CALLS_BYTES_MAX: usize = 1_500_000;
 /// Length limits for the text of a request or response, from the most generous to one that always fits.
-const TEXT_CHARS_MAX: [usize; 5] = [6_000, 1_500, 400, 100, 0];
+pub(super) const TEXT_CHARS_MAX: [usize; 5] = [6_000, 1_500, 400, 100, 0];
 /// The length at which a string inside a request or response is truncated.
 const STRING_CHARS_MAX: usize = 80;
 
@@ -50,6 +53,8 @@ pub struct PageData {
     pub calls: Vec<ShownCall>,
     /// The last events of the trace.
     pub last: Vec<String>,
+    /// The flows, invariants and story of an application.
+    pub application: Option<ShownApplication>,
 }
 
 /// The violation.
@@ -156,10 +161,14 @@ impl PageData {
             documents: Vec::new(),
             calls: Vec::new(),
             last: report.last.clone(),
+            application: None,
         };
         page_data.add_timeline(timeline);
         page_data.add_messages(plan);
         page_data.add_calls(timeline, history);
+        if let (Some(planned), Some(record)) = (&plan.application, &report.application) {
+            page_data.add_application(planned, record, &report.verdict);
+        }
         page_data
     }
 
@@ -245,6 +254,9 @@ impl PageData {
 
 fn title(plan: &Plan, report: &Report) -> String {
     let what = match &report.verdict {
+        Verdict::Fail { violation } if Blame::of(&violation.checker) == Blame::Application => {
+            return format!("{} {}", violation.checker, violation.class);
+        }
         Verdict::Fail { violation } => format!("fails: {} ({})", violation.checker, violation.class),
         verdict => verdict.word().to_owned(),
     };
@@ -254,11 +266,15 @@ fn title(plan: &Plan, report: &Report) -> String {
 fn facts(plan: &Plan, report: &Report) -> Vec<(String, String)> {
     let stats = &report.stats;
     let nodes = plan.cluster.as_ref().map_or(1, |cluster| cluster.nodes);
+    let workload = match &plan.application {
+        Some(application) => describe::count(application.flows.len() as u64, "flow"),
+        None => plan.knobs.workload.word(),
+    };
     let mut facts = vec![
         ("profile", plan.profile.word()),
-        ("workload", plan.knobs.workload.word()),
+        ("workload", workload),
         ("nodes", nodes.to_string()),
-        ("clients", plan.clients.len().to_string()),
+        ("clients", Size::of(plan).clients.to_string()),
         ("virtual time", describe::time(i64::try_from(report.virtual_ms * 1000).unwrap_or(i64::MAX))),
         ("answered", stats.acknowledged.to_string()),
         ("terms led", stats.terms.to_string()),
@@ -358,7 +374,7 @@ fn kind(call: &Call) -> String {
 }
 
 /// Formats JSON within `chars_max` characters, truncating long strings.
-fn shortened(value: &Value, chars_max: usize) -> String {
+pub(super) fn shortened(value: &Value, chars_max: usize) -> String {
     fn cut_strings(value: &mut Value) {
         match value {
             Value::String(text) => *text = cut(text, STRING_CHARS_MAX),
@@ -370,12 +386,4 @@ fn shortened(value: &Value, chars_max: usize) -> String {
     let mut value = value.clone();
     cut_strings(&mut value);
     cut(&value.to_string(), chars_max)
-}
-
-fn cut(text: &str, chars_max: usize) -> String {
-    let mut shown: String = text.chars().take(chars_max).collect();
-    if shown.len() < text.len() {
-        shown += &format!("… (+{})", text.chars().count() - chars_max);
-    }
-    shown
 }

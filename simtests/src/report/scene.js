@@ -1,7 +1,11 @@
 'use strict';
 // The picture as lanes, and how they are drawn. Everything here is in virtual microseconds and CSS pixels.
 const data = JSON.parse(document.getElementById('data').textContent);
-const GUTTER = 96;
+const application = data.application;
+// The axis of an application's run counts from when its clients began, as its story does.
+const ZERO = application ? application.began : 0;
+const GUTTER = application ? 132 : 96;
+const FLOW_TOP = 24, FLOW_CALL_HEIGHT = 18, LABEL_HEIGHT = 18, LABEL_ROWS = 3;
 const NODE_HEIGHT = 38, CALL_HEIGHT = 15, ROW_HEIGHT = 20;
 const ENDS = { done: '✓ done', refused: '✕ refused', lost: '? lost', open: '… open' };
 const STATES = { opening: 'opening', up: 'up', closing: 'closing', down: 'down', paused: 'paused' };
@@ -15,7 +19,7 @@ if (data.violation) data.violation.calls.forEach((order) => { if (!blamed.has(or
 const steps = data.explanations.flatMap((found) => found.steps);
 steps.forEach((step, place) => { step.number = place + 1; });
 
-function seconds(micros) { return (micros / 1e6).toFixed(6).replace(/(\.\d{3})(\d+)$/, '$1 $2') + ' s'; }
+function seconds(micros) { return ((micros - ZERO) / 1e6).toFixed(6).replace(/(\.\d{3})(\d+)$/, '$1 $2') + ' s'; }
 function span(micros) {
   if (micros < 1000) return `${micros} µs`;
   if (micros < 1e6) return `${(micros / 1000).toFixed(micros < 1e5 ? 1 : 0)} ms`;
@@ -40,11 +44,20 @@ function intervals(changes, end) {
   return changes.map((change, place) => ({ from: change[0], to: place + 1 < changes.length ? changes[place + 1][0] : end, is: change.slice(1) }));
 }
 
+// The lines of the story, each with its number and its call.
+const storyLines = (application?.story?.lines ?? []).map((line, place) => (
+  { ...line, number: place + 1, call: line.attempt && callOf.get(application.steps[line.attempt[0]].calls[line.attempt[1]]) }));
+const labelRows = (client) => Math.min(LABEL_ROWS, storyLines.filter((line) => line.call?.client === client).length);
+
 function makeLanes() {
   const lanes = [];
   let top = 4;
   const add = (lane) => { lane.top = top; top += lane.height; lanes.push(lane); return lane; };
   add({ kind: 'stages', name: 'stage', height: 22, items: intervals(data.stages, data.ends) });
+  if (application?.migration) {
+    const { begun_micros: from, ended_micros: until, refusal } = application.migration;
+    data.faults.push({ from, until: until ?? data.ends, kind: 'migration', words: refusal ?? (until === null ? 'never finished' : 'applied'), nodes: [] });
+  }
   if (data.faults.length) {
     const items = data.faults.map((fault) => ({ ...fault, to: fault.until })).sort((a, b) => a.from - b.from);
     const rows = pack(items, data.ends / 60);
@@ -69,9 +82,11 @@ function makeLanes() {
     const calls = data.calls.filter((call) => call.client === client).sort((a, b) => a.from - b.from);
     calls.forEach((call) => { call.to = call.until === null ? data.ends : call.until; });
     const rows = pack(calls, 1);
-    const lane = add({ kind: 'client', name: client === 0 ? 'harness' : `c${client}`, client, calls, height: rows * CALL_HEIGHT + 10 });
+    const height = application ? FLOW_TOP + rows * FLOW_CALL_HEIGHT + labelRows(client) * LABEL_HEIGHT + 8 : rows * CALL_HEIGHT + 10;
+    const lane = add({ kind: 'client', name: client === 0 || application ? clientName(client) : `c${client}`, client, calls, rows, height });
     calls.forEach((call) => { call.lane = lane; });
   }
+  for (const invariant of application?.invariants ?? []) add({ kind: 'invariant', name: invariant.name, invariant, height: 36 });
   return { lanes, height: top + 6 };
 }
 const { lanes, height: lanesHeight } = makeLanes();

@@ -1,0 +1,132 @@
+//! What all seeds together exercised. A step that never succeeded, or an invariant that saw no data, proves nothing.
+
+use crate::application::record::{InvariantRecord, OperationCounts, Record};
+use crate::report::{count, printable};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The sums over the seeds.
+pub struct Coverage {
+    steps: Vec<OperationCounts>,
+    invariants: Vec<InvariantRecord>,
+    /// The number of seeds that had each finding that `--allow` accepts.
+    allowed: BTreeMap<String, u64>,
+}
+
+impl Coverage {
+    /// Begins with the steps and invariants of a run without flows, and counts nothing of it.
+    pub fn new(calm: &Record) -> Coverage {
+        let unseen = |one: &InvariantRecord| InvariantRecord { commits: 0, saw_data: false, ..one.clone() };
+        let invariants = calm.invariants.iter().map(unseen).collect();
+        Coverage { steps: calm.operations.clone(), invariants, allowed: BTreeMap::new() }
+    }
+
+    /// Adds one seed.
+    pub fn add(&mut self, record: &Record) {
+        for (sum, step) in self.steps.iter_mut().zip(&record.operations) {
+            sum.succeeded += step.succeeded;
+            sum.skipped += step.skipped;
+            for (code, refusals) in &step.refusals {
+                let known = sum.refusals.entry(code.clone());
+                known.and_modify(|known| known.count += refusals.count).or_insert_with(|| refusals.clone());
+            }
+        }
+        for (sum, invariant) in self.invariants.iter_mut().zip(&record.invariants) {
+            sum.commits += invariant.commits;
+            sum.saw_data |= invariant.saw_data;
+        }
+        for finding in record.findings.iter().filter(|finding| finding.is_allowed) {
+            *self.allowed.entry(format!("{}:{}", finding.checker, finding.subject)).or_default() += 1;
+        }
+    }
+
+    /// The names of the steps.
+    pub fn steps(&self) -> Vec<&str> {
+        self.steps.iter().map(|step| step.name.as_str()).collect()
+    }
+
+    /// The names of the invariants.
+    pub fn invariants(&self) -> Vec<&str> {
+        self.invariants.iter().map(|invariant| invariant.name.as_str()).collect()
+    }
+
+    /// What was never exercised, except for the steps and invariants that are named.
+    pub fn gaps(&self, excused: &[String]) -> Vec<String> {
+        let steps = self.steps.iter().filter(|step| step.succeeded == 0 && !excused.contains(&step.name));
+        let steps = steps.map(|step| {
+            let why = match commonest_refusal(step) {
+                Some(refusal) => format!("refused {}, mostly with {refusal}", count(refused(step), "time")),
+                None if step.skipped > 0 => "its `if` was always false".to_owned(),
+                None => "no seed reached it; an earlier step ends its flow, or more seeds are needed".to_owned(),
+            };
+            format!("{} ({}) never succeeded: {why}", step.name, step.location)
+        });
+        let invariants = self.invariants.iter().filter(|one| !one.saw_data && !excused.contains(&one.name));
+        let invariants = invariants.map(|one| format!("{} ({}) saw only empty data", one.name, one.location));
+        let mut gaps: Vec<String> = steps.chain(invariants).map(|gap| printable(&gap)).collect();
+        if gaps.is_empty() && self.steps.iter().all(|step| step.succeeded == 0) {
+            gaps.push("no step succeeded, so nothing was tested".into());
+        }
+        gaps
+    }
+
+    /// A table of the steps, and a line for each invariant and allowed finding.
+    pub fn table(&self) -> String {
+        let width = self.steps.iter().map(|step| step.name.len()).max().unwrap_or(0).max("step".len());
+        let mut rows = vec![format!("  {:width$}  succeeded  refused  commonest refusal", "step")];
+        for step in &self.steps {
+            let (refused, refusal) = (refused(step), commonest_refusal(step).unwrap_or_default());
+            rows.push(format!("  {:width$}  {:>9}  {refused:>7}  {refusal}", step.name, step.succeeded));
+        }
+        let checked =
+            |one: &InvariantRecord| format!("  {} was checked after {}", one.name, count(one.commits, "commit"));
+        rows.extend(self.invariants.iter().map(checked));
+        rows.extend(
+            self.allowed.iter().map(|(name, seeds)| format!("  {name} was allowed in {}", count(*seeds, "seed"))),
+        );
+        rows.iter().map(|row| printable(row.trim_end())).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The steps, for `--json`.
+    pub fn json(&self) -> Value {
+        let step = |step: &OperationCounts| {
+            let (refused, refusal) = (refused(step), commonest_refusal(step));
+            json!({ "name": step.name, "succeeded": step.succeeded, "refused": refused, "refusal": refusal })
+        };
+        self.steps.iter().map(step).collect()
+    }
+}
+
+fn refused(step: &OperationCounts) -> u64 {
+    step.refusals.values().map(|refusals| refusals.count).sum()
+}
+
+fn commonest_refusal(step: &OperationCounts) -> Option<String> {
+    let (code, refusals) = step.refusals.iter().max_by_key(|(_, refusals)| refusals.count)?;
+    Some(format!("{code}: {}", refusals.message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::application::record::Refusals;
+
+    fn record(succeeded: u64, refusals: &[(&str, u64)]) -> Record {
+        let refusal = |(code, count): &(&str, u64)| ((*code).into(), Refusals { count: *count, message: "no".into() });
+        let refusals = refusals.iter().map(refusal).collect();
+        let step =
+            OperationCounts { name: "Buy".into(), location: "w:3".into(), succeeded, refusals, ..Default::default() };
+        Record { operations: vec![step], ..Record::default() }
+    }
+
+    #[test]
+    fn a_step_must_succeed_in_some_seed() {
+        let mut coverage = Coverage::new(&record(0, &[]));
+        coverage.add(&record(0, &[("A", 2), ("B", 3)]));
+        coverage.add(&record(0, &[("A", 2)]));
+        assert_eq!(coverage.gaps(&[]), ["Buy (w:3) never succeeded: refused 7 times, mostly with A: no"]);
+        assert_eq!(coverage.gaps(&["Buy".into()]), ["no step succeeded, so nothing was tested"]);
+        coverage.add(&record(1, &[]));
+        assert!(coverage.gaps(&[]).is_empty());
+    }
+}

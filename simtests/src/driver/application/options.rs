@@ -1,0 +1,115 @@
+//! The options of the commands that test an application, and the files that they name.
+
+use super::{Exit, Stop};
+use crate::application::file::{BYTES_MAX, Source};
+use clap::Args;
+use serde::Deserialize;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+/// JSON writes a byte as at most six, and the files come with a migration.
+const STDIN_BYTES_MAX: usize = 16 * BYTES_MAX;
+
+/// The options of `run` that are about an application.
+#[derive(Args)]
+#[command(next_help_heading = "Applications")]
+pub struct ApplicationOptions {
+    /// GraphQL files: type definitions are the schema, operations the workload. With only a schema, operations are
+    /// generated. The defaults are then 100 seeds, the profile `application`, 30s and a job for each core.
+    #[arg(group = "input", conflicts_with_all = ["workload", "black_box", "images"])]
+    pub files: Vec<PathBuf>,
+    /// Read `{"files": [{"name", "text"}], "migrate": {"name", "text"}}` from standard input, and save no failures.
+    #[arg(long, group = "input", conflicts_with_all = ["workload", "black_box", "images", "migrate"])]
+    pub stdin: bool,
+    /// Apply this schema at a drawn moment of each run.
+    #[arg(long, value_name = "FILE", requires = "input")]
+    pub migrate: Option<PathBuf>,
+    /// Write the results to this file as JUnit XML.
+    #[arg(long, value_name = "FILE", value_parser = output_path, requires = "input")]
+    pub junit: Option<PathBuf>,
+    /// The number of nodes; 3 by default.
+    #[arg(long, requires = "input")]
+    pub nodes: Option<u64>,
+    /// Accept a finding that is intended, such as lost-update:Buy or coverage:Steal.
+    #[arg(long, value_name = "CHECKER:NAME", requires = "input")]
+    pub allow: Vec<String>,
+    /// Minimise a failure for at most this many seconds.
+    #[arg(long, default_value_t = 60, value_name = "SECONDS", requires = "input")]
+    pub minimise_s: u32,
+}
+
+/// Options of `init`.
+#[derive(Args)]
+pub struct Init {
+    /// The files of the schema; `-` is standard input.
+    #[arg(required = true)]
+    pub files: Vec<PathBuf>,
+}
+
+/// The files of a run.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Input {
+    pub files: Vec<Source>,
+    pub migrate: Option<Source>,
+}
+
+impl ApplicationOptions {
+    /// True if the run is of an application.
+    pub fn is_given(&self) -> bool {
+        self.stdin || !self.files.is_empty()
+    }
+
+    pub(super) fn input(&self) -> Result<Input, Stop> {
+        if !self.stdin {
+            return Ok(Input {
+                files: read_all(&self.files)?,
+                migrate: self.migrate.as_deref().map(read).transpose()?,
+            });
+        }
+        let Source { name, text } = read_within(Path::new("-"), STDIN_BYTES_MAX)?;
+        serde_json::from_str(&text).map_err(|error| Stop::usage(format!("{name}: {error}")))
+    }
+}
+
+/// Refuses to write to a GraphQL file: `--json schema.graphql workload.graphql` would damage the schema.
+pub fn output_path(text: &str) -> Result<PathBuf, String> {
+    let path = PathBuf::from(text);
+    match path.extension().and_then(|extension| extension.to_str()) {
+        Some("graphql" | "graphqls" | "gql") => {
+            Err("this option would write to it; put the option after the files".into())
+        }
+        _ => Ok(path),
+    }
+}
+
+pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<Source>, Stop> {
+    paths.iter().map(|path| read(path)).collect()
+}
+
+pub(super) fn read(path: &Path) -> Result<Source, Stop> {
+    read_within(path, BYTES_MAX)
+}
+
+fn read_within(path: &Path, bytes_max: usize) -> Result<Source, Stop> {
+    let (mut bytes, limit) = (Vec::new(), bytes_max as u64 + 1);
+    let (name, read) = match path == Path::new("-") {
+        true => ("stdin".to_owned(), std::io::stdin().take(limit).read_to_end(&mut bytes)),
+        false => {
+            let read = std::fs::File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes));
+            (path.display().to_string(), read)
+        }
+    };
+    read.map_err(|error| Stop { exit: Exit::File, message: format!("cannot read {name}: {error}") })?;
+    if bytes.len() > bytes_max {
+        return Err(Stop::usage(format!("{name}:1:1: the file is larger than {} MiB", bytes_max >> 20)));
+    }
+    match String::from_utf8(bytes) {
+        Ok(text) => Ok(Source { name, text }),
+        Err(error) => {
+            let valid = String::from_utf8_lossy(&error.as_bytes()[..error.utf8_error().valid_up_to()]);
+            let column = valid.chars().rev().take_while(|c| *c != '\n').count() + 1;
+            Err(Stop::usage(format!("{name}:{}:{column}: the file is not UTF-8", valid.matches('\n').count() + 1)))
+        }
+    }
+}

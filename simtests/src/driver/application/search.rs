@@ -1,0 +1,214 @@
+//! `run FILES`: checks the files on a calm node, runs seeds until one fails, and judges what they exercised.
+
+use super::coverage::Coverage;
+use super::failure::{self, Failure, Handling, Told};
+use super::options::{ApplicationOptions, Input};
+use super::output::Output;
+use super::{Exit, Stop};
+use crate::application::record::{APPLICATION_CHECKERS, Blame};
+use crate::application::{Application, Loaded, TIME_S_MAX};
+use crate::driver::command::Run;
+use crate::driver::process::{self, Outputs};
+use crate::driver::{campaign, interrupt};
+use crate::plan::Profile;
+use crate::report::{self, Case, CaseEnd, count};
+use crate::verdict::{Report, Verdict};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// The state of one command.
+pub(super) struct Search<'a> {
+    run: &'a Run,
+    options: &'a ApplicationOptions,
+    output: &'a mut Output,
+    began: Instant,
+    passed: u64,
+    virtual_ms: u64,
+}
+
+/// How the seeds ended.
+#[derive(Default)]
+struct Results {
+    told: Vec<Told>,
+    /// What was never exercised; unknown if a seed failed.
+    gaps: Option<Vec<String>>,
+}
+
+impl<'a> Search<'a> {
+    /// A search that has not begun.
+    pub fn new(run: &'a Run, options: &'a ApplicationOptions, output: &'a mut Output) -> Search<'a> {
+        Search { run, options, output, began: Instant::now(), passed: 0, virtual_ms: 0 }
+    }
+
+    /// The number of seeds that have passed.
+    pub fn passed(&self) -> u64 {
+        self.passed
+    }
+
+    /// Runs the command.
+    pub fn run(&mut self) -> Result<Exit, Stop> {
+        self.check_options()?;
+        let Input { files, migrate } = self.options.input()?;
+        let (has_migration, file_count) = (migrate.is_some(), files.len());
+        let allow = self.options.allow.iter().filter(|allowed| !allowed.starts_with("coverage:")).cloned().collect();
+        let application = Application { files, migration: migrate, nodes: self.options.nodes, allow };
+        let loaded = application.load().map_err(Stop::usage)?;
+        self.output.progress("running @setup and the invariants on a calm node");
+        let plan = loaded.calm_plan();
+        let report = process::run(&plan, Duration::from_secs(self.run.limit_s), &Outputs::default());
+        let mut coverage = Coverage::new(&report.application.clone().unwrap_or_default());
+        let mut results = Results::default();
+        if report.verdict == Verdict::Pass {
+            let excused = self.excused(&coverage)?;
+            let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
+            self.announce(&coverage, is_generated);
+            let failures = self.run_seeds(&loaded, &mut coverage);
+            results.gaps = failures.is_empty().then(|| self.judge(&coverage, &excused));
+            results.told = self.tell(failures)?;
+        } else {
+            results.told = self.tell(vec![Failure { plan, report }])?;
+        }
+        if let Some(path) = &self.options.junit {
+            let mut cases = cases(&coverage, &results);
+            cases.retain(|case| has_migration || case.name != "migration");
+            let xml = report::junit(&cases, self.began.elapsed());
+            std::fs::write(path, xml).map_err(|error| Stop::write(path, &error))?;
+        }
+        let covered = if results.gaps.is_some_and(|gaps| gaps.is_empty()) { Exit::Held } else { Exit::Found };
+        let exit = results.told.iter().map(|told| failure::exit(&told.violation)).max().unwrap_or(covered);
+        results.told.into_iter().find_map(|told| told.unsaved).map_or(Ok(exit), Err)
+    }
+
+    fn check_options(&self) -> Result<(), Stop> {
+        let scenario = &self.run.scenario;
+        if scenario.time > TIME_S_MAX {
+            return Err(Stop::usage(format!("with files, --time is at most {TIME_S_MAX}s")));
+        }
+        if !scenario.profile.has_clusters() || scenario.profile == Profile::Found {
+            return Err(Stop::usage(format!("the profile {} cannot run files", scenario.profile.word())));
+        }
+        if campaign::seeds(self.run).is_empty() {
+            return Err(Stop::usage("there is no seed to run"));
+        }
+        let folder = interrupt::folder_of(std::process::id());
+        let made = std::fs::create_dir_all(&folder).and_then(|()| std::fs::remove_dir_all(&folder));
+        made.map_err(|error| Stop::file(format!("the simulator keeps its disks in /dev/shm, and cannot: {error}")))
+    }
+
+    /// The names of `--allow coverage:NAME`.
+    fn excused(&self, coverage: &Coverage) -> Result<Vec<String>, Stop> {
+        let known = [coverage.steps(), coverage.invariants()].concat();
+        let names = self.options.allow.iter().filter_map(|allowed| allowed.strip_prefix("coverage:"));
+        let check = |name: &str| match known.contains(&name) {
+            true => Ok(name.to_owned()),
+            false => Err(Stop::usage(format!("--allow coverage:{name}: no step or invariant has this name"))),
+        };
+        names.map(check).collect()
+    }
+
+    fn announce(&mut self, coverage: &Coverage, is_generated: bool) {
+        let (seeds, steps) = (campaign::seeds(self.run), coverage.steps());
+        if is_generated {
+            let operations = count(steps.len() as u64, "generated operation");
+            self.output.say(&format!("The files have no steps: running {operations}, which `init` prints."));
+        }
+        self.output.event(&json!({
+            "event": "start", "from": seeds.start, "seeds": seeds.end - seeds.start,
+            "steps": steps, "invariants": coverage.invariants(), "generated": is_generated,
+        }));
+    }
+
+    /// Returns the lowest seed that failed; with `--keep-going`, the lowest of each checker and subject.
+    fn run_seeds(&mut self, loaded: &Loaded, coverage: &mut Coverage) -> Vec<Failure> {
+        let (run, began) = (self.run, self.began);
+        let options = run.scenario.options(&run.mutant, 0);
+        let seeds = campaign::seeds(run);
+        let (first, total) = (seeds.start, seeds.end - seeds.start);
+        let is_in_time =
+            |seed: &u64| *seed == first || run.budget_s.is_none_or(|budget| began.elapsed().as_secs() < budget);
+        let plans = seeds.take_while(is_in_time).map(|seed| loaded.draw(seed, &options));
+        let mut failures: BTreeMap<(String, String), Failure> = BTreeMap::new();
+        process::run_all(plans, run.jobs, Duration::from_secs(run.limit_s), |plan, report| {
+            self.count(&report, total);
+            if report.verdict == Verdict::Pass {
+                report.application.iter().for_each(|record| coverage.add(record));
+                return true;
+            }
+            let violation = failure::violation(&report);
+            let goes_on = run.keep_going && Blame::of(&violation.checker) != Blame::Input;
+            let kind = if run.keep_going { (violation.checker, violation.class) } else { Default::default() };
+            if failures.get(&kind).is_none_or(|known| plan.seed < known.plan.seed) {
+                failures.insert(kind, Failure { plan: plan.clone(), report });
+            }
+            goes_on
+        });
+        failures.into_values().collect()
+    }
+
+    fn count(&mut self, report: &Report, total: u64) {
+        self.passed += u64::from(report.verdict == Verdict::Pass);
+        self.virtual_ms += report.virtual_ms;
+        let checker = if let Verdict::Fail { violation } = &report.verdict { Some(&violation.checker) } else { None };
+        self.output.event(&json!({
+            "event": "seed", "seed": report.seed, "verdict": report.verdict.word(), "checker": checker,
+            "virtual_ms": report.virtual_ms, "wall_ms": report.wall_ms,
+        }));
+        self.output.progress(&format!(
+            "{} of {total} seeds passed in {} s",
+            self.passed,
+            self.began.elapsed().as_secs()
+        ));
+    }
+
+    /// Prints what the seeds exercised, and returns what they did not.
+    fn judge(&mut self, coverage: &Coverage, excused: &[String]) -> Vec<String> {
+        let gaps = coverage.gaps(excused);
+        self.output.say(&coverage.table());
+        self.output.event(&json!({ "event": "coverage", "steps": coverage.json(), "gaps": gaps }));
+        if gaps.is_empty() {
+            let (seeds, took) = (count(self.passed, "seed"), self.began.elapsed().as_secs());
+            self.output.say(&format!("PASS {seeds}, {} virtual s in {took} s", self.virtual_ms / 1000));
+        }
+        gaps.iter().for_each(|gap| self.output.say(&format!("FAIL coverage: {gap}")));
+        gaps
+    }
+
+    fn tell(&mut self, failures: Vec<Failure>) -> Result<Vec<Told>, Stop> {
+        let mut violations = failures.iter().map(|failed| failure::violation(&failed.report));
+        if let Some(input) = violations.find(|violation| Blame::of(&violation.checker) == Blame::Input) {
+            return Err(Stop::usage(input.detail));
+        }
+        let handling = Handling {
+            budget: Duration::from_secs(self.options.minimise_s.into()),
+            jobs: self.run.jobs,
+            folder: (!self.options.stdin).then_some(self.run.failures.as_path()),
+        };
+        Ok(failures.into_iter().map(|failed| failed.tell(&handling, self.output)).collect())
+    }
+}
+
+/// A case for each invariant and checker.
+fn cases(coverage: &Coverage, results: &Results) -> Vec<Case> {
+    let case = |class, name: &str, is_its: &dyn Fn(&Told) -> bool, end: fn(String) -> CaseEnd| {
+        let texts: Vec<&str> = results.told.iter().filter(|told| is_its(told)).map(|told| told.text.as_str()).collect();
+        let unfailed = if results.gaps.is_some() { CaseEnd::Passed } else { CaseEnd::Skipped };
+        Case { class, name: name.to_owned(), end: if texts.is_empty() { unfailed } else { end(texts.join("\n\n")) } }
+    };
+    let mut cases = Vec::new();
+    for name in coverage.invariants() {
+        let is_its = |told: &Told| told.violation.checker == "invariant" && told.violation.class == name;
+        cases.push(case("invariant", name, &is_its, CaseEnd::Failure));
+    }
+    for name in APPLICATION_CHECKERS.into_iter().filter(|name| *name != "invariant") {
+        cases.push(case("checker", name, &|told| told.violation.checker == name, CaseEnd::Failure));
+    }
+    cases.push(case("checker", "vivarium", &|told| failure::exit(&told.violation) == Exit::Vivarium, CaseEnd::Error));
+    let end = match &results.gaps {
+        None => CaseEnd::Skipped,
+        Some(gaps) if gaps.is_empty() => CaseEnd::Passed,
+        Some(gaps) => CaseEnd::Failure(gaps.join("\n")),
+    };
+    cases.push(Case { class: "checker", name: "coverage".into(), end });
+    cases
+}

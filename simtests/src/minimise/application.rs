@@ -1,0 +1,104 @@
+//! The cuts that only plans of applications have. Their runs record which flows took part, so the search tries those
+//! first: every later candidate is then a short run.
+
+use super::{SEEDS_FOR_FEW, Search, Trial};
+use crate::application::ApplicationPlan;
+use crate::application::record::Record;
+use crate::plan::{Calls, Messages, Plan};
+use std::collections::BTreeSet;
+
+/// The longest pause between steps that a story should have, if the failure allows it.
+const PAUSE_MICROS: u64 = 10_000;
+
+impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
+    /// Removes the flows that began after the failure, and tries the rest, or those that took part, with fewer faults.
+    pub(super) fn focus(&mut self, record: &Record) {
+        let Some(verdict) = record.findings.iter().find(|finding| !finding.is_allowed) else { return };
+        let at_failure = record.findings.iter().filter(|finding| finding.step == verdict.step);
+        let named = at_failure.flat_map(|finding| finding.step.iter().chain(&finding.related));
+        let involved: BTreeSet<usize> =
+            named.filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
+        let until = verdict.step.and_then(|step| record.steps.get(step)).map_or(u64::MAX, |step| step.ended_micros);
+        let earlier = record.steps.iter().filter(|step| step.begun_micros <= until).map(|step| step.flow).collect();
+        let whole = Plan { time_s: 0, ..self.plan.clone() };
+        for flows in [&involved, &earlier] {
+            let mut candidate = whole.clone();
+            edit(&mut candidate, |application| {
+                let all = std::mem::take(&mut application.flows).into_iter().enumerate();
+                application.flows = all.filter(|(index, _)| flows.contains(index)).map(|(_, flow)| flow).collect();
+            });
+            let with_calls = calm(&candidate, candidate.cluster.as_ref().map(|one| one.calls).unwrap_or_default());
+            let candidates = [calm(&candidate, Calls::default()), with_calls, candidate];
+            if candidates.into_iter().any(|candidate| self.attempt(candidate, SEEDS_FOR_FEW)) {
+                return;
+            }
+        }
+    }
+
+    /// Removes the migration, and each kind of fault of calls.
+    pub(super) fn simplify_application(&mut self) {
+        self.try_change(|plan| edit(plan, |application| application.migration = None));
+        let kinds: [fn(&mut Calls) -> &mut u64; 4] = [
+            |calls| &mut calls.late,
+            |calls| &mut calls.doubled,
+            |calls| &mut calls.requests_lost,
+            |calls| &mut calls.answers_lost,
+        ];
+        for rate in kinds {
+            self.try_change(|plan| plan.cluster.iter_mut().for_each(|cluster| *rate(&mut cluster.calls) = 0));
+        }
+    }
+
+    /// Makes the story easy to read: it starts at once, has short gaps, and its clients are numbered from 1.
+    pub(super) fn tidy_application(&mut self) {
+        self.try_edit(|application| {
+            let migration = application.migration.iter().map(|migration| migration.at_ms * 1000);
+            let first = application.flows.iter().map(|flow| flow.at_micros).chain(migration).min().unwrap_or(0);
+            application.flows.iter_mut().for_each(|flow| flow.at_micros -= first);
+            application.migration.iter_mut().for_each(|migration| migration.at_ms -= first / 1000);
+        });
+        for part in [100, 10] {
+            self.try_edit(|application| {
+                let last = application.flows.last().map_or(0, |flow| flow.at_micros);
+                if last / part >= PAUSE_MICROS {
+                    application.flows.iter_mut().for_each(|flow| flow.at_micros /= part);
+                    application.migration.iter_mut().for_each(|migration| migration.at_ms /= part);
+                }
+            });
+        }
+        self.try_edit(|application| {
+            application.flows.iter_mut().for_each(|flow| flow.pause_micros = flow.pause_micros.min(PAUSE_MICROS));
+        });
+        self.try_edit(|application| {
+            let mut clients = Vec::new();
+            for flow in &mut application.flows {
+                if !clients.contains(&flow.client) {
+                    clients.push(flow.client);
+                }
+                flow.client = clients.iter().take_while(|client| **client != flow.client).count() as u64 + 1;
+            }
+        });
+    }
+
+    fn try_edit(&mut self, change: impl FnOnce(&mut ApplicationPlan)) {
+        self.try_change(|plan| edit(plan, change));
+    }
+}
+
+fn edit(plan: &mut Plan, change: impl FnOnce(&mut ApplicationPlan)) {
+    if let Some(application) = &mut plan.application {
+        change(application);
+    }
+}
+
+/// The plan without faults, except for these of calls.
+fn calm(plan: &Plan, calls: Calls) -> Plan {
+    let mut plan = plan.clone();
+    if let Some(cluster) = &mut plan.cluster {
+        cluster.faults.clear();
+        cluster.isolated_faults.clear();
+        cluster.skews_micros.clear();
+        (cluster.messages, cluster.calls, cluster.broken_minority) = (Messages::default(), calls, None);
+    }
+    plan
+}

@@ -1,0 +1,101 @@
+// What the page of an application adds: flows as joined bars, a lane for each invariant, and the story.
+const flows = new Map();
+for (const step of application?.steps ?? []) {
+  if (!flows.has(step.flow)) flows.set(step.flow, { name: step.flow_name, caller: step.caller, calls: [] });
+  for (const call of step.calls.map((order) => callOf.get(order))) { call.step = step; flows.get(step.flow).calls.push(call); }
+}
+
+function drawFlows(pen, lane, width) {
+  for (const flow of flows.values()) {
+    if (flow.calls[0]?.lane !== lane) continue;
+    const places = flow.calls.map((call) => placeOf(call, width)), { top, height } = places[0];
+    const left = Math.max(places[0].left, GUTTER - 8), right = Math.min(Math.max(...places.map((place) => Math.max(place.right, place.left + 3))), width + 8);
+    if (right < left) continue;
+    box(pen, left - 4, top - 4, right - left + 8, height + 8, { fill: faded(colours.past, 10), stroke: faded(colours.past, 50) });
+    pen.fillStyle = faded(colours.past, 70);
+    places.slice(1).forEach((place, before) => { pen.fillRect(places[before].right, top + height / 2 - 1, Math.max(0, place.left - places[before].right), 2); });
+    const name = flow.caller === 'admin' ? flow.name : `${flow.name}, as ${flow.caller}`;
+    const next = lane.calls.find((call) => call.step.flow !== flow.calls[0].step.flow && call.from > flow.calls[0].from);
+    text(pen, name, Math.max(left - 3, GUTTER + 2), top - 8, { colour: 'past', size: 11, room: (next ? x(next.from, width) : width) - left - 8 });
+  }
+}
+
+// Below each call of the story: its number and its words, in the first row that has room.
+function drawLabels(pen, lane, width) {
+  const ends = Array(labelRows(lane.client)).fill(-Infinity);
+  for (const line of storyLines.filter((one) => one.call?.lane === lane)) {
+    const place = placeOf(line.call, width);
+    if (place.right < GUTTER || place.left > width) continue;
+    const words = [line.what, line.words].filter(Boolean).join('  '), remark = line.finding || line.note;
+    pen.font = `400 11.5px ${colours.mono}`;
+    const wide = Math.min(pen.measureText(remark ? `${words}  ${remark}` : words).width + 24, width - GUTTER - 8);
+    const anchor = Math.max(place.left, GUTTER + 2), left = Math.min(anchor, width - wide - 4);
+    const row = ends.findIndex((end) => end < left);
+    if (row < 0) continue;
+    ends[row] = left + wide + 6;
+    const top = lane.top + FLOW_TOP + lane.rows * FLOW_CALL_HEIGHT + 4 + row * LABEL_HEIGHT;
+    pen.fillStyle = colours['surface-1']; pen.fillRect(left, top, wide, 16);
+    pen.fillStyle = colours[line.finding ? 'bad' : 'ink-2'];
+    pen.beginPath(); pen.arc(left + 8, top + 8, 8, 0, 7); pen.fill();
+    pen.textAlign = 'center'; text(pen, String(line.number), left + 8, top + 12, { colour: 'bg', size: 11, weight: 600, mono: true }); pen.textAlign = 'left';
+    const used = text(pen, `${words}  `, left + 21, top + 12, { mono: true, room: remark ? wide : wide + 24 });
+    if (remark) text(pen, remark, left + 21 + used, top + 12, { mono: true, colour: line.finding ? 'bad' : 'ink-2', room: wide - 20 - used });
+  }
+}
+
+function drawInvariant(pen, lane, width) {
+  const { verdicts, message } = lane.invariant, top = lane.top + 7;
+  intervals([[ZERO, true], ...verdicts.map((verdict) => [verdict.at, verdict.holds])], data.ends).forEach((one, place) => {
+    const left = Math.max(x(one.from, width), GUTTER), right = Math.min(x(one.to, width), width), [holds] = one.is;
+    if (right < left) return;
+    const colour = colours[holds ? 'ok' : 'bad'], words = holds ? 'holds' : place === 1 && message ? `false: ${message}` : 'false';
+    box(pen, left, top, Math.max(right - left, 3), 21, { fill: faded(colour, holds ? 14 : 24), stroke: faded(colour, 75) });
+    text(pen, words, left + 7, top + 15, { colour: holds ? 'ink-2' : 'ink-1', weight: holds ? 400 : 600, room: right - left - 10 });
+  });
+}
+
+// An answer, with the lines marked that the other one lacks.
+function compared(json, other, kind) {
+  const bare = (line) => line.replace(/,$/, ''), others = new Map();
+  for (const line of pretty(other).split('\n').map(bare)) others.set(line, (others.get(line) ?? 0) + 1);
+  const lines = pretty(json).split('\n').flatMap((line) => {
+    const left = others.get(bare(line)) ?? 0;
+    others.set(bare(line), left - 1);
+    return [left > 0 ? line : element('mark', {}, line), '\n'];
+  });
+  return element('pre', { class: kind, tabindex: 0, 'aria-label': `The answer ${kind} the commit` }, ...lines);
+}
+
+function invariantDetails(invariant, at) {
+  const verdict = invariant.verdicts.findLast((one) => one.at <= at) ?? invariant.verdicts[0];
+  const head = [element('h2', {}, invariant.name), element('p', { class: 'quiet' }, invariant.location), element('pre', {}, invariant.expression)];
+  if (!verdict) return [...head, element('h3', {}, 'It held after every commit')];
+  return [...head,
+    element('h3', {}, `Before the commit, to ${verdict.caller}: ${verdict.holds ? 'false' : 'true'}`), compared(verdict.before, verdict.after, 'before'),
+    element('h3', {}, `After it, at ${seconds(verdict.at)}: ${verdict.holds ? 'true' : 'false'}`), compared(verdict.after, verdict.before, 'after')];
+}
+
+function storyParts(story) {
+  const follow = (line) => { toggle(false); if (line.call) choose(line.call, { follow: true }); else show(momentDetails(line.micros)); };
+  const rows = storyLines.map((line) => element('tr', { class: line.finding ? 'is-found' : false },
+    cell(element('button', { onclick: () => follow(line), 'aria-label': `Show event ${line.number}` }, String(line.number))),
+    cell(`${(Math.max(0, line.micros - ZERO) / 1e6).toFixed(3)} s`, 'number'), cell(line.who), cell(line.what), cell(line.words, 'words'),
+    element('td', { class: 'words' }, element('span', { class: 'note' }, line.note), line.note && line.finding ? '; ' : '', element('span', { class: 'finding' }, line.finding))));
+  return [
+    element('h2', { id: 'wrong-title', class: 'headline' }, story.headline),
+    ...(story.of_vivarium ? [element('p', { class: 'found' }, 'This is a fault of Vivarium: please report this plan.')] : []),
+    ...(story.omitted ? [element('p', { class: 'found' }, `Other events not shown here: ${story.omitted}`)] : []),
+    element('div', { class: 'story' }, element('table', { 'aria-label': 'The story' }, element('tbody', {}, ...rows))),
+  ];
+}
+
+// Fits the story into the view, with room on the right for its last words.
+function showStory() {
+  const wrong = data.violation, calls = storyLines.map((line) => line.call).filter(Boolean);
+  const from = Math.min(wrong.at, ...storyLines.map((line) => Math.max(line.micros, ZERO))), to = Math.max(wrong.at, ...calls.map((call) => call.to));
+  const length = Math.max(to - from, 1000);
+  whole.to = Math.max(whole.to, to + length * 0.45);
+  toggle(false); look(from - length * 0.05, to + length * 0.45);
+  const broken = wrong.checker === 'invariant' && application.invariants.find((one) => one.name === wrong.class), call = callOf.get(wrong.calls.at(-1));
+  if (broken) show(invariantDetails(broken, wrong.at)); else if (call) choose(call); else show(momentDetails(wrong.at));
+}

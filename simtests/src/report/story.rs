@@ -1,0 +1,294 @@
+//! A failed run of an application as a few lines: who did what, and where it went wrong.
+//!
+//! Every text in it has passed [`printable`], so data from the run cannot move a terminal's cursor.
+
+use super::describe;
+use super::page_data::FaultSpan;
+use crate::application::record::{Attempt, Blame, Finding, InvariantVerdict, Outcome, Record, StepKind, StepRecord};
+use crate::check::Violation;
+use serde::Serialize;
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
+
+/// The steps of a story, unless more take part in the failure. A minimised run has far fewer.
+const STEPS_MAX: usize = 12;
+/// The faults of a story; the latest are kept.
+const FAULTS_MAX: usize = 6;
+/// The length of one value. A longer one keeps its end too, which tells ids apart.
+const VALUE_CHARS_MAX: usize = 24;
+/// The length of a step's variables, of an error's message and of an answer.
+const TEXT_CHARS_MAX: usize = 200;
+/// Notes are aligned up to this column of the variables.
+const WORDS_COLUMNS_MAX: usize = 48;
+/// A slower request says how long it took, since others may have overtaken it.
+const SLOW_MICROS: u64 = 100_000;
+
+/// The story of a failure.
+#[derive(Clone, Debug, Serialize)]
+pub struct Story {
+    /// What failed, where it is declared, and why.
+    pub headline: String,
+    /// True if the fault is Vivarium's.
+    pub of_vivarium: bool,
+    /// When the clients began; the story counts from there.
+    pub began: u64,
+    /// The number of steps and faults before the failure that have no line.
+    pub omitted: usize,
+    /// What happened, in order.
+    pub lines: Vec<Line>,
+    /// The answer that made an invariant false, if no other finding explains it.
+    pub answer: Option<String>,
+}
+
+/// A request or a fault.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Line {
+    /// When it began.
+    pub micros: u64,
+    /// The client, or the nodes.
+    pub who: String,
+    /// The operation, or the kind of fault.
+    pub what: String,
+    /// Its variables and exports, or the details of the fault.
+    pub words: String,
+    /// How it ended, unless it simply succeeded.
+    pub note: String,
+    /// What a checker found here.
+    pub finding: String,
+    /// The indexes of its step and of the attempt.
+    pub attempt: Option<(usize, usize)>,
+}
+
+impl Story {
+    /// Tells why a run ended with this violation.
+    pub fn new(violation: &Violation, record: &Record, faults: &[FaultSpan]) -> Story {
+        let finding = finding_of(violation, record);
+        let failed_step = finding.and_then(|finding| record.steps.get(finding.step?));
+        let until = failed_step.map_or(u64::MAX, |step| step.ended_micros);
+        let (steps, omitted) = choose_steps(record, finding, until);
+        let mut lines: Vec<Line> = steps.iter().flat_map(|step| step_lines(record, *step)).collect();
+        let is_explained = annotate(&mut lines, record, finding);
+        let faults: Vec<&FaultSpan> = faults.iter().filter(|fault| fault.from <= until).collect();
+        let omitted_faults = faults.len().saturating_sub(FAULTS_MAX);
+        lines.extend(faults.into_iter().skip(omitted_faults).map(fault_line));
+        lines.extend(migration_line(record).filter(|line| line.micros <= until));
+        lines.sort_by_key(|line| line.micros);
+        let verdict = verdict_of(violation, record).filter(|_| !is_explained);
+        Story {
+            headline: printable(&headline(violation, finding)),
+            of_vivarium: Blame::of(&violation.checker) == Blame::Vivarium,
+            began: record.began_micros,
+            omitted: omitted + omitted_faults,
+            lines,
+            answer: verdict.map(|verdict| cut(&format!("to {}: {}", verdict.caller, value(&verdict.after)))),
+        }
+    }
+
+    /// The story for a terminal. `origin` names the run, as in `Seed 1, minimised to 2 flows and no fault`.
+    pub fn text(&self, origin: &str) -> String {
+        let word = if self.of_vivarium { "ERROR" } else { "FAIL" };
+        let mut rows = vec![format!("{word} {}. {origin}", self.headline.trim_end_matches('.'))];
+        if self.omitted > 0 {
+            rows.push(format!("  ({} not shown)", describe::count(self.omitted as u64, "other event")));
+        }
+        let time = |line: &Line| format!("{:.3} s", line.micros.saturating_sub(self.began) as f64 / 1e6);
+        let times = self.lines.iter().map(|line| time(line).len()).max().unwrap_or(0);
+        let width = |lines: &[&Line], of: fn(&Line) -> &String| {
+            lines.iter().map(|line| of(line).chars().count()).max().unwrap_or(0)
+        };
+        let all: Vec<&Line> = self.lines.iter().collect();
+        let noted: Vec<&Line> = self.lines.iter().filter(|line| line.note.len() + line.finding.len() > 0).collect();
+        let (whos, whats) = (width(&all, |line| &line.who), width(&all, |line| &line.what));
+        let columns = width(&noted, |line| &line.words).min(WORDS_COLUMNS_MAX);
+        for line in &self.lines {
+            let Line { who, what, words, note, finding, .. } = line;
+            let (time, remark) = (time(line), joined([note.clone(), finding.clone()], "; "));
+            let row = format!("  {time:>times$}  {who:whos$}  {what:whats$}  {words:columns$}   {remark}");
+            rows.push(row.trim_end().to_owned());
+        }
+        rows.extend(self.answer.iter().map(|answer| format!("  answer  {answer}")));
+        if self.of_vivarium {
+            rows.push("  This is a fault of Vivarium: please report this plan.".into());
+        }
+        rows.join("\n")
+    }
+}
+
+/// The finding that is the verdict of a run. Most checkers of Vivarium leave none.
+pub fn finding_of<'a>(violation: &Violation, record: &'a Record) -> Option<&'a Finding> {
+    record.findings.iter().find(|finding| finding.checker == violation.checker && finding.subject == violation.class)
+}
+
+/// The commit that broke the invariant, if the violation is of one.
+pub(super) fn verdict_of<'a>(violation: &Violation, record: &'a Record) -> Option<&'a InvariantVerdict> {
+    let invariant = record.invariants.iter().find(|invariant| invariant.name == violation.class);
+    invariant.filter(|_| violation.checker == "invariant")?.verdicts.first()
+}
+
+/// Escapes control characters, and those that reorder text or that XML forbids.
+pub fn printable(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
+        {
+            true => shown.extend(c.escape_default()),
+            false => shown.push(c),
+        }
+    }
+    shown
+}
+
+fn headline(violation: &Violation, finding: Option<&Finding>) -> String {
+    let Some(Finding { checker, subject, location, message, .. }) = finding else { return violation.to_string() };
+    match checker.as_str() {
+        "invariant" => format!("{subject} ({location}): {message}"),
+        _ => format!("{checker}:{subject} ({location}): {message}"),
+    }
+}
+
+/// The steps of the flows that take part, and the latest others up to `until`. Also returns how many were left out.
+fn choose_steps(record: &Record, finding: Option<&Finding>, until: u64) -> (BTreeSet<usize>, usize) {
+    let at_failure = record.findings.iter().filter(|other| finding.is_some_and(|finding| finding.step == other.step));
+    let named: BTreeSet<usize> = at_failure.flat_map(|one| one.step.iter().chain(&one.related)).copied().collect();
+    let flows: BTreeSet<usize> =
+        named.iter().filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
+    let is_told = |index: &usize| {
+        let step = &record.steps[*index];
+        named.contains(index) || (step.begun_micros < until && !step.attempts.is_empty())
+    };
+    let told: Vec<usize> = (0..record.steps.len()).filter(is_told).collect();
+    let mut chosen: BTreeSet<usize> =
+        told.iter().copied().filter(|at| flows.contains(&record.steps[*at].flow)).collect();
+    for index in told.iter().rev() {
+        if chosen.len() < STEPS_MAX {
+            chosen.insert(*index);
+        }
+    }
+    let omitted = told.len() - chosen.len();
+    (chosen, omitted)
+}
+
+/// A line for the first and the last request of a step, and for each that committed.
+fn step_lines(record: &Record, index: usize) -> Vec<Line> {
+    let step = &record.steps[index];
+    let caller = if step.caller == "admin" { String::new() } else { format!(" as {}", step.caller) };
+    let first = Line {
+        micros: step.begun_micros,
+        who: printable(&format!("client {}{caller}", step.client)),
+        what: printable(&step.operation),
+        words: cut(&joined([pairs(&step.variables), pairs(&step.exports)], " -> ")),
+        attempt: Some((index, 0)),
+        ..Line::default()
+    };
+    if step.kind == StepKind::Subscription || step.attempts.is_empty() {
+        return vec![first];
+    }
+    let is_told =
+        |(nth, attempt): &(usize, &Attempt)| *nth == 0 || nth + 1 == step.attempts.len() || attempt.committed.is_some();
+    let line = |(nth, attempt): (usize, &Attempt)| Line {
+        micros: attempt.begun_micros,
+        words: match nth {
+            0 => first.words.clone(),
+            1 => "sent again".into(),
+            _ => format!("sent again, attempt {}", nth + 1),
+        },
+        note: cut(&note(step, nth)),
+        attempt: Some((index, nth)),
+        ..first.clone()
+    };
+    step.attempts.iter().enumerate().filter(is_told).map(line).collect()
+}
+
+fn note(step: &StepRecord, nth: usize) -> String {
+    let attempt = &step.attempts[nth];
+    let is_repeat = step.attempts[..nth].iter().any(|earlier| earlier.committed.is_some());
+    let committed = if is_repeat { "committed again" } else { "committed" };
+    let took = attempt.ended_micros.saturating_sub(attempt.begun_micros);
+    match (&attempt.outcome, attempt.committed) {
+        (Outcome::Unknown { reason }, Some(_)) => format!("{committed}, but {reason}"),
+        (Outcome::Unknown { reason }, None) => reason.clone(),
+        (Outcome::Refused { code, message }, _) => format!("refused with {code}: {message}"),
+        (Outcome::Succeeded { .. }, Some(_)) if is_repeat => committed.into(),
+        (Outcome::Succeeded { .. }, None) if is_repeat => "got the answer of the first".into(),
+        _ if took >= SLOW_MICROS => format!("took {}", describe::time(took.cast_signed())),
+        _ => String::new(),
+    }
+}
+
+/// Writes each finding at its step. Returns true if another finding is at the step of the verdict.
+fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>) -> bool {
+    let others = || record.findings.iter().filter(|one| Some(*one) != verdict && one.checker != "invariant");
+    let is_explained =
+        verdict.is_some_and(|verdict| others().any(|one| one.step.is_some() && one.step == verdict.step));
+    for finding in others().chain(verdict.filter(|_| !is_explained)) {
+        let words = match finding.checker.as_str() {
+            "invariant" => format!("breaks {}", finding.subject),
+            checker => format!("{}: {}", checker.replace('-', " "), finding.message),
+        };
+        let is_its = |line: &&mut Line| line.attempt.is_some_and(|(step, _)| Some(step) == finding.step);
+        if let Some(line) = lines.iter_mut().rfind(is_its) {
+            line.finding = joined([std::mem::take(&mut line.finding), cut(&words)], "; ");
+        }
+    }
+    is_explained
+}
+
+fn fault_line(fault: &FaultSpan) -> Line {
+    let nodes: Vec<String> = fault.nodes.iter().map(|node| format!("n{node}")).collect();
+    let lasts = fault.until.saturating_sub(fault.from).cast_signed();
+    let lasts = if lasts > 0 { format!("for {}", describe::time(lasts)) } else { String::new() };
+    Line {
+        micros: fault.from,
+        who: if nodes.is_empty() { "cluster".into() } else { nodes.join(" ") },
+        what: fault.kind.clone(),
+        words: cut(&joined([fault.words.clone(), lasts], ", ")),
+        ..Line::default()
+    }
+}
+
+fn migration_line(record: &Record) -> Option<Line> {
+    let migration = record.migration.as_ref()?;
+    let (note, finding) = match (&migration.refusal, migration.ended_micros) {
+        (Some(_), _) => (String::new(), "refused".to_owned()),
+        (None, None) => (String::new(), "never finished".to_owned()),
+        (None, Some(ended)) => {
+            let took = ended.saturating_sub(migration.begun_micros).cast_signed();
+            (format!("applied within {}", describe::time(took.max(1))), String::new())
+        }
+    };
+    let (who, what) = ("admin".to_owned(), "migration".to_owned());
+    Some(Line { micros: migration.begun_micros, who, what, note, finding, ..Line::default() })
+}
+
+fn pairs(values: &Map<String, Value>) -> String {
+    values.iter().map(|(name, one)| format!("{name} = {}", value(one))).collect::<Vec<_>>().join(", ")
+}
+
+/// A value as GraphQL writes it, with long strings shortened.
+fn value(json: &Value) -> String {
+    match json {
+        Value::String(text) if text.chars().count() > VALUE_CHARS_MAX => {
+            let chars: Vec<char> = text.chars().collect();
+            let (start, end) = (&chars[..VALUE_CHARS_MAX / 3], &chars[chars.len() - VALUE_CHARS_MAX / 4..]);
+            Value::String(start.iter().chain(&['…']).chain(end).collect()).to_string()
+        }
+        Value::Array(items) => format!("[{}]", items.iter().map(value).collect::<Vec<_>>().join(", ")),
+        Value::Object(fields) => {
+            let fields: Vec<String> = fields.iter().map(|(name, one)| format!("{name}: {}", value(one))).collect();
+            format!("{{ {} }}", fields.join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
+fn joined(parts: [String; 2], separator: &str) -> String {
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(separator)
+}
+
+fn cut(text: &str) -> String {
+    printable(&describe::cut(text, TEXT_CHARS_MAX))
+}
+
+#[cfg(test)]
+#[path = "story_test.rs"]
+mod tests;

@@ -1,0 +1,87 @@
+//! Tests of stories: records in, text out.
+
+use super::*;
+use serde_json::json;
+
+fn step(flow: usize, operation: &str, variables: Value, attempts: &[(u64, Outcome, Option<u64>)]) -> StepRecord {
+    let attempt = |(ms, outcome, committed): &(u64, Outcome, Option<u64>)| Attempt {
+        node: 1,
+        begun_micros: ms * 1000,
+        ended_micros: ms * 1000 + 500,
+        outcome: outcome.clone(),
+        committed: *committed,
+    };
+    let attempts: Vec<Attempt> = attempts.iter().map(attempt).collect();
+    let last = attempts.last().unwrap().clone();
+    StepRecord {
+        flow,
+        client: flow as u64 + 1,
+        operation: operation.into(),
+        kind: StepKind::Mutation,
+        caller: "admin".into(),
+        begun_micros: attempts[0].begun_micros,
+        ended_micros: last.ended_micros,
+        variables: variables.as_object().unwrap().clone(),
+        exports: Map::new(),
+        outcome: last.outcome,
+        attempts,
+    }
+}
+
+fn done(ms: u64) -> (u64, Outcome, Option<u64>) {
+    (ms, Outcome::Succeeded { version: ms }, Some(ms))
+}
+
+fn finding(checker: &str, subject: &str, message: &str, step: usize) -> Finding {
+    Finding {
+        checker: checker.into(),
+        subject: subject.into(),
+        location: "w.graphql:3".into(),
+        message: message.into(),
+        step: Some(step),
+        related: Vec::new(),
+        is_allowed: false,
+    }
+}
+
+fn tell(steps: Vec<StepRecord>, findings: Vec<Finding>) -> String {
+    let record = Record { steps, findings, ..Record::default() };
+    Story::new(&record.findings[0].violation(), &record, &[]).text("Seed 1")
+}
+
+#[test]
+fn a_duplicate_shows_the_lost_answer_and_the_resend() {
+    let lost = |reason: &str| Outcome::Unknown { reason: reason.into() };
+    let attempts = [(10, lost("the answer was lost"), Some(10)), (900, lost("the request was lost"), None), done(2010)];
+    let steps = vec![step(0, "Pay", json!({ "cents": 5 }), &attempts), step(1, "Later", json!({}), &[done(3000)])];
+    let findings = vec![finding("invariant", "Once", "2 is not 1", 0), finding("duplicate", "Pay", "two commits", 0)];
+    let wanted = "\
+FAIL Once (w.graphql:3): 2 is not 1. Seed 1
+  0.010 s  client 1  Pay  cents = 5               committed, but the answer was lost
+  2.010 s  client 1  Pay  sent again, attempt 3   committed again; duplicate: two commits";
+    assert_eq!(tell(steps, findings), wanted);
+}
+
+#[test]
+fn a_long_run_keeps_the_flows_that_take_part() {
+    let steps = (0..100).map(|nth| step(nth, &format!("S{nth}"), json!({}), &[done(nth as u64)])).collect();
+    let text = tell(steps, vec![Finding { related: vec![2], ..finding("lost-update", "S90", "it had changed", 90) }]);
+    assert_eq!(text.lines().count(), 2 + STEPS_MAX, "{text}");
+    assert!(text.contains("(79 other events not shown)") && text.contains(" S2\n"), "{text}");
+    assert!(text.ends_with("lost update: it had changed"), "{text}");
+}
+
+#[test]
+fn data_cannot_control_the_terminal() {
+    let hostile = "\u{1b}[2J\u{9b}\r\n\u{202e}";
+    let refused = (1, Outcome::Refused { code: "NO".into(), message: hostile.into() }, None);
+    let text = tell(vec![step(0, "A", json!({ "a": hostile }), &[refused])], vec![finding("expect", "A", hostile, 0)]);
+    assert!(text.lines().count() == 2 && text.chars().all(|c| matches!(c, ' '..='~' | '\n')), "{text:?}");
+}
+
+#[test]
+fn a_fault_of_vivarium_asks_for_a_report() {
+    let story = Story::new(&Violation::new("raft", "two-leaders", "in term 3"), &Record::default(), &[]);
+    let wanted = "ERROR raft (two-leaders): in term 3. Seed 1\n  This is a fault of Vivarium: please report this plan.";
+    assert_eq!(story.text("Seed 1"), wanted);
+}
