@@ -135,6 +135,7 @@ fn seconds(text: &str) -> Result<u64, String> {
 
 /// Options of `run` and `marks`.
 #[derive(Args, Clone)]
+#[group(skip)]
 pub struct Run {
     /// One seed.
     #[arg(long, conflicts_with_all = ["seeds", "from"])]
@@ -374,7 +375,15 @@ pub struct Worker {
 
 #[cfg(test)]
 mod tests {
-    use super::seconds;
+    use super::*;
+
+    #[test]
+    fn the_options_fit_together() {
+        Arguments::command().debug_assert();
+        let parses = |line: &str| Arguments::try_parse_from(line.split(' ')).is_ok();
+        assert!(parses("sim run --json runs.jsonl") && parses("sim run a.graphql b.graphql --nodes 5 --json"));
+        assert!(!parses("sim run --json a.graphql b.graphql") && !parses("sim run --nodes 5"));
+    }
 
     #[test]
     fn times_are_seconds_or_minutes() {

@@ -51,7 +51,7 @@ fn corrected(mut plan: Plan, arguments: &Replay) -> Result<Plan, Stop> {
         files: replaced(&planned.files, options::read_all(&arguments.files)?),
         migration: planned.migration.as_ref().map(|migration| migration.schema.clone()),
         nodes: None,
-        allow: planned.allow.clone(),
+        allow: Vec::new(),
     };
     application.load().and_then(|loaded| loaded.replace_files(plan)).map_err(Stop::usage)
 }
