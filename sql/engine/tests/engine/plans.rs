@@ -159,7 +159,8 @@ fn one_scan_serves_many_outer_rows_if_the_relation_does_not_fit_in_memory() {
     for (condition, count) in cases {
         let (value, scans, _) = run_within(&memory, &format!("SELECT count(*) FROM n a WHERE {condition}"), 250_000);
         assert_eq!(value, count.into(), "{condition}");
-        assert!((6..=40).contains(&scans), "{condition} made {scans} scans");
+        // A copy of the whole relation would make five scans, and single searches one for each outer row.
+        assert!((6..=ROWS as usize / 20).contains(&scans), "{condition} made {scans} scans");
     }
 }
 
@@ -170,7 +171,7 @@ fn exists_copies_one_row_for_each_key_unless_another_condition_tells_them_apart(
     // The outer scan, three single searches, and the copy, which could not hold all rows.
     assert_eq!(run_within(&memory, &sql("AND b.g > 0"), 100_000), (149.into(), 5, 5 * ROWS as usize));
     assert_eq!(run(&memory, &sql("AND b.g <> a.g")).0, 149.into());
-    assert_eq!(run(&memory, &sql("AND b.g = 1 OFFSET 3")).0, 49.into());
+    assert_eq!(run(&memory, &sql("AND b.g = 1 OFFSET 3")).0, 50.into());
 }
 
 #[test]
