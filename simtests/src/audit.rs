@@ -6,7 +6,7 @@ use crate::check::{Violation, dump, muted_checkers, oracles};
 use crate::history::{Expectations, History};
 use crate::node::NodeHandle;
 use crate::trace;
-use crate::workload::{Action, Reply};
+use crate::workload::{Action, Reply, Workload};
 use vivarium_schema::Request;
 
 /// An audit's calls and responses: retries of unanswered mutations under their keys, and reads.
@@ -51,17 +51,18 @@ pub async fn audit(
         muted_checkers::unless_muted(Err(Violation::new("verify", "index-differs", problem.clone())))?;
     }
     let is_black_box = known.past.as_ref().is_some_and(|past| past.is_black_box());
-    let mut found = None;
-    if !is_black_box {
-        let Some((version, state)) = read_all(handle, &interrupted).await? else { return Ok(Audited::Interrupted) };
+    let mut found = Vec::new();
+    for workload in handle.workload.sections().into_iter().filter(|each| each.has_versions() && !is_black_box) {
+        let read = read_all(handle, workload, &interrupted).await?;
+        let Some((version, state)) = read else { return Ok(Audited::Interrupted) };
         let items = state.as_ref().map_or(0, |state| state.items.len());
         trace::event("audit", &format!("version {version}, {items} items"), &[]);
         muted_checkers::unless_muted(content::check_acknowledged(known, version))?;
-        found = state.map(|state| (version, state));
+        found.extend(state.map(|state| (workload, version, state)));
     }
     let Some(repeated) = repeat(handle, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
-    if let Some((version, state)) = found {
-        content::check(known, version, &state, &repeated)?;
+    for (workload, version, state) in found {
+        content::check(workload, known, (version, &state), &repeated)?;
     }
     let answered = repeated.into_iter().map(|(key, action, reply)| (Some(key), action, reply)).collect();
     match &known.past {
@@ -105,9 +106,10 @@ async fn audit_black_box(
     Ok(Audited::Sound(answered))
 }
 
-/// Reads the complete state and its version; the state is absent if the read contradicts itself.
+/// Reads the complete state of a workload's family and its version; the state is absent if the read contradicts itself.
 async fn read_all(
     handle: &NodeHandle,
+    workload: Workload,
     interrupted: &impl Fn() -> bool,
 ) -> Result<Option<(u64, Option<crate::check::model::State>)>, Violation> {
     let schema = handle.schema().await;
@@ -116,7 +118,7 @@ async fn read_all(
     }
     let schema = schema.ok_or_else(|| Violation::new("recovery", "hangs", "the schema was not read"))?;
     let schema = schema.map_err(|error| Violation::new("recovery", "unreadable", error))?;
-    let request = Request { query: dump::document_under(handle.workload, &schema), ..Request::default() };
+    let request = Request { query: dump::document_under(workload, &schema).into_owned(), ..Request::default() };
     let reply = handle.execute(request).await;
     if interrupted() {
         return Ok(None);

@@ -176,7 +176,7 @@ impl Run<'_> {
                 repeated.push((key.clone(), action.clone(), reply));
             }
         }
-        content::check(&known, version, &found, &repeated)
+        content::check(self.load.workloads[0], &known, (version, &found), &repeated)
     }
 
     fn verify(&self, node: usize) {

@@ -4,7 +4,7 @@ use super::certificate::Replay;
 use super::model::State;
 use super::{Violation, muted_checkers};
 use crate::history::Expectations;
-use crate::workload::{Action, Reply};
+use crate::workload::{Action, Reply, Workload};
 use std::collections::BTreeMap;
 
 /// Unanswered mutations that were resent under their keys, with their responses.
@@ -22,11 +22,16 @@ pub fn check_acknowledged(known: &Expectations, version: u64) -> Result<(), Viol
     Ok(())
 }
 
-/// Checks that the contents at a version equal the model's state at that version.
+/// Checks that the contents of a workload's collections at a version equal the model's state at that version.
 ///
 /// # Errors
 /// The first difference.
-pub fn check(known: &Expectations, version: u64, found: &State, repeated: &Repeated) -> Result<(), Violation> {
+pub fn check(
+    workload: Workload,
+    known: &Expectations,
+    (version, found): (u64, &State),
+    repeated: &Repeated,
+) -> Result<(), Violation> {
     let there = known.committed.iter().filter(|(at, _)| **at <= version);
     let mut committed: BTreeMap<u64, &Action> = there.map(|(at, (_, action))| (*at, action)).collect();
     for (key, action, reply) in repeated.iter().filter(|(_, action, _)| action.has_version()) {
@@ -36,7 +41,7 @@ pub fn check(known: &Expectations, version: u64, found: &State, repeated: &Repea
             muted_checkers::unless_muted(Err(Violation::new("durability", "version-used-twice", detail)))?;
         }
     }
-    let replay = match Replay::run(committed.into_iter()) {
+    let replay = match Replay::run(committed.into_iter().filter(|(_, action)| workload.shares_model_with(action))) {
         Ok(replay) => replay,
         Err(refused) => return muted_checkers::unless_muted(Err(refused)).map(|_| ()),
     };

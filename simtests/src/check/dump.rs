@@ -5,9 +5,10 @@ use super::note_model;
 use super::rows::{self, Tables};
 use super::schema_model::SchemaState;
 use super::task_model::{self, TaskState};
+use crate::workload::Workload;
 use crate::workload::revision::Revision;
-use crate::workload::{Workload, Workloads};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Reads all collections of the mixed workload in one operation. `first` exceeds what the workload ever creates.
@@ -42,51 +43,43 @@ fn names<C: FromIterator<String>>(connection: &Value, name: &str) -> Result<C, S
 }
 
 /// The document that reads all of a workload's data, under its initial schema.
-pub fn document(workload: Workload) -> String {
-    document_under(workload.into(), workload.schema())
+pub fn document(workload: Workload) -> Cow<'static, str> {
+    document_under(workload, workload.schema())
 }
 
-/// Reads the data of all workloads that have a model, under the current schema.
-pub fn document_under(workloads: Workloads, sdl: &str) -> String {
-    let fields = |workload: Workload| {
-        let document = match workload {
-            Workload::Mixed => DOCUMENT.to_owned(),
-            _ if workload.has_tasks() => task_model::document(),
-            Workload::Schema => Revision::parse(sdl).unwrap_or_default().document(),
-            _ if workload.has_notes() => note_model::dump_document(),
-            _ => rows::document(),
-        };
-        let fields = document.strip_prefix("query {").and_then(|rest| rest.strip_suffix('}'));
-        fields.expect("each is an anonymous query").to_owned()
-    };
-    let modelled = workloads.sections().into_iter().filter(|workload| workload.has_versions());
-    format!("query {{{}}}", modelled.map(fields).collect::<String>())
+/// As [`document`], under the current schema.
+pub fn document_under(workload: Workload, sdl: &str) -> Cow<'static, str> {
+    match workload {
+        Workload::Mixed => Cow::Borrowed(DOCUMENT),
+        _ if workload.has_tasks() => Cow::Owned(task_model::document()),
+        Workload::Schema => Cow::Owned(Revision::parse(sdl).unwrap_or_default().document()),
+        _ if workload.has_notes() => Cow::Owned(note_model::dump_document()),
+        _ => Cow::Owned(rows::document()),
+    }
 }
 
-/// The `data` of [`document_under`] as a state.
+/// The `data` of [`document`] as a state.
 ///
 /// # Errors
 /// If the two sides of a relation disagree, or a record is duplicated.
 pub fn state(data: &Value) -> Result<State, String> {
-    let mut state = if data.get("items").is_some() { items(data)? } else { State::default() };
+    let mut state = State::default();
     if data.get("allNotes").is_some() {
         state.note_dump = Some(data.clone());
+        return Ok(state);
     }
     if data.get("topics").is_some() {
         state.rows = Tables::parse(data)?;
+        return Ok(state);
     }
     if data.get("things").is_some() {
         state.schema = SchemaState::parse(data)?;
+        return Ok(state);
     }
-    if data.get("members").is_some() {
+    if data.get("items").is_none() {
         state.tasks = TaskState::parse(data)?;
+        return Ok(state);
     }
-    Ok(state)
-}
-
-/// The part of the mixed workload.
-fn items(data: &Value) -> Result<State, String> {
-    let mut state = State::default();
     let mut tickets_of = BTreeMap::new();
     for node in nodes(&data["items"])? {
         let tag = text(&node["tag"])?;

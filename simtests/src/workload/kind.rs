@@ -115,6 +115,21 @@ impl Workload {
         }
     }
 
+    /// Whether an action works on its collections.
+    pub fn shares_model_with(self, action: &Action) -> bool {
+        let family = match action {
+            Action::Task(_) => Family::Tasks,
+            Action::Rows(_) => Family::Rows,
+            Action::Schema(_) => Family::Things,
+            Action::Import(_) => Family::Stations,
+            Action::Access(_) => Family::Visits,
+            Action::Notes(_) => Family::Notes,
+            Action::Ledger(_) => Family::Invoices,
+            _ => Family::Items,
+        };
+        family == self.family()
+    }
+
     /// Whether its responses name versions that the certificate can replay.
     pub fn has_versions(self) -> bool {
         !matches!(self, Workload::Import | Workload::Access | Workload::Ledger)
