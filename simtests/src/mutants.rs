@@ -1,6 +1,7 @@
 //! The planted bugs: a harness that does not catch them proves nothing.
 
-use crate::plan::{Profile, RunOptions};
+use crate::application::built_in;
+use crate::plan::{Plan, Profile, RunOptions};
 use crate::workload::Workloads;
 use serde::Deserialize;
 
@@ -17,6 +18,9 @@ pub struct Mutant {
     /// The workloads in which it must be caught.
     #[serde(default)]
     pub workload: Workloads,
+    /// The application in `simtests/workloads/` that runs in place of a workload.
+    #[serde(default)]
+    pub file: Option<String>,
     /// Crash images after each run, where it takes many to catch it.
     #[serde(default)]
     pub images: Option<u64>,
@@ -35,17 +39,22 @@ pub struct Mutant {
 }
 
 impl Mutant {
-    /// The options from which its plans are generated.
-    pub fn options(&self, time_s: u64, images: u64) -> RunOptions {
+    /// The plan of a seed with this bug.
+    pub fn plan(&self, seed: u64, time_s: u64, images: u64) -> Plan {
         let (profile, workload, mutants) = (self.profile, Some(self.workload), vec![self.id.clone()]);
         let (images, black_box) = (self.images.unwrap_or(images), self.black_box);
-        RunOptions { profile, workload, time_s, mutants, images, black_box }
+        let options = RunOptions { profile, workload, time_s, mutants, images, black_box };
+        match &self.file {
+            Some(name) => built_in::load(name).expect("the embedded file names built-in ones").draw(seed, &options),
+            None => Plan::draw(seed, &options),
+        }
     }
 
     /// Its name with its profile and workload, since one bug may be listed several times.
     pub fn label(&self) -> String {
         let workload =
             if self.workload == Workloads::default() { String::new() } else { format!(" {}", self.workload.word()) };
+        let workload = self.file.as_ref().map_or(workload, |name| format!(" {name}.graphql"));
         let black_box = if self.black_box { " (black box)" } else { "" };
         format!("{} {}{workload}{black_box}", self.id, self.profile.word())
     }

@@ -1,5 +1,6 @@
 //! Simulation of a user's application, given as GraphQL files: see docs/internals/simulation.md.
 
+pub mod built_in;
 #[cfg(madsim)]
 mod check;
 pub mod file;

@@ -37,7 +37,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 30] = [
+pub const CHECKERS: [&str; 32] = [
     "access",
     "backup",
     "bank",
@@ -60,10 +60,12 @@ pub const CHECKERS: [&str; 30] = [
     "raft",
     "recovery",
     "relation",
+    "replay",
     "replica",
     "resources",
     "set",
     "shards",
+    "snapshot",
     "state",
     "stream",
     "unique",

@@ -31,6 +31,7 @@ impl Cluster {
         self.run_with_broken_minority().await?;
         self.recover().await?;
         self.finish_workload().await?;
+        self.poll_during(self.operators.clone().finish()).await?;
         self.poll_during(async {
             run.finish_migration(&shared, machines).await;
             Ok(())

@@ -4,7 +4,7 @@ use super::command::Mutants;
 use super::{print_info, process};
 use crate::check::{CHECKERS, muted_checkers};
 use crate::mutants::Mutant;
-use crate::plan::{Plan, RunOptions};
+use crate::plan::Plan;
 use crate::verdict::{Report, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,9 +28,9 @@ pub(super) fn detecting_checkers(report: &Report) -> BTreeSet<&str> {
     detecting_checkers
 }
 
-/// The plan of a seed with all checkers muted.
-pub(super) fn muted_plan(seed: u64, options: &RunOptions) -> Plan {
-    Plan { muted: vec![muted_checkers::ALL.into()], ..Plan::draw(seed, options) }
+/// The plan with all checkers muted.
+pub(super) fn muted(plan: Plan) -> Plan {
+    Plan { muted: vec![muted_checkers::ALL.into()], ..plan }
 }
 
 impl Row {
@@ -49,8 +49,7 @@ impl Row {
 pub fn print(chosen: &[&Mutant], arguments: &Mutants, limit: Duration) -> bool {
     let mut rows: BTreeMap<String, Row> = BTreeMap::new();
     for mutant in chosen {
-        let options = mutant.options(arguments.time, arguments.images);
-        let plans = (1..=arguments.max_seeds).map(|seed| muted_plan(seed, &options));
+        let plans = (1..=arguments.max_seeds).map(|seed| muted(mutant.plan(seed, arguments.time, arguments.images)));
         let row = rows.entry(mutant.label()).or_default();
         process::run_all(plans, arguments.jobs, limit, |_, report| {
             row.add(&report);

@@ -7,7 +7,6 @@ use super::command::Mutants;
 use super::process::{self, Outputs};
 use super::{matrix, print_info};
 use crate::mutants::{self, Mutant};
-use crate::plan::Plan;
 use crate::verdict::Verdict;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
@@ -88,9 +87,9 @@ struct Attempt {
 
 impl Attempt {
     fn run(mutant: &Mutant, seed: u64, arguments: &Mutants) -> Attempt {
-        let options = mutant.options(arguments.time, arguments.images);
+        let plan = mutant.plan(seed, arguments.time, arguments.images);
         // With `only`, all checkers are muted: none ends the run before the others have seen it.
-        let plan = if mutant.only.is_some() { matrix::muted_plan(seed, &options) } else { Plan::draw(seed, &options) };
+        let plan = if mutant.only.is_some() { matrix::muted(plan) } else { plan };
         let run = || process::run(&plan, RUN_LIMIT, &Outputs::default());
         let report = run();
         let checkers = match (&mutant.only, &report.verdict) {

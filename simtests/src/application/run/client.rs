@@ -177,7 +177,8 @@ impl Flow<'_> {
             request.idempotency_key = is_mutation.then_some(key);
             let answer = self.attempt(logged, &request, may_double).await;
             attempts += 1;
-            if !matches!(answer.0, Outcome::Unknown { .. }) || step.retry == Retry::Never || attempts > ATTEMPTS_MAX {
+            let gives_up = is_mutation && step.retry == Retry::Never || attempts > ATTEMPTS_MAX;
+            if gives_up || !matches!(answer.0, Outcome::Unknown { .. }) {
                 return answer;
             }
             sometimes("an application's client retries a step");
