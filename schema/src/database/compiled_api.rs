@@ -5,6 +5,8 @@ use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
 use crate::{ApiError, Catalog, api};
+#[cfg(not(madsim))]
+use crate::api::compile;
 use apollo_compiler::collections::HashMap;
 use apollo_compiler::schema::Implementers;
 use apollo_compiler::validation::Valid;
@@ -74,7 +76,7 @@ impl CompiledApi {
     pub(super) fn generated(&self) -> &Generated {
         self.generated.get_or_init(|| {
             let sdl = api::generate(&self.catalog);
-            let schema = api::compile(&sdl);
+            let schema = compile(&sdl);
             Generated { sdl: sdl.into(), implementers: schema.implementers_map(), schema }
         })
     }
@@ -103,4 +105,19 @@ impl CompiledApi {
         self.prepared.insert(key, prepared.clone());
         Ok((prepared, false))
     }
+}
+
+/// As [`api::compile`]. All nodes of a simulation and all their restarts share a process, and compile each API once.
+#[cfg(madsim)]
+fn compile(sdl: &str) -> Valid<Schema> {
+    use std::collections::BTreeMap;
+    use std::sync::{Mutex, PoisonError};
+    /// More than the APIs that the nodes use at one time.
+    const COMPILED_MAX: usize = 64;
+    static COMPILED: Mutex<BTreeMap<String, Valid<Schema>>> = Mutex::new(BTreeMap::new());
+    let mut compiled = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
+    if compiled.len() >= COMPILED_MAX {
+        compiled.clear();
+    }
+    compiled.entry(sdl.to_owned()).or_insert_with(|| api::compile(sdl)).clone()
 }
