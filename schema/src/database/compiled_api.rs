@@ -1,12 +1,12 @@
 //! One generated API, compiled, and the documents that were prepared against it.
 
+#[cfg(not(madsim))]
+use crate::api::compile;
 use crate::api::federation;
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
 use crate::{ApiError, Catalog, api};
-#[cfg(not(madsim))]
-use crate::api::compile;
 use apollo_compiler::collections::HashMap;
 use apollo_compiler::schema::Implementers;
 use apollo_compiler::validation::Valid;

@@ -1,19 +1,75 @@
 //! The applications that the simulator carries, to test Vivarium itself. Each is correct, so any finding is a fault of
 //! Vivarium or of a checker.
 
-use super::{Application, Loaded, Source};
+use super::{Application, Loaded, Source, TIME_S};
+use crate::plan::Plan;
+use crate::rng::Rng;
+use std::sync::OnceLock;
 
-/// Their names and texts.
-pub const ALL: [(&str, &str); 2] = [
-    ("safe", include_str!("../../workloads/safe.graphql")),
-    ("wallets", include_str!("../../workloads/wallets.graphql")),
+/// A file, by its path in the repository.
+macro_rules! embedded {
+    ($path:literal) => {
+        ($path, include_str!(concat!("../../../", $path)))
+    };
+}
+
+/// A path and its text.
+type File = (&'static str, &'static str);
+
+/// One application.
+struct Entry {
+    name: &'static str,
+    /// With only a schema, the operations are generated.
+    files: &'static [File],
+    migration: Option<File>,
+    /// How often the swarm draws it, relative to the others.
+    weight: usize,
+}
+
+const ROOMS: &[File] =
+    &[embedded!("simtests/workloads/rooms/schema.graphql"), embedded!("simtests/workloads/rooms/workload.graphql")];
+
+const ALL: [Entry; 10] = [
+    Entry { weight: 3, ..entry("rooms", ROOMS) },
+    Entry {
+        weight: 3,
+        migration: Some(embedded!("simtests/workloads/rooms/next.graphql")),
+        ..entry("rooms-migrated", ROOMS)
+    },
+    entry("safe", &[embedded!("simtests/workloads/safe.graphql")]),
+    entry("wallets", &[embedded!("simtests/workloads/wallets.graphql")]),
+    entry("blog", &[embedded!("simtests/workloads/schemas/blog.graphql")]),
+    entry("checkout", &[embedded!("simtests/workloads/schemas/checkout.graphql")]),
+    entry("tracker", &[embedded!("simtests/workloads/schemas/tracker.graphql")]),
+    entry("shop", &[embedded!("examples/shop/schema.graphql")]),
+    entry("teams", &[embedded!("examples/teams/schema.graphql")]),
+    entry("todos", &[embedded!("examples/todos/schema.graphql")]),
 ];
 
+/// Each is parsed at its first use.
+static LOADED: [OnceLock<Loaded>; ALL.len()] = [const { OnceLock::new() }; ALL.len()];
+
 /// The application of that name.
-pub fn load(name: &str) -> Option<Loaded> {
-    let (_, text) = ALL.iter().find(|(known, _)| *known == name)?;
-    let files = vec![Source { name: format!("{name}.graphql"), text: (*text).to_owned() }];
-    Some(Application { files, ..Application::default() }.load().expect("a built-in application is valid"))
+pub fn load(name: &str) -> Option<&'static Loaded> {
+    let at = ALL.iter().position(|entry| entry.name == name)?;
+    Some(LOADED[at].get_or_init(|| {
+        let source = |(name, text): &File| Source { name: (*name).to_owned(), text: (*text).to_owned() };
+        let (files, migration) = (ALL[at].files.iter().map(source).collect(), ALL[at].migration.as_ref().map(source));
+        Application { files, migration, ..Application::default() }.load().expect("a built-in application is valid")
+    }))
+}
+
+/// Replaces the clients of a cluster's plan by the flows of one of them.
+pub fn adopt(plan: Plan, rng: &mut Rng) -> Plan {
+    let names = Vec::from_iter(ALL.iter().flat_map(|entry| std::iter::repeat_n(entry.name, entry.weight)));
+    let loaded = load(names[rng.below(names.len() as u64) as usize]).expect("the name is one of theirs");
+    // A longer run gets no more steps, since they cost more than the time between them.
+    let time_s = plan.time_s;
+    Plan { time_s, ..loaded.adopt(Plan { time_s: time_s.min(TIME_S), ..plan }) }
+}
+
+const fn entry(name: &'static str, files: &'static [File]) -> Entry {
+    Entry { name, files, migration: None, weight: 1 }
 }
 
 #[cfg(test)]
@@ -22,6 +78,6 @@ mod tests {
 
     #[test]
     fn each_is_valid_and_has_flows() {
-        assert!(ALL.iter().all(|(name, _)| !load(name).unwrap().workload().flows.is_empty()));
+        assert!(ALL.iter().all(|entry| !load(entry.name).unwrap().workload().flows.is_empty()));
     }
 }

@@ -71,9 +71,9 @@ impl Loaded {
 
     /// The plan of a seed. Where the profile draws no cluster for clients, that of `application` stands in.
     pub fn draw(&self, seed: u64, options: &RunOptions) -> Plan {
-        let mut plan = Plan::draw(seed, options);
+        let mut plan = Plan::draw_with_clients(seed, options);
         if plan.cluster.as_ref().is_none_or(|cluster| cluster.founding.is_some()) {
-            plan = Plan::draw(seed, &RunOptions { profile: Profile::Application, ..options.clone() });
+            plan = Plan::draw_with_clients(seed, &RunOptions { profile: Profile::Application, ..options.clone() });
         }
         if let Some(cluster) = &mut plan.cluster {
             if let Some(nodes) = self.given.nodes {
@@ -125,7 +125,7 @@ impl Loaded {
             images: 0,
             black_box: false,
         };
-        let mut plan = self.adopt(Plan::draw(1, &options));
+        let mut plan = self.adopt(Plan::draw_with_clients(1, &options));
         plan.time_s = 0;
         if let Some(cluster) = &mut plan.cluster {
             (cluster.nodes, cluster.calls, cluster.faults) = (1, Calls::default(), Vec::new());

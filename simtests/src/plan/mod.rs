@@ -16,7 +16,7 @@ pub use operations::{DatabaseChange, Feature, Operation, ScheduledOperation};
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
-use crate::application::ApplicationPlan;
+use crate::application::{ApplicationPlan, built_in};
 use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
 use crate::nemesis::{Fault, NodeFault};
@@ -36,6 +36,8 @@ pub const TIME_S_MAX: u64 = 1800;
 const STEPS_MAX: u64 = 300;
 /// Each of several workloads has this many clients, so that they contend.
 const CLIENTS_OF_EACH_MIN: u64 = 2;
+/// One in this many clusters of the swarm runs a workload file.
+const FILES_ONE_IN: u64 = 6;
 /// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
 const BLACK_BOX_ONE_IN: u64 = 6;
 /// The approximate length of a burst in a cluster, and with a single node.
@@ -242,6 +244,17 @@ pub struct RunOptions {
 impl Plan {
     /// The plan of a seed.
     pub fn draw(seed: u64, options: &RunOptions) -> Plan {
+        let (plan, mut rng) = (Plan::draw_with_clients(seed, options), Rng::stream(seed, "files"));
+        let is_free = options.profile == Profile::Swarm && options.workload.is_none() && !options.black_box;
+        if is_free && plan.cluster.is_some() && rng.chance(1, FILES_ONE_IN) {
+            built_in::adopt(plan, &mut rng)
+        } else {
+            plan
+        }
+    }
+
+    /// The plan of a seed, whose clients run no workload file.
+    pub(crate) fn draw_with_clients(seed: u64, options: &RunOptions) -> Plan {
         let mut rng = Rng::stream(seed, "plan");
         let is_swarm = options.profile == Profile::Swarm;
         let one = [Profile::Calm, Profile::Crash, Profile::Crash, Profile::Disk, Profile::Disk];
@@ -479,6 +492,8 @@ mod tests {
             let with = || plans.iter().map(|plan| plan.knobs.workload).filter(|all| all.has(*workload));
             assert!(with().any(|all| all.iter().count() > 1), "{workload:?}");
         }
+        assert!(plans.iter().flat_map(|plan| &plan.application).any(|application| application.migration.is_some()));
+        assert!(plans.iter().any(|plan| plan.application.is_some() && plan.knobs.sharding.is_some()));
         let large: Vec<&Plan> = plans.iter().filter(|plan| plan.cluster.iter().any(|it| it.nodes >= 4)).collect();
         let sharded = plans.iter().filter(|plan| plan.knobs.sharding.is_some()).count();
         assert!((large.len() / 5..large.len() / 2).contains(&sharded), "{sharded} of {}", large.len());
