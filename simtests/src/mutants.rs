@@ -27,6 +27,9 @@ pub struct Mutant {
     /// Its runs discard the versions in responses.
     #[serde(default)]
     pub black_box: bool,
+    /// Its runs enable the `buggify` sites, as most runs of the swarm do.
+    #[serde(default)]
+    pub buggify: bool,
     /// It is caught when two processes run one seed differently.
     #[serde(default)]
     pub twice: bool,
@@ -36,6 +39,9 @@ pub struct Mutant {
     /// The seed that last killed it.
     #[serde(default)]
     pub seed: Option<u64>,
+    /// The percentage of seeds that killed it when that was last measured.
+    #[serde(default)]
+    pub rate: Option<u64>,
 }
 
 impl Mutant {
@@ -44,10 +50,12 @@ impl Mutant {
         let (profile, workload, mutants) = (self.profile, Some(self.workload), vec![self.id.clone()]);
         let (images, black_box) = (self.images.unwrap_or(images), self.black_box);
         let options = RunOptions { profile, workload, time_s, mutants, images, black_box };
-        match &self.file {
+        let mut plan = match &self.file {
             Some(name) => built_in::load(name).expect("the embedded file names built-in ones").draw(seed, &options),
             None => Plan::draw(seed, &options),
-        }
+        };
+        plan.knobs.buggify |= self.buggify;
+        plan
     }
 
     /// Its name with its profile and workload, since one bug may be listed several times.
@@ -74,15 +82,16 @@ pub fn all() -> Vec<Mutant> {
     toml::from_str::<File>(FILE).expect("the embedded file is valid").mutant
 }
 
-/// Returns the text of the file with these bugs' seeds replaced. Comments and other entries are kept.
-pub fn with_seeds(text: &str, killed: &[(&Mutant, u64)]) -> String {
+/// Returns the text of the file with new values of one key of these bugs. Comments and other entries are kept.
+pub fn with_values(text: &str, key: &str, values: &[(&Mutant, u64)]) -> String {
+    let prefix = format!("{key} = ");
     let update = |entry: &str| {
         let label = toml::from_str::<Mutant>(entry).ok()?.label();
-        let (_, seed) = killed.iter().find(|(mutant, _)| mutant.label() == label)?;
-        let mut lines: Vec<&str> = entry.split_inclusive('\n').filter(|line| !line.starts_with("seed = ")).collect();
+        let (_, value) = values.iter().find(|(mutant, _)| mutant.label() == label)?;
+        let mut lines: Vec<&str> = entry.split_inclusive('\n').filter(|line| !line.starts_with(&prefix)).collect();
         let last_key = lines.iter().rposition(|line| !line.trim().is_empty() && !line.starts_with('#'))?;
-        let seed = format!("seed = {seed}\n");
-        lines.insert(last_key + 1, &seed);
+        let line = format!("{prefix}{value}\n");
+        lines.insert(last_key + 1, &line);
         Some(lines.concat())
     };
     text.split(HEADER).map(|entry| update(entry).unwrap_or_else(|| entry.to_owned())).collect::<Vec<_>>().join(HEADER)
@@ -114,12 +123,12 @@ mod tests {
     #[test]
     fn recording_a_seed_changes_only_that_bug() {
         let mut expected = all();
-        let once = with_seeds(FILE, &[(&expected[2], 1234)]);
-        let twice = with_seeds(&once, &[(&expected[2], 77)]);
+        let once = with_values(FILE, "seed", &[(&expected[2], 1234)]);
+        let twice = with_values(&once, "seed", &[(&expected[2], 77)]);
         expected[2].seed = Some(77);
         assert_eq!(toml::from_str::<File>(&twice).unwrap().mutant, expected);
         assert_eq!(twice, once.replace("seed = 1234", "seed = 77"));
-        assert_eq!(with_seeds(FILE, &[]), FILE);
+        assert_eq!(with_values(FILE, "seed", &[]), FILE);
     }
 
     #[test]

@@ -118,7 +118,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
 
 /// A planted failure of every hundredth seed, which proves that a worker's findings are reported.
 fn canary(plan: &Plan) -> Result<(), Violation> {
-    if plan.seed.is_multiple_of(100) && plan.mutants.iter().any(|id| id == "canary") {
+    if plan.seed.is_multiple_of(100) && runtime::mutant("canary") {
         return Err(Violation::new("harness", "canary", "every hundredth seed fails"));
     }
     Ok(())

@@ -163,6 +163,11 @@ fn run_seeds(run: &Run) -> Result<Totals, String> {
         run.keep_going
     });
     totals.print_info(began);
+    let passed = totals.words.get("pass").copied().unwrap_or(0);
+    if let Some(reason) = run.too_few(passed).filter(|_| totals.is_green() || totals.words.is_empty()) {
+        print_info(&reason);
+        totals.words.insert("invalid", 1);
+    }
     write_error.map_or(Ok(totals), Err)
 }
 
@@ -178,7 +183,7 @@ pub(super) fn append(path: &Path) -> Result<Box<dyn Write>, String> {
 }
 
 /// Saves the plan of a failed run, and returns the command that reproduces it.
-fn save_plan(plan: &Plan, folder: &Path) -> String {
+pub(super) fn save_plan(plan: &Plan, folder: &Path) -> String {
     let path = folder.join(format!("{}.toml", plan.seed));
     let kept = fs::create_dir_all(folder).and_then(|()| fs::write(&path, plan.print()));
     match kept {

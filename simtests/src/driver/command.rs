@@ -81,6 +81,8 @@ pub enum Command {
     Mutants(Mutants),
     /// Run seeds and count the rare paths that they took.
     Marks(Run),
+    /// Count the rare paths in the saved reports of earlier runs.
+    Reached(Reached),
     /// Run seeds under strace and check that every change that reached the kernel was recorded.
     Strace(Strace),
     /// Print the plan of a seed, or a saved plan in its short form.
@@ -164,6 +166,9 @@ pub struct Run {
     /// Start no new run after this many seconds.
     #[arg(long)]
     pub budget_s: Option<u64>,
+    /// A search that its budget ends before this many seeds is invalid. Default: a tenth of the seeds.
+    #[arg(long, requires = "budget_s")]
+    pub min_seeds: Option<u64>,
     /// The time limit of one run, in seconds.
     #[arg(long, default_value_t = 120)]
     pub limit_s: u64,
@@ -196,6 +201,15 @@ pub struct Source {
     /// Planted bugs of the seed's run.
     #[arg(long)]
     pub mutant: Vec<String>,
+}
+
+impl Run {
+    /// Why a search that has run so few seeds proves nothing.
+    pub fn too_few(&self, seeds: u64) -> Option<String> {
+        let wanted = if self.seed.is_some() { 1 } else { self.seeds };
+        let min = self.min_seeds.unwrap_or(wanted.div_ceil(10)).max(1);
+        (seeds < min).then(|| format!("invalid: {seeds} seeds ran, and at least {min} must"))
+    }
 }
 
 impl Source {
@@ -331,10 +345,16 @@ pub struct Mutants {
     /// Run all seeds with all checkers muted, and print which checkers detect each bug.
     #[arg(long)]
     pub matrix: bool,
+    /// Run the plain swarm in place of each bug's profile and workload, and print which bugs it kills, and how soon.
+    #[arg(long, conflicts_with_all = ["matrix", "record"])]
+    pub swarm: bool,
+    /// Run all seeds, print the percentage that detects each bug, and fail if it is far below the recorded one.
+    #[arg(long, conflicts_with_all = ["matrix", "swarm"])]
+    pub rates: bool,
     /// A bug that survives this many seeds counts as not caught.
     #[arg(long, default_value_t = 100)]
     pub max_seeds: u64,
-    /// Write the killing seeds into this file, usually simtests/mutants.toml. Later builds try them first.
+    /// Write the killing seeds, or the rates, into this file, usually simtests/mutants.toml.
     #[arg(long, value_name = "FILE", conflicts_with = "matrix")]
     pub record: Option<PathBuf>,
     /// The number of parallel runs.
@@ -343,6 +363,15 @@ pub struct Mutants {
     /// Crash images after each run.
     #[arg(long, default_value_t = 60)]
     pub images: u64,
+}
+
+/// Options of `reached`.
+#[derive(Args)]
+pub struct Reached {
+    /// The file to which `run --json` has appended.
+    pub reports: PathBuf,
+    /// The groups of simtests/marks.toml that the runs must have reached. Default: all.
+    pub groups: Vec<String>,
 }
 
 /// Options of `strace`.

@@ -1,11 +1,17 @@
 //! Coverage marks: which `runtime::sometimes` sites the runs of a profile must reach. marks.toml lists every site.
 
+use super::command::Reached;
+use super::print_info;
 use crate::plan::Profile;
+use crate::verdict::Report;
 use crate::workload::Workloads;
 use std::collections::BTreeMap;
 
 /// From this many swarm runs on, the rarest marks are required too.
 const LONG: u64 = 1000;
+
+/// The group of the marks that no run reaches.
+const NEVER_MET: &str = "never_met";
 
 /// The marks that `runs` runs of a profile must reach.
 pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
@@ -36,6 +42,28 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
 pub(super) fn of_workload(workloads: Workloads) -> Option<Vec<String>> {
     let mut groups = groups();
     workloads.iter().filter_map(|workload| groups.remove(&workload.word())).reduce(|all, more| [all, more].concat())
+}
+
+/// Prints in how many saved reports each mark was reached. False if a required one is in none.
+pub(super) fn reached(arguments: &Reached) -> Result<bool, String> {
+    let named = |error: &dyn std::fmt::Display| format!("{}: {error}", arguments.reports.display());
+    let mut runs: BTreeMap<String, u64> = BTreeMap::new();
+    for line in std::fs::read_to_string(&arguments.reports).map_err(|error| named(&error))?.lines() {
+        let report: Report = serde_json::from_str(line).map_err(|error| named(&error))?;
+        report.marks.into_keys().for_each(|mark| *runs.entry(mark).or_default() += 1);
+    }
+    let mut groups = groups();
+    if let Some(unknown) = arguments.groups.iter().find(|name| !groups.contains_key(*name)) {
+        return Err(format!("marks.toml has no group {unknown}"));
+    }
+    groups.retain(
+        |name, _| if arguments.groups.is_empty() { name != NEVER_MET } else { arguments.groups.contains(name) },
+    );
+    for (group, mark) in groups.iter().flat_map(|(group, marks)| marks.iter().map(move |mark| (group, mark))) {
+        let count = runs.get(mark).map_or("never".to_owned(), u64::to_string);
+        print_info(&format!("{count:>10}  {group}: {mark}"));
+    }
+    Ok(groups.values().flatten().all(|mark| runs.contains_key(mark)))
 }
 
 fn groups() -> BTreeMap<String, Vec<String>> {

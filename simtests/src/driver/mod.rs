@@ -54,6 +54,7 @@ pub fn main() -> ExitCode {
         Command::Determinism(determinism) => campaign::determinism(&determinism),
         Command::Mutants(mutants) => mutation::run(&mutants),
         Command::Marks(marks) => campaign::marks(&marks),
+        Command::Reached(reached) => marks::reached(&reached),
         Command::Plan(plan) => campaign::print_plan(&plan),
     };
     match ended {

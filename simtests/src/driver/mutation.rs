@@ -1,47 +1,137 @@
 //! The command `mutants`: plants each bug, and runs seeds until a checker detects it.
 //!
-//! The seed that last killed a bug is tried first. If it no longer does, the search starts from seed 1.
+//! A bug is killed only if the run reached its site, and the same plan passes without it. The seed that last killed a
+//! bug is tried first. If it no longer does, the search starts from seed 1.
 
 use super::campaign::{RUN_LIMIT, is_same};
 use super::command::Mutants;
 use super::process::{self, Outputs};
-use super::{matrix, print_info};
+use super::{matrix, print_failure, print_info};
 use crate::mutants::{self, Mutant};
-use crate::verdict::Verdict;
-use std::path::Path;
+use crate::plan::{Plan, Profile, RunOptions};
+use crate::verdict::{Report, Verdict};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-/// Searches a killing seed for each chosen bug. False if one survives.
+/// The checkers of the simulator itself. Their failures say nothing about a bug, unless its entry names them.
+const OWN_CHECKERS: [&str; 2] = ["harness", "workload"];
+/// A kill rate may fall to this part of the recorded one.
+const RATE_FALL_MAX: u64 = 4;
+/// With fewer expected kills, such a fall may be chance.
+const EXPECTED_KILLS_MIN: u64 = 12;
+
+/// Plants the chosen bugs. False if one survives, or its rate has fallen.
 pub fn run(arguments: &Mutants) -> Result<bool, String> {
-    let began = Instant::now();
     let all = mutants::all();
     if let Some(unknown) = arguments.only.iter().find(|id| !all.iter().any(|mutant| mutant.id == **id)) {
         return Err(format!("no planted bug is called {unknown}"));
     }
     let chosen = all.iter().filter(|mutant| arguments.only.is_empty() || arguments.only.contains(&mutant.id));
     let chosen: Vec<&Mutant> = chosen.collect();
-    if arguments.matrix {
-        return Ok(matrix::print(&chosen, arguments, RUN_LIMIT));
+    match arguments {
+        Mutants { matrix: true, .. } => Ok(matrix::print(&chosen, arguments, RUN_LIMIT)),
+        Mutants { swarm: true, .. } => Ok(report_swarm(chosen, arguments)),
+        Mutants { rates: true, .. } => measure_rates(&chosen, arguments),
+        _ => kill_all(&chosen, arguments),
     }
-    let killed = kill_all(&chosen, arguments);
+}
+
+fn kill_all(chosen: &[&Mutant], arguments: &Mutants) -> Result<bool, String> {
+    let began = Instant::now();
+    let killed = for_each(chosen, arguments, |mutant| kill(mutant, arguments));
     let stale = killed.iter().filter(|(mutant, seed)| mutant.seed != Some(*seed)).count();
-    match &arguments.record {
-        Some(path) => record(path, &killed).map_err(|error| format!("{}: {error}", path.display()))?,
-        None if stale > 0 => print_info(&format!("{stale} seeds are out of date: add --record simtests/mutants.toml")),
-        None => {}
+    if stale > 0 && arguments.record.is_none() {
+        print_info(&format!("{stale} seeds are out of date: add --record simtests/mutants.toml"));
     }
+    record(arguments, "seed", &killed)?;
     let alive = chosen.len() - killed.len();
     print_info(&format!("{} killed, {alive} alive, {} s", killed.len(), began.elapsed().as_secs()));
     Ok(alive == 0)
 }
 
-/// Returns the bugs that were killed, each with its seed. Each job searches for one bug at a time.
-fn kill_all<'a>(mutants: &[&'a Mutant], arguments: &Mutants) -> Vec<(&'a Mutant, u64)> {
+/// Returns the seed that kills the bug, and prints the result.
+fn kill(mutant: &Mutant, arguments: &Mutants) -> Option<u64> {
+    let label = mutant.label();
+    let attempt = |seed| Attempt::run(mutant, mutant.plan(seed, arguments.time, arguments.images));
+    let is_alone = |attempt: &Attempt| mutant.only.as_ref().is_none_or(|only| attempt.checkers == [only.as_str()]);
+    let recorded = mutant.seed.map(attempt).filter(|attempt| attempt.is_detected() && is_alone(attempt));
+    let mut is_reached = false;
+    let detected = recorded.or_else(|| {
+        (1..=arguments.max_seeds).map(attempt).inspect(|each| is_reached |= each.is_reached).find(Attempt::is_detected)
+    });
+    let Some(attempt) = detected else {
+        let site = if is_reached { "" } else { "; its site was never reached" };
+        print_info(&format!("{label}: ALIVE after {} seeds{site}: {}", arguments.max_seeds, mutant.what));
+        return None;
+    };
+    let (seed, checkers) = (attempt.plan.seed, attempt.checkers.join(", "));
+    if let Some(only) = mutant.only.as_ref().filter(|_| !is_alone(&attempt)) {
+        print_info(&format!("{label}: ONLY {only} may detect it, but seed {seed} is detected by {checkers}"));
+        return None;
+    }
+    if !attempt.passes_without_bug(mutant) {
+        return None;
+    }
+    let alone = if mutant.only.is_some() { " alone" } else { "" };
+    print_info(&format!("{label}: killed at seed {seed} by {checkers}{alone}"));
+    Some(seed)
+}
+
+/// Prints how soon the swarm kills each bug when nothing is chosen for it. False if a plan fails without its bug.
+fn report_swarm(mut chosen: Vec<&Mutant>, arguments: &Mutants) -> bool {
+    chosen.sort_by_key(|mutant| &mutant.id);
+    chosen.dedup_by_key(|mutant| &mutant.id);
+    let detected = for_each(&chosen, arguments, |mutant| {
+        let any_checker = Mutant { only: None, ..mutant.clone() };
+        let (time_s, images, mutants) = (arguments.time, arguments.images, vec![mutant.id.clone()]);
+        let options = RunOptions { profile: Profile::Swarm, workload: None, time_s, mutants, images, black_box: false };
+        let mut attempts = (1..=arguments.max_seeds).map(|seed| Attempt::run(&any_checker, Plan::draw(seed, &options)));
+        let Some(attempt) = attempts.find(Attempt::is_detected) else {
+            print_info(&format!("{}: alive after {} seeds of the swarm", mutant.id, arguments.max_seeds));
+            return None;
+        };
+        let is_killed = attempt.passes_without_bug(mutant);
+        if is_killed {
+            let (seed, checkers) = (attempt.plan.seed, attempt.checkers.join(", "));
+            print_info(&format!("{}: killed at seed {seed} of the swarm by {checkers}", mutant.id));
+        }
+        Some(is_killed)
+    });
+    let killed = detected.iter().filter(|(_, is_killed)| *is_killed).count();
+    print_info(&format!("the swarm kills {killed} of {} bugs within {} seeds", chosen.len(), arguments.max_seeds));
+    killed == detected.len()
+}
+
+/// Prints the percentage of seeds that detect each bug. False if one is far below its recorded rate.
+fn measure_rates(chosen: &[&Mutant], arguments: &Mutants) -> Result<bool, String> {
+    let seeds = arguments.max_seeds.max(1);
+    let rates = for_each(chosen, arguments, |mutant| {
+        let attempts =
+            (1..=seeds).map(|seed| Attempt::run(mutant, mutant.plan(seed, arguments.time, arguments.images)));
+        let rate = attempts.filter(Attempt::is_detected).count() as u64 * 100 / seeds;
+        let fall = mutant.rate.filter(|recorded| has_fallen(*recorded, rate, seeds));
+        let fall = fall.map(|recorded| format!(", FALLEN from {recorded} %")).unwrap_or_default();
+        print_info(&format!("{}: {rate} % of {seeds} seeds{fall}", mutant.label()));
+        Some(rate)
+    });
+    record(arguments, "rate", &rates)?;
+    Ok(!rates.iter().any(|(mutant, rate)| mutant.rate.is_some_and(|recorded| has_fallen(recorded, *rate, seeds))))
+}
+
+fn has_fallen(recorded: u64, rate: u64, seeds: u64) -> bool {
+    recorded * seeds >= EXPECTED_KILLS_MIN * 100 && rate * RATE_FALL_MAX < recorded
+}
+
+/// Returns the bugs for which `search` has a result. Each job works on one bug at a time.
+fn for_each<'a, T: Send>(
+    mutants: &[&'a Mutant],
+    arguments: &Mutants,
+    search: impl Fn(&Mutant) -> Option<T> + Sync,
+) -> Vec<(&'a Mutant, T)> {
     let queue = Mutex::new(mutants.iter().copied());
     let job = || {
         let mutants = std::iter::from_fn(|| queue.lock().unwrap_or_else(PoisonError::into_inner).next());
-        mutants.filter_map(|mutant| Some((mutant, kill(mutant, arguments)?))).collect::<Vec<_>>()
+        mutants.filter_map(|mutant| Some((mutant, search(mutant)?))).collect::<Vec<_>>()
     };
     std::thread::scope(|scope| {
         let jobs: Vec<_> = (0..arguments.jobs.max(1)).map(|_| scope.spawn(job)).collect();
@@ -49,66 +139,73 @@ fn kill_all<'a>(mutants: &[&'a Mutant], arguments: &Mutants) -> Vec<(&'a Mutant,
     })
 }
 
-/// Returns the seed that kills the bug, and prints the result.
-fn kill(mutant: &Mutant, arguments: &Mutants) -> Option<u64> {
-    let (label, what) = (mutant.label(), &mutant.what);
-    let attempt = |seed| Attempt::run(mutant, seed, arguments);
-    let recorded = mutant.seed.map(attempt).filter(|attempt| attempt.kills(mutant));
-    let mut is_reached = false;
-    let detected = recorded.or_else(|| {
-        let attempts = (1..=arguments.max_seeds).map(attempt);
-        attempts.inspect(|attempt| is_reached |= attempt.is_reached).find(|attempt| !attempt.checkers.is_empty())
-    });
-    let Some(attempt) = detected else {
-        let site = if is_reached { "" } else { "; its site was never reached" };
-        print_info(&format!("{label}: ALIVE after {} seeds{site}: {what}", arguments.max_seeds));
-        return None;
-    };
-    let (seed, checkers) = (attempt.seed, attempt.checkers.join(", "));
-    match &mutant.only {
-        Some(only) if !attempt.kills(mutant) => {
-            print_info(&format!("{label}: ONLY {only} may detect it, but seed {seed} is detected by {checkers}"));
-            return None;
-        }
-        Some(_) => print_info(&format!("{label}: killed at seed {seed} by {checkers} alone")),
-        None => print_info(&format!("{label}: killed at seed {seed} by {checkers}")),
-    }
-    Some(seed)
-}
-
-/// The result of one seed with a planted bug.
+/// The result of one plan with a planted bug.
 struct Attempt {
-    seed: u64,
-    /// The checkers that detected the bug.
+    plan: Plan,
+    /// The checkers that found a violation.
     checkers: Vec<String>,
     /// Whether the run executed the bug's site.
     is_reached: bool,
 }
 
 impl Attempt {
-    fn run(mutant: &Mutant, seed: u64, arguments: &Mutants) -> Attempt {
-        let plan = mutant.plan(seed, arguments.time, arguments.images);
+    fn run(mutant: &Mutant, plan: Plan) -> Attempt {
         // With `only`, all checkers are muted: none ends the run before the others have seen it.
-        let plan = if mutant.only.is_some() { matrix::muted(plan) } else { plan };
-        let run = || process::run(&plan, RUN_LIMIT, &Outputs::default());
-        let report = run();
+        let planted = if mutant.only.is_some() { matrix::muted(plan.clone()) } else { plan.clone() };
+        let report = run_plan(&planted);
         let checkers = match (&mutant.only, &report.verdict) {
-            _ if mutant.twice => Vec::from_iter((!is_same(&report, &run())).then(|| "determinism".to_owned())),
+            _ if mutant.twice => {
+                Vec::from_iter((!is_same(&report, &run_plan(&planted))).then(|| "determinism".to_owned()))
+            }
             (Some(_), _) => matrix::detecting_checkers(&report).into_iter().map(str::to_owned).collect(),
-            (None, Verdict::Fail { violation }) => vec![format!("{} ({})", violation.checker, violation.class)],
+            (None, Verdict::Fail { violation })
+                if !OWN_CHECKERS.contains(&violation.checker.as_str()) || violation.class == mutant.id =>
+            {
+                vec![format!("{} ({})", violation.checker, violation.class)]
+            }
             (None, _) => Vec::new(),
         };
-        Attempt { seed, checkers, is_reached: report.mutants.values().any(|&count| count > 0) }
+        Attempt { plan, checkers, is_reached: report.mutants.contains_key(&mutant.id) }
     }
 
-    fn kills(&self, mutant: &Mutant) -> bool {
-        match &mutant.only {
-            Some(only) => self.checkers == [only.as_str()],
-            None => !self.checkers.is_empty(),
+    fn is_detected(&self) -> bool {
+        self.is_reached && !self.checkers.is_empty()
+    }
+
+    /// The control run. Prints why it does not pass.
+    fn passes_without_bug(&self, mutant: &Mutant) -> bool {
+        let plan = Plan { mutants: Vec::new(), ..self.plan.clone() };
+        let report = run_plan(&plan);
+        let passes = report.verdict == Verdict::Pass && (!mutant.twice || is_same(&report, &run_plan(&plan)));
+        if !passes {
+            print_info(&format!("{}: seed {} FAILS WITHOUT the bug", mutant.label(), plan.seed));
+            print_failure(&report, &super::campaign::save_plan(&plan, "sim-failures".as_ref()));
         }
+        passes
     }
 }
 
-fn record(path: &Path, killed: &[(&Mutant, u64)]) -> std::io::Result<()> {
-    std::fs::write(path, mutants::with_seeds(&std::fs::read_to_string(path)?, killed))
+fn run_plan(plan: &Plan) -> Report {
+    process::run(plan, RUN_LIMIT, &Outputs::default())
+}
+
+/// Writes one key of these bugs into the file that `--record` names.
+fn record(arguments: &Mutants, key: &str, values: &[(&Mutant, u64)]) -> Result<(), String> {
+    let Some(path) = &arguments.record else { return Ok(()) };
+    let written =
+        std::fs::read_to_string(path).and_then(|text| std::fs::write(path, mutants::with_values(&text, key, values)));
+    written.map_err(|error| format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_has_fallen_only_beyond_chance() {
+        assert!(has_fallen(50, 2, 100));
+        assert!(!has_fallen(50, 20, 100));
+        assert!(!has_fallen(5, 0, 100));
+        assert!(!has_fallen(50, 0, 10));
+    }
 }
