@@ -2,7 +2,7 @@
 //! those that describe the old cluster and the tokens of sessions.
 
 use super::Violation;
-use super::cells::{self, Cells, LEVELS, LOST_VERSIONS, MEMBERS, SHARD_MAP};
+use super::cells::{self, Cells, LEVELS, LOST_VERSIONS, MEMBERS, SHARD_MAP, VOTERS};
 use vivarium_storage::Space;
 use vivarium_storage::engine::REQUIRED_LEVEL_KEY;
 
@@ -37,7 +37,8 @@ pub fn compare(point: &RecoveryPoint, restored: &Cells, only: Option<u32>) -> Re
         let is_right = match (space, &key[..]) {
             (Space::Meta, [MEMBERS | SHARD_MAP, ..]) => found.is_none(),
             (Space::Meta, [CREDENTIALS, _, _, _, _, kind, ..]) if TOKENS.contains(kind) => found.is_none(),
-            (Space::Meta, [LEVELS | LOST_VERSIONS, ..]) if !is_required_level => true,
+            // A restore writes these itself.
+            (Space::Meta, [VOTERS | LEVELS | LOST_VERSIONS, ..]) if !is_required_level => true,
             _ if only.is_some() && owner.is_some() && owner != only => found.is_none(),
             // The backup of one database may have cells of the cluster, and need not.
             _ if only.is_some() && owner.is_none() && !is_required_level => true,

@@ -8,6 +8,7 @@ pub type Cells = BTreeMap<(Space, Vec<u8>), (u64, u64)>;
 
 /// The first bytes of keys in the meta space that no database's id follows.
 const IDEMPOTENCY: u8 = 0x02;
+pub(super) const VOTERS: u8 = 0x03;
 pub(super) const MEMBERS: u8 = 0x07;
 pub(super) const SHARD_MAP: u8 = 0x0f;
 pub(super) const LEVELS: u8 = 0x10;
@@ -22,7 +23,7 @@ const DATABASE_ID_END: u32 = 1 << 30;
 pub fn owner(space: Space, key: &[u8]) -> Option<u32> {
     let number = |at: usize| Some(u32::from_be_bytes(*key.get(at..)?.first_chunk()?));
     let id = match (space, *key.first()?) {
-        (Space::Meta, IDEMPOTENCY | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS) => return None,
+        (Space::Meta, IDEMPOTENCY | VOTERS | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS) => return None,
         (Space::Meta, CATALOGS) => match number(1)? {
             // The markers of revocations, of the cluster, and of link tombstones.
             marker if marker / DATABASE_ID_END == 1 => marker - DATABASE_ID_END,

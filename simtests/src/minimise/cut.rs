@@ -16,6 +16,8 @@ pub(super) enum List {
     IsolatedFaults,
     /// Faults while the nodes found their cluster.
     FoundingFaults,
+    /// What operators do beside the clients.
+    Operations,
     /// The steps of all clients, one client after the other.
     Steps,
     /// The flows of an application.
@@ -23,13 +25,14 @@ pub(super) enum List {
 }
 
 /// All lists, those with the largest elements first.
-pub(super) const LISTS: [List; 7] = [
+pub(super) const LISTS: [List; 8] = [
     List::Clients,
     List::Flows,
     List::ClusterFaults,
     List::NodeFaults,
     List::IsolatedFaults,
     List::FoundingFaults,
+    List::Operations,
     List::Steps,
 ];
 
@@ -39,6 +42,7 @@ impl List {
             List::Clients => plan.clients.len(),
             List::ClusterFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len()),
             List::Flows => plan.application.as_ref().map_or(0, |application| application.flows.len()),
+            List::Operations => plan.operations.len(),
             List::NodeFaults => plan.node_faults.len(),
             List::IsolatedFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.isolated_faults.len()),
             List::FoundingFaults => plan.cluster.iter().flat_map(|one| &one.founding).map(|one| one.faults.len()).sum(),
@@ -52,6 +56,7 @@ impl List {
         match self {
             List::Clients => drop(plan.clients.drain(range.clone())),
             List::Flows => plan.application.iter_mut().for_each(|one| drop(one.flows.drain(range.clone()))),
+            List::Operations => drop(plan.operations.drain(range.clone())),
             List::NodeFaults => drop(plan.node_faults.drain(range.clone())),
             List::ClusterFaults => {
                 if let Some(cluster) = &mut plan.cluster {

@@ -159,6 +159,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
                 cluster.skews_micros.clear();
             }
         });
+        self.try_change(|plan| plan.operations.clear());
         self.try_change(|plan| plan.knobs.buggify = false);
         self.try_change(|plan| {
             if let Some(cluster) = &mut plan.cluster {
