@@ -100,17 +100,20 @@ pub fn run_all(
                     let next = plans.lock().unwrap_or_else(PoisonError::into_inner).next();
                     let Some(plan) = next else { break };
                     let report = run(&plan, limit, &Outputs::default());
-                    if reports.send((plan, report)).is_err() {
+                    // The next run waits for the decision about this one, which may make it needless.
+                    let (decided, decision) = mpsc::channel();
+                    if reports.send((plan, report, decided)).is_err() || decision.recv().is_err() {
                         break;
                     }
                 }
             });
         }
         drop(reports);
-        for (plan, report) in inbox {
+        for (plan, report, decided) in inbox {
             if !each(&plan, report) {
                 stop.store(true, Ordering::Relaxed);
             }
+            let _ = decided.send(());
         }
     });
 }

@@ -1,7 +1,7 @@
 //! The cuts that only plans of applications have. Their runs record which flows took part, so the search tries those
 //! first: every later candidate is then a short run.
 
-use super::{SEEDS_FOR_FEW, Search, Trial};
+use super::{Search, Trial};
 use crate::application::ApplicationPlan;
 use crate::application::record::Record;
 use crate::plan::{Calls, Messages, Plan};
@@ -9,6 +9,12 @@ use std::collections::BTreeSet;
 
 /// The longest pause between steps that a story should have, if the failure allows it.
 const PAUSE_MICROS: u64 = 10_000;
+/// The flows that are tried along with those that took part.
+const NEIGHBOURS: usize = 8;
+/// The rate of lost answers, per thousand, that is tried in place of all faults.
+const ANSWERS_LOST: u64 = 500;
+/// The other random streams with which the last flows are tried.
+const STREAMS: u64 = 6;
 
 impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
     /// Removes the flows that began after the failure, and tries the rest, or those that took part, with fewer faults.
@@ -19,17 +25,27 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         let involved: BTreeSet<usize> =
             named.filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
         let until = verdict.step.and_then(|step| record.steps.get(step)).map_or(u64::MAX, |step| step.ended_micros);
-        let earlier = record.steps.iter().filter(|step| step.begun_micros <= until).map(|step| step.flow).collect();
+        let earlier = record.steps.iter().filter(|step| step.begun_micros <= until);
+        let earlier: BTreeSet<usize> = earlier.map(|step| step.flow).collect();
+        // A migration fails at no step, and mostly on any data.
+        let nearby: BTreeSet<usize> = match verdict.step {
+            Some(_) => earlier.iter().rev().take(NEIGHBOURS).chain(&involved).copied().collect(),
+            None => (0..NEIGHBOURS).collect(),
+        };
         let whole = Plan { time_s: 0, ..self.plan.clone() };
-        for flows in [&involved, &earlier] {
+        for flows in [&involved, &nearby, &earlier] {
             let mut candidate = whole.clone();
             edit(&mut candidate, |application| {
                 let all = std::mem::take(&mut application.flows).into_iter().enumerate();
                 application.flows = all.filter(|(index, _)| flows.contains(index)).map(|(_, flow)| flow).collect();
             });
-            let with_calls = calm(&candidate, candidate.cluster.as_ref().map(|one| one.calls).unwrap_or_default());
-            let candidates = [calm(&candidate, Calls::default()), with_calls, candidate];
-            if candidates.into_iter().any(|candidate| self.attempt(candidate, SEEDS_FOR_FEW)) {
+            let calls = candidate.cluster.as_ref().map(|one| one.calls).unwrap_or_default();
+            // A partition or a crash may have done no more than lose an answer.
+            let losing = Calls { answers_lost: ANSWERS_LOST, ..Calls::default() };
+            let mut candidates = [Calls::default(), losing, calls].map(|calls| calm(&candidate, calls)).to_vec();
+            candidates.push(candidate);
+            candidates.dedup();
+            if self.accept_first(candidates) {
                 return;
             }
         }
@@ -51,6 +67,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
 
     /// Makes the story easy to read: it starts at once, has short gaps, and its clients are numbered from 1.
     pub(super) fn tidy_application(&mut self) {
+        self.drop_idle_faults();
         self.try_edit(|application| {
             let migration = application.migration.iter().map(|migration| migration.at_ms * 1000);
             let first = application.flows.iter().map(|flow| flow.at_micros).chain(migration).min().unwrap_or(0);
@@ -59,7 +76,8 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         });
         for part in [100, 10] {
             self.try_edit(|application| {
-                let last = application.flows.last().map_or(0, |flow| flow.at_micros);
+                let migration = application.migration.iter().map(|migration| migration.at_ms * 1000);
+                let last = application.flows.iter().map(|flow| flow.at_micros).chain(migration).max().unwrap_or(0);
                 if last / part >= PAUSE_MICROS {
                     application.flows.iter_mut().for_each(|flow| flow.at_micros /= part);
                     application.migration.iter_mut().for_each(|migration| migration.at_ms /= part);
@@ -78,6 +96,22 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
                 flow.client = clients.iter().take_while(|client| **client != flow.client).count() as u64 + 1;
             }
         });
+    }
+
+    /// A rate of faults may be needed only because it shifts a flow's draws. Then other streams fail without it.
+    fn drop_idle_faults(&mut self) {
+        let has_rates = self.plan.cluster.as_ref().is_some_and(|cluster| cluster.calls != Calls::default());
+        let is_small = self.plan.application.as_ref().is_some_and(|one| one.flows.len() <= NEIGHBOURS);
+        if self.over || !has_rates || !is_small {
+            return;
+        }
+        let with_streams = |by: u64| {
+            let mut plan = calm(&self.plan, Calls::default());
+            edit(&mut plan, |application| application.flows.iter_mut().for_each(|flow| flow.stream ^= by));
+            plan
+        };
+        let candidates = (1..=STREAMS).map(with_streams).collect();
+        self.accept_first(candidates);
     }
 
     fn try_edit(&mut self, change: impl FnOnce(&mut ApplicationPlan)) {

@@ -108,7 +108,13 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
             return false;
         }
         let with_seed = |by: u64| Plan { seed: candidate.seed.wrapping_add(by), ..candidate.clone() };
-        let candidates: Vec<Plan> = (0..seeds).map(with_seed).collect();
+        // The flows of an application bring their own random streams, so the seed decides less.
+        let seeds = if candidate.application.is_some() { seeds.min(SEEDS_FOR_FEW) } else { seeds };
+        self.accept_first((0..seeds).map(with_seed).collect())
+    }
+
+    /// Accepts the first candidate that fails.
+    fn accept_first(&mut self, candidates: Vec<Plan>) -> bool {
         match (self.trial)(&candidates) {
             Trial::Fails(place) => {
                 self.plan = candidates.into_iter().nth(place).expect("the index is that of a candidate");

@@ -28,18 +28,21 @@ function drawLabels(pen, lane, width) {
     if (place.right < GUTTER || place.left > width) continue;
     const words = [line.what, line.words].filter(Boolean).join('  '), remark = line.finding || line.note;
     pen.font = `400 11.5px ${colours.mono}`;
-    const wide = Math.min(pen.measureText(remark ? `${words}  ${remark}` : words).width + 24, width - GUTTER - 8);
-    const anchor = Math.max(place.left, GUTTER + 2), left = Math.min(anchor, width - wide - 4);
+    const wide = pen.measureText(remark ? `${words}  ${remark}` : words).width + 24;
+    // The number stays below its call. The words follow it, or come before it where the lane ends.
+    const anchor = Math.min(Math.max(place.left - 4, GUTTER + 2), width - 18), fits = anchor + wide <= width || anchor - GUTTER < width - anchor;
+    const left = fits ? anchor : Math.max(anchor + 16 - wide, GUTTER + 2), right = fits ? Math.min(anchor + wide, width) : anchor + 16;
     const row = ends.findIndex((end) => end < left);
     if (row < 0) continue;
-    ends[row] = left + wide + 6;
+    ends[row] = right + 6;
     const top = lane.top + FLOW_TOP + lane.rows * FLOW_CALL_HEIGHT + 4 + row * LABEL_HEIGHT;
-    pen.fillStyle = colours['surface-1']; pen.fillRect(left, top, wide, 16);
+    pen.fillStyle = colours['surface-1']; pen.fillRect(left, top, right - left, 16);
     pen.fillStyle = colours[line.finding ? 'bad' : 'ink-2'];
-    pen.beginPath(); pen.arc(left + 8, top + 8, 8, 0, 7); pen.fill();
-    pen.textAlign = 'center'; text(pen, String(line.number), left + 8, top + 12, { colour: 'bg', size: 11, weight: 600, mono: true }); pen.textAlign = 'left';
-    const used = text(pen, `${words}  `, left + 21, top + 12, { mono: true, room: remark ? wide : wide + 24 });
-    if (remark) text(pen, remark, left + 21 + used, top + 12, { mono: true, colour: line.finding ? 'bad' : 'ink-2', room: wide - 20 - used });
+    pen.beginPath(); pen.arc(anchor + 8, top + 8, 8, 0, 7); pen.fill();
+    pen.textAlign = 'center'; text(pen, String(line.number), anchor + 8, top + 12, { colour: 'bg', size: 11, weight: 600, mono: true }); pen.textAlign = 'left';
+    const start = fits ? left + 21 : left, room = right - left - 21;
+    const used = text(pen, remark ? `${words}  ` : words, start, top + 12, { mono: true, room });
+    if (remark) text(pen, remark, start + used, top + 12, { mono: true, colour: line.finding ? 'bad' : 'ink-2', room: room - used });
   }
 }
 
@@ -79,7 +82,7 @@ function storyParts(story) {
   const follow = (line) => { toggle(false); if (line.call) choose(line.call, { follow: true }); else show(momentDetails(line.micros)); };
   const rows = storyLines.map((line) => element('tr', { class: line.finding ? 'is-found' : false },
     cell(element('button', { onclick: () => follow(line), 'aria-label': `Show event ${line.number}` }, String(line.number))),
-    cell(`${(Math.max(0, line.micros - ZERO) / 1e6).toFixed(3)} s`, 'number'), cell(line.who), cell(line.what), cell(line.words, 'words'),
+    cell(`${(Math.max(0, line.micros - ZERO) / 1e6).toFixed(story.digits)} s`, 'number'), cell(line.who), cell(line.what), cell(line.words, 'words'),
     element('td', { class: 'words' }, element('span', { class: 'note' }, line.note), line.note && line.finding ? '; ' : '', element('span', { class: 'finding' }, line.finding))));
   return [
     element('h2', { id: 'wrong-title', class: 'headline' }, story.headline),

@@ -15,7 +15,7 @@ const facts = (pairs) => element('dl', {}, ...pairs.filter(([, value]) => value 
 function pretty(json) {
   const print = (value, indent) => {
     const short = JSON.stringify(value);
-    if (value === null || typeof value !== 'object' || short.length + indent.length < 42) return short.replace(/([,:])(?=["[{\d-])/g, '$1 ');
+    if (value === null || typeof value !== 'object' || short.length + indent.length < (application ? 28 : 42)) return short.replace(/([,:])(?=["[{\d-])/g, '$1 ');
     const inner = indent + '  ', parts = Array.isArray(value) ? value.map((one) => print(one, inner)) : Object.entries(value).map(([name, one]) => `${JSON.stringify(name)}: ${print(one, inner)}`);
     return (Array.isArray(value) ? '[' : '{') + `\n${inner}${parts.join(`,\n${inner}`)}\n${indent}` + (Array.isArray(value) ? ']' : '}');
   };

@@ -22,6 +22,7 @@ const TEXT_CHARS_MAX: usize = 200;
 const WORDS_COLUMNS_MAX: usize = 48;
 /// A slower request says how long it took, since others may have overtaken it.
 const SLOW_MICROS: u64 = 100_000;
+const COMMITTED_AGAIN: &str = "committed again";
 
 /// The story of a failure.
 #[derive(Clone, Debug, Serialize)]
@@ -32,6 +33,8 @@ pub struct Story {
     pub of_vivarium: bool,
     /// When the clients began; the story counts from there.
     pub began: u64,
+    /// The decimal places of its times.
+    pub digits: usize,
     /// The number of steps and faults before the failure that have no line.
     pub omitted: usize,
     /// What happened, in order.
@@ -78,6 +81,7 @@ impl Story {
             headline: printable(&headline(violation, finding)),
             of_vivarium: Blame::of(&violation.checker) == Blame::Vivarium,
             began: record.began_micros,
+            digits: if lines.windows(2).any(|pair| pair[1].micros - pair[0].micros < 1000) { 4 } else { 3 },
             omitted: omitted + omitted_faults,
             lines,
             answer: verdict.map(|verdict| cut(&format!("to {}: {}", verdict.caller, value(&verdict.after)))),
@@ -91,7 +95,7 @@ impl Story {
         if self.omitted > 0 {
             rows.push(format!("  ({} not shown)", describe::count(self.omitted as u64, "other event")));
         }
-        let time = |line: &Line| format!("{:.3} s", line.micros.saturating_sub(self.began) as f64 / 1e6);
+        let time = |line: &Line| format!("{:.*} s", self.digits, line.micros.saturating_sub(self.began) as f64 / 1e6);
         let times = self.lines.iter().map(|line| time(line).len()).max().unwrap_or(0);
         let width = |lines: &[&Line], of: fn(&Line) -> &String| {
             lines.iter().map(|line| of(line).chars().count()).max().unwrap_or(0)
@@ -202,7 +206,7 @@ fn step_lines(record: &Record, index: usize) -> Vec<Line> {
 fn note(step: &StepRecord, nth: usize) -> String {
     let attempt = &step.attempts[nth];
     let is_repeat = step.attempts[..nth].iter().any(|earlier| earlier.committed.is_some());
-    let committed = if is_repeat { "committed again" } else { "committed" };
+    let committed = if is_repeat { COMMITTED_AGAIN } else { "committed" };
     let took = attempt.ended_micros.saturating_sub(attempt.begun_micros);
     match (&attempt.outcome, attempt.committed) {
         (Outcome::Unknown { reason }, Some(_)) => format!("{committed}, but {reason}"),
@@ -223,10 +227,15 @@ fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>) -> b
     for finding in others().chain(verdict.filter(|_| !is_explained)) {
         let words = match finding.checker.as_str() {
             "invariant" => format!("breaks {}", finding.subject),
+            // The headline has the message.
+            checker if Some(finding) == verdict => format!("fails {checker}"),
             checker => format!("{}: {}", checker.replace('-', " "), finding.message),
         };
         let is_its = |line: &&mut Line| line.attempt.is_some_and(|(step, _)| Some(step) == finding.step);
         if let Some(line) = lines.iter_mut().rfind(is_its) {
+            if finding.checker == "duplicate" && Some(finding) != verdict && line.note == COMMITTED_AGAIN {
+                line.note.clear();
+            }
             line.finding = joined([std::mem::take(&mut line.finding), cut(&words)], "; ");
         }
     }
@@ -237,11 +246,15 @@ fn fault_line(fault: &FaultSpan) -> Line {
     let nodes: Vec<String> = fault.nodes.iter().map(|node| format!("n{node}")).collect();
     let lasts = fault.until.saturating_sub(fault.from).cast_signed();
     let lasts = if lasts > 0 { format!("for {}", describe::time(lasts)) } else { String::new() };
+    let who = if nodes.is_empty() { "cluster".to_owned() } else { nodes.join(" ") };
+    // How a crash tears the disk is on the page.
+    let details = fault.words.split(", ").take(if fault.kind == "crash" { 1 } else { usize::MAX });
+    let details = details.filter(|detail| *detail != who).collect::<Vec<_>>().join(", ");
     Line {
         micros: fault.from,
-        who: if nodes.is_empty() { "cluster".into() } else { nodes.join(" ") },
+        who,
         what: fault.kind.clone(),
-        words: cut(&joined([fault.words.clone(), lasts], ", ")),
+        words: cut(&joined([details, lasts], ", ")),
         ..Line::default()
     }
 }

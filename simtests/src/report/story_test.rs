@@ -58,7 +58,7 @@ fn a_duplicate_shows_the_lost_answer_and_the_resend() {
     let wanted = "\
 FAIL Once (w.graphql:3): 2 is not 1. Seed 1
   0.010 s  client 1  Pay  cents = 5               committed, but the answer was lost
-  2.010 s  client 1  Pay  sent again, attempt 3   committed again; duplicate: two commits";
+  2.010 s  client 1  Pay  sent again, attempt 3   duplicate: two commits";
     assert_eq!(tell(steps, findings), wanted);
 }
 
@@ -68,7 +68,7 @@ fn a_long_run_keeps_the_flows_that_take_part() {
     let text = tell(steps, vec![Finding { related: vec![2], ..finding("lost-update", "S90", "it had changed", 90) }]);
     assert_eq!(text.lines().count(), 2 + STEPS_MAX, "{text}");
     assert!(text.contains("(79 other events not shown)") && text.contains(" S2\n"), "{text}");
-    assert!(text.ends_with("lost update: it had changed"), "{text}");
+    assert!(text.ends_with("fails lost-update"), "{text}");
 }
 
 #[test]
