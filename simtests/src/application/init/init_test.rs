@@ -28,7 +28,7 @@ fn a_caller_gets_only_the_operations_that_a_rule_can_allow() {
     assert_eq!(
         names.collect::<Vec<_>>().join(" "),
         "ReadUser ListUsers WatchUsers CreateTodo UpdateTodo ReadTodo DeleteTodo ListTodos WatchTodos \
-         ListTodosByOwnerAndCreatedAt ListTodosByOwner"
+         ListTodosByOwner ListTodosByOwnerAndCreatedAt"
     );
     assert!(application.flows.iter().all(|flow| !flow.name.ends_with("AsPublic")));
 }
@@ -37,6 +37,6 @@ fn a_caller_gets_only_the_operations_that_a_rule_can_allow() {
 fn a_large_schema_keeps_the_most_important_operations() {
     let schema: String = (0..40).map(|at| format!("type T{at} @collection {{ id: ID! n: Int! }}\n")).collect();
     let text = generate(&sources(&schema)).unwrap();
-    assert_eq!(text.lines().filter(|line| line.ends_with('{')).count(), OPERATIONS_MAX);
+    assert_eq!(text.lines().filter(|line| *line == "}").count(), OPERATIONS_MAX);
     assert!(text.contains("mutation CreateT39(") && text.contains("leaves out 80 more operations"), "{text}");
 }

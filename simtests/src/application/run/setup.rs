@@ -35,6 +35,10 @@ impl Run {
                 self.execute(database, &setup.operation, rng).await?;
             }
         }
+        // First, because a user may have to refer to a record of the setup.
+        for survey in &self.workload.surveys {
+            self.execute(database, survey, rng).await?;
+        }
         for users in &self.workload.users {
             let mut ids = Users::ids(&self.execute(database, &users.list, rng).await?);
             if ids.is_empty() {
@@ -48,9 +52,6 @@ impl Run {
                 return Err(input(&users.list, &message));
             }
             self.log().users.insert(users.caller.clone(), ids);
-        }
-        for survey in &self.workload.surveys {
-            self.execute(database, survey, rng).await?;
         }
         let version = check::newest_version(database).await?;
         self.log().first_version = version;

@@ -27,6 +27,8 @@ pub(super) struct Choice<'a> {
     pub(super) values: &'a mut Values,
     pub(super) operation: &'a Operation,
     pub(super) user: Option<&'a str>,
+    /// A setup takes values in turn, so that its records differ and each user gets some.
+    pub(super) turn: usize,
     pub(super) rng: &'a mut Rng,
 }
 
@@ -89,14 +91,17 @@ impl Choice<'_> {
 
     fn leaf(&mut self, place: &Place, of: &str) -> Json {
         let (catalog, operation) = (self.values.catalog.clone(), self.operation);
-        let known = match place.usage {
-            Usage::Lookup if operation.is_setup || self.rng.chance(9, 10) => Some(place.clone()),
+        self.turn += 1;
+        let written = match place.usage {
+            Usage::Lookup if operation.is_setup => self.values.written.nth(place, self.turn),
+            Usage::Lookup if self.rng.chance(9, 10) => self.values.written.pick(place, self.user, self.rng),
             Usage::Data if operation.is_setup && is_key(&catalog, place) => return self.unique(place, of),
             // Rules compare addresses with those of users.
-            Usage::Data if of == "Email" && !is_key(&catalog, place) && self.rng.chance(1, 2) => login(&catalog),
+            Usage::Data if of == "Email" && !is_key(&catalog, place) && self.rng.chance(1, 2) => {
+                login(&catalog).and_then(|login| self.values.written.pick(&login, None, self.rng))
+            }
             _ => None,
         };
-        let written = known.and_then(|place| self.values.written.pick(&place, self.user, self.rng));
         if let Some(value) = written.or_else(|| self.new_id(place, of)) {
             return value;
         }
@@ -111,7 +116,7 @@ impl Choice<'_> {
             let mut rng = Rng::stream(seed, &format!("values/{}.{}", place.owner, place.field));
             usual(&Domain::new(&catalog, place, of), &mut rng)
         });
-        self.rng.pick(usual).clone()
+        if operation.is_setup { usual[self.turn % usual.len()].clone() } else { self.rng.pick(usual).clone() }
     }
 
     /// An id that no record has, if the place is that of a record's id.

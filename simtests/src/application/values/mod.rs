@@ -32,6 +32,8 @@ pub struct Values {
     issued: BTreeSet<String>,
     /// Counts the attempts at unique values.
     serial: u64,
+    /// How often each operation has been bound.
+    rounds: BTreeMap<String, usize>,
     /// The newest commit version in an answer.
     version: Option<String>,
 }
@@ -40,8 +42,8 @@ impl Values {
     /// The values of a run in which nothing is written yet.
     pub fn new(application: &Application, seed: u64) -> Values {
         let (catalog, inputs) = (application.catalog.clone(), Inputs::new(&application.catalog));
-        let (written, usual, issued) = Default::default();
-        Values { seed, catalog, inputs, written, usual, issued, serial: 0, version: None }
+        let (written, usual, issued, rounds) = Default::default();
+        Values { seed, catalog, inputs, written, usual, issued, serial: 0, rounds, version: None }
     }
 
     /// Gives the variables their values, adds those to the flow's, and returns the ones to send.
@@ -49,6 +51,7 @@ impl Values {
     /// `None` ends the flow: a variable needs one value of an exported list that is empty, or its `expr` has no value.
     pub fn bind(&mut self, operation: &Operation, scope: &mut Variables, rng: &mut Rng) -> Option<Variables> {
         let mut sent = Variables::new();
+        *self.rounds.entry(operation.name.clone()).or_default() += 1;
         for variable in &operation.variables {
             let is_single = !variable.of.is_list() && variable.of.inner_named_type() != "JSON";
             let value = match scope.get(&variable.name) {
@@ -75,12 +78,16 @@ impl Values {
         let user = user_of(operation, scope);
         let given: Vec<_> = operation.arguments.iter().map(|each| self.given(operation, each, scope)).collect();
         let all = || given.iter().flatten();
-        let lookups: Vec<_> = all().filter(|(place, _)| place.usage == Usage::Lookup).collect();
         if let Some(error) = response["errors"].get(0) {
-            match lookups[..] {
-                _ if error["extensions"]["code"] != "NOT_FOUND" => {}
-                [(place, value)] if operation.caller == Caller::Admin => self.written.remove(place, value),
-                _ => lookups.iter().for_each(|(place, value)| self.written.demote(place, value, user)),
+            let extensions = &error["extensions"];
+            let is_missing = |(place, value): &&(Place, Json)| {
+                extensions["type"] == place.owner.as_str() && extensions["key"][&place.field] == *value
+            };
+            for (place, value) in all().filter(is_missing).filter(|_| extensions["code"] == "NOT_FOUND") {
+                match operation.caller {
+                    Caller::Admin => self.written.remove(place, value),
+                    _ => self.written.miss(place, value, user),
+                }
             }
             return;
         }
@@ -106,7 +113,8 @@ impl Values {
         let scalar = Scalar::named(of).unwrap_or(Scalar::String);
         let place = self.place(operation, &variable.name);
         let is_free = place.of_leaf(&self.catalog, of).usage == Usage::Other && self.inputs.usage(of) == Usage::Other;
-        let mut choice = Choice { values: self, operation, user: user_of(operation, scope), rng };
+        let turn = self.rounds[&operation.name] + scope.len();
+        let mut choice = Choice { values: self, operation, user: user_of(operation, scope), turn, rng };
         Some(match &variable.draw {
             Some(Draw::Of(choices)) => choice.rng.pick(choices).clone(),
             Some(Draw::Range(min, max)) => to_json(scalar, &domain::between(min, max, choice.rng)),

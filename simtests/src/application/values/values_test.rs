@@ -90,14 +90,16 @@ fn lookups_take_written_values_mostly_hot_ones_until_they_are_deleted() {
     let [set, get, delete] = [0, 1, 2].map(|at| &application.flows[at].steps[0].operation);
     let code = |code: &str| Variables::from_iter([("code".to_owned(), json!(code))]);
     let mut values = Values::new(&application, 1);
-    for written in ["a", "b", "c", "d", "e", "f"] {
+    for written in ["a", "gone", "b", "c", "d", "e", "f"] {
         values.learn(set, &code(written), &json!({ "data": {} }));
     }
     values.learn(set, &code("refused"), &json!({ "errors": [{ "message": "" }] }));
     values.learn(delete, &code("a"), &json!({ "data": {} }));
+    let missing = json!({ "code": "NOT_FOUND", "type": "Item", "key": { "code": "gone" } });
+    values.learn(delete, &code("gone"), &json!({ "errors": [{ "extensions": missing }] }));
     let all = draws(&mut values, get);
     let count = |codes: &[&str]| all.iter().filter(|draw| codes.contains(&draw["by"].as_str().unwrap())).count();
-    assert_eq!(count(&["a", "refused"]), 0);
+    assert_eq!(count(&["a", "gone", "refused"]), 0);
     assert!(count(&["b", "c", "d"]) > 220 && count(&["e", "f"]) > 10 && count(&["b", "c", "d", "e", "f"]) < 290);
     assert!(distinct(&all, "/after").is_empty());
 }

@@ -38,13 +38,21 @@ impl Written {
         self.entries(place).retain(|entry| entry.value != *value);
     }
 
-    /// Makes a value that was not found the least hot. It may be deleted, or only hidden from this user.
-    pub(super) fn demote(&mut self, place: &Place, value: &Json, user: Option<&str>) {
+    /// Notes that a caller under rules did not find a value. Rules hide most values, but one that this user has met
+    /// is probably deleted, and becomes the least hot.
+    pub(super) fn miss(&mut self, place: &Place, value: &Json, user: Option<&str>) {
         let entries = self.entries(place);
-        if let Some(at) = entries.iter().position(|entry| entry.value == *value) {
-            entries[at].users.retain(|other| Some(other.as_str()) != user);
+        if let Some(at) = entries.iter().position(|entry| entry.value == *value)
+            && user.is_none_or(|user| entries[at].users.remove(user))
+        {
             entries[at..].rotate_left(1);
         }
+    }
+
+    /// Goes round the values in the order in which they were written.
+    pub(super) fn nth(&mut self, place: &Place, turn: usize) -> Option<Json> {
+        let entries = self.entries(place);
+        Some(entries[turn.checked_rem(entries.len())?].value.clone())
     }
 
     pub(super) fn contains(&mut self, place: &Place, value: &Json) -> bool {

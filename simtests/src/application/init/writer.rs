@@ -1,0 +1,326 @@
+//! Writes the operations of one collection and caller.
+//!
+//! Names and types come from the caller's API, so the operations are valid. Those that no rule can allow are left out.
+
+use crate::application::file::{Api, Caller, ME};
+use apollo_compiler::ast::Type;
+use std::collections::BTreeSet;
+use vivarium_schema::Catalog;
+use vivarium_schema::access::{Parameter, Roles, parameters};
+use vivarium_schema::catalog::AccessOperation::{self, Create, Delete, Link, Read, Update};
+use vivarium_schema::catalog::{Collection, Field, FieldKind, Index, IndexElement, Rule, Scalar, capitalize};
+
+/// The most fields that a query selects besides `id`, and that an update sets.
+const SELECTED_MAX: usize = 4;
+const UPDATED_MAX: usize = 2;
+/// Longer lines are broken.
+const COLUMNS_MAX: usize = 100;
+
+/// An operation without its directives.
+#[derive(Default)]
+pub(super) struct Draft {
+    pub(super) kind: &'static str,
+    pub(super) name: String,
+    pub(super) variables: Vec<String>,
+    pub(super) body: String,
+}
+
+impl Draft {
+    pub(super) fn text(&self, directives: &str) -> String {
+        let Draft { kind, name, variables, body } = self;
+        let mut list = if variables.is_empty() { String::new() } else { format!("({})", variables.join(", ")) };
+        if kind.len() + name.len() + list.len() + directives.len() > COLUMNS_MAX && !list.is_empty() {
+            list = format!("(\n  {}\n)", variables.join("\n  "));
+        }
+        let body = match body.rsplit_once(") { ").filter(|_| body.lines().any(|line| line.len() > COLUMNS_MAX)) {
+            Some((field, selection)) => {
+                format!("{field}) {{\n    {}\n  }}", selection.strip_suffix(" }").unwrap_or(selection))
+            }
+            None => body.clone(),
+        };
+        format!("{kind} {name}{list}{directives} {{\n  {body}\n}}\n")
+    }
+}
+
+pub(super) struct Writer<'a> {
+    catalog: &'a Catalog,
+    collection: &'a Collection,
+    caller: &'a Caller,
+    roles: Roles,
+    api: &'a Api,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(
+        catalog: &'a Catalog,
+        collection: &'a Collection,
+        caller: &'a Caller,
+        api: &'a Api,
+    ) -> Writer<'a> {
+        Writer { catalog, collection, caller, roles: caller.roles(catalog), api }
+    }
+
+    /// Whether a key may repeat in the setup, where unique fields get new values and references go round.
+    pub(super) fn has_few_keys(&self) -> bool {
+        let varies = |element: &IndexElement| {
+            let field = self.collection.field_at(self.catalog, &element.path);
+            field.is_some_and(|it| {
+                is_open(it) || (it.relation().is_some() && (it.default.is_none() || it.defaults_to_caller()))
+            })
+        };
+        self.collection.indexes.iter().any(|index| index.unique && !index.elements.iter().any(varies))
+    }
+
+    /// The most important come first.
+    pub(super) fn steps(&self) -> Vec<Draft> {
+        let collection = self.collection;
+        let is_account = self.catalog.users().is_some_and(|users| users.id == collection.id);
+        let reads = self.may(&collection.rules, Read);
+        let has = |operation| self.is_meant(operation) && (reads || operation == Create);
+        let list = (has(Read) && collection.operations.list).then(|| self.list("query", "List", "(first: 20)"));
+        let live = list.as_ref().map(|_| self.list("subscription", "Watch", "(first: 20)"));
+        let indexed = collection.indexes.iter().filter(|_| list.is_some()).filter_map(|index| self.list_by(index));
+        let mut seen = BTreeSet::new();
+        let indexed: Vec<Draft> = indexed.filter(|draft| seen.insert(draft.body.clone())).collect();
+        let steps = [
+            // Users sign up, which is not simulated. And a client keeps its user, so none is deleted.
+            self.create().filter(|_| has(Create) && (!is_account || *self.caller == Caller::Admin)),
+            self.update().filter(|_| has(Update)),
+            self.read().filter(|_| has(Read)),
+            self.delete().filter(|_| has(Delete) && !is_account),
+            self.connect().filter(|_| has(Update)),
+            list,
+            live,
+        ];
+        steps.into_iter().flatten().chain(indexed).collect()
+    }
+
+    fn create(&self) -> Option<Draft> {
+        self.api.0.type_field("Mutation", &self.collection.create_field()).ok()?;
+        let input = self.collection.create_type();
+        let is_possible = |field: &Field| {
+            let is_given = self.member(&input, &field.name).is_some();
+            !self.is_needed(field) || if is_given { self.reaches(field) } else { !field.defaults_to_caller() }
+        };
+        self.collection.fields.iter().all(is_possible).then(|| self.creation(None))
+    }
+
+    /// `given` is a field with its literal.
+    pub(super) fn creation(&self, given: Option<(&Field, String)>) -> Draft {
+        let (collection, input) = (self.collection, self.collection.create_type());
+        let account = self.catalog.account.filter(|account| account.collection == collection.id);
+        let is_wanted = |field: &Field| {
+            // Rules see the address of a user only once it is verified.
+            let is_identity = account.is_some_and(|it| [it.login, it.verified, it.subject].contains(&Some(field.id)));
+            let is_checked = collection.checks.iter().any(|it| it.field.is_none() && it.predicate.names(&field.name));
+            let is_plain = field.auto_increment.is_none() && field.relation().is_none() && !field.defaults_to_caller();
+            self.is_needed(field)
+                || (is_plain && (is_identity || self.is_key(field) || (is_checked && field.default.is_none())))
+        };
+        let mut draft = Draft { kind: "mutation", name: format!("Create{}", collection.name), ..Draft::default() };
+        let mut data = Vec::new();
+        for field in &collection.fields {
+            match given.as_ref().filter(|(given, _)| given.id == field.id) {
+                Some((_, literal)) => data.push(format!("{}: {literal}", field.name)),
+                None if is_wanted(field) => data.extend(self.assign(&input, field, &mut draft)),
+                None => {}
+            }
+        }
+        let is_readable = *self.caller == Caller::Admin
+            || self.usable(&collection.rules, Read).any(|rule| rule.filter.is_none())
+            || self
+                .usable(&collection.rules, Create)
+                .all(|rule| rule.operations.contains(&Read) && rule.check.is_none());
+        let answer =
+            if is_readable { format!("{} {{ id }}", collection.singular) } else { "commit { version }".into() };
+        Draft { body: format!("{}(data: {}) {{ {answer} }}", collection.create_field(), object(&data)), ..draft }
+    }
+
+    fn read(&self) -> Option<Draft> {
+        let collection = self.collection;
+        self.api.0.type_field("Query", &collection.singular).ok()?;
+        let keys = &self.api.0.get_input_object(&collection.key_type())?.fields;
+        let key = keys.values().find(|key| key.name != "id").or(keys.values().next())?;
+        let name = &key.name;
+        Some(Draft {
+            kind: "query",
+            name: format!("Read{}", collection.name),
+            variables: vec![format!("${name}: {}!", key.ty.inner_named_type())],
+            body: format!("{}(by: {{ {name}: ${name} }}) {}", collection.singular, self.selection()),
+        })
+    }
+
+    fn list(&self, kind: &'static str, verb: &str, arguments: &str) -> Draft {
+        let plural = &self.collection.plural;
+        let body = format!("{plural}{arguments} {{ nodes {} }}", self.selection());
+        Draft { kind, name: format!("{verb}{}", capitalize(plural)), variables: Vec::new(), body }
+    }
+
+    /// Filters by the first element of an index, and sorts by the second.
+    fn list_by(&self, index: &Index) -> Option<Draft> {
+        let collection = self.collection;
+        let first = index.elements.first().filter(|first| first.json.is_empty())?;
+        let is_key = index.unique && !index.relation && index.elements.len() == 1;
+        let names = collection.path_names(self.catalog, &first.path);
+        let variable = *names.last().filter(|_| !is_key)?;
+        let (mut path, mut input) = (Vec::new(), collection.where_type());
+        let mut enter = |name: &str, input: &mut String| {
+            *input = self.member(input, name)?.inner_named_type().to_string();
+            path.push(name.to_owned());
+            Some(())
+        };
+        for name in &names {
+            // A list of embedded values.
+            if self.member(&input, name).is_none() {
+                enter("some", &mut input)?;
+            }
+            enter(name, &mut input)?;
+        }
+        // A reference.
+        if self.member(&input, "id").is_some() {
+            enter("id", &mut input)?;
+        }
+        enter("eq", &mut input).or_else(|| enter("has", &mut input))?;
+        let filter = path.iter().rfold(format!("${variable}"), |inner, name| format!("{{ {name}: {inner} }}"));
+        let second =
+            index.elements.get(1).and_then(|it| collection.path_names(self.catalog, &it.path).first().copied());
+        let is_sorted = |name: &&str| {
+            self.member(&collection.order_type(), name).is_some_and(|of| of.inner_named_type() == "SortDirection")
+        };
+        let second = second.filter(is_sorted);
+        let order = second.map_or_else(String::new, |name| format!(", orderBy: {{ {name}: ASC }}"));
+        let mut draft = self.list("query", "List", &format!("(where: {filter}{order}, first: 20)"));
+        draft.name += &format!("By{}", names.iter().map(|name| capitalize(name)).collect::<String>());
+        draft.name += &second.map_or_else(String::new, |name| format!("And{}", capitalize(name)));
+        Some(Draft { variables: vec![format!("${variable}: {input}!")], ..draft })
+    }
+
+    fn update(&self) -> Option<Draft> {
+        let account = self.catalog.account.filter(|account| account.collection == self.collection.id);
+        let is_changed = |field: &&Field| {
+            let is_identity =
+                account.is_some_and(|it| [it.login, it.role, it.verified, it.subject].contains(&Some(field.id)));
+            field.relation().is_none() && field.auto_increment.is_none() && !is_identity && self.updates(field)
+        };
+        let (keys, others): (Vec<&Field>, Vec<&Field>) =
+            self.collection.fields.iter().filter(is_changed).partition(|field| self.is_key(field));
+        let mut fields = if others.is_empty() { keys } else { others };
+        fields.truncate(UPDATED_MAX);
+        self.change(format!("Update{}", self.collection.name), &fields)
+    }
+
+    fn connect(&self) -> Option<Draft> {
+        let is_linked = |field: &&Field| match field.kind {
+            FieldKind::ToOne { .. } => !field.defaults_to_caller(),
+            FieldKind::ManyToMany { target, .. } => self
+                .catalog
+                .collection(target)
+                .is_some_and(|it| self.may(&it.rules, Link) || self.may(&it.rules, Update)),
+            _ => false,
+        };
+        let field = self.collection.fields.iter().filter(is_linked).find(|it| self.updates(it) && self.reaches(it))?;
+        self.change(format!("Connect{}{}", self.collection.name, capitalize(&field.name)), &[field])
+    }
+
+    fn change(&self, name: String, fields: &[&Field]) -> Option<Draft> {
+        let (root, input) = (self.collection.update_field(), self.collection.update_type());
+        self.api.0.type_field("Mutation", &root).ok().filter(|_| !fields.is_empty())?;
+        let mut draft = Draft { kind: "mutation", name, variables: vec!["$id: ID!".to_owned()], body: String::new() };
+        let data: Vec<String> = fields.iter().filter_map(|field| self.assign(&input, field, &mut draft)).collect();
+        let body = format!("{root}(by: {{ id: $id }}, data: {}) {{ commit {{ version }} }}", object(&data));
+        Some(Draft { body, ..draft })
+    }
+
+    fn delete(&self) -> Option<Draft> {
+        let (root, name) = (self.collection.delete_field(), format!("Delete{}", self.collection.name));
+        self.api.0.type_field("Mutation", &root).ok()?;
+        let body = format!("{root}(by: {{ id: $id }}) {{ deletedId }}");
+        Some(Draft { kind: "mutation", name, variables: vec!["$id: ID!".to_owned()], body })
+    }
+
+    /// Declares a variable for a field, and returns the member of `data` that sets it.
+    fn assign(&self, input: &str, field: &Field, draft: &mut Draft) -> Option<String> {
+        let (name, of) = (&field.name, self.member(input, &field.name)?);
+        let variable = if name == ME { "meValue" } else { name };
+        if field.relation().is_some() {
+            draft.variables.push(format!("${variable}: ID!"));
+            return Some(format!("{name}: {{ connect: {{ id: ${variable} }} }}"));
+        }
+        let draw = if self.is_key(field) && is_open(field) { " @draw(unique: true)" } else { "" };
+        draft.variables.push(format!("${variable}: {}{draw}", of.clone().non_null()));
+        Some(format!("{name}: ${variable}"))
+    }
+
+    /// `id` and a few scalars, the keys first.
+    pub(super) fn selection(&self) -> String {
+        let is_shown = |field: &&Field| {
+            matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))
+                && self.api.0.type_field(&self.collection.name, &field.name).is_ok()
+        };
+        let mut fields: Vec<&Field> = self.collection.fields.iter().filter(is_shown).collect();
+        fields.sort_by_key(|field| !self.is_key(field));
+        let names: String = fields.iter().take(SELECTED_MAX).map(|field| format!(" {}", field.name)).collect();
+        format!("{{ id{names} }}")
+    }
+
+    fn member(&self, input: &str, name: &str) -> Option<&'a Type> {
+        Some(&self.api.0.get_input_object(input)?.fields.get(name)?.ty)
+    }
+
+    /// Whether a create fails without the field.
+    fn is_needed(&self, field: &Field) -> bool {
+        let has_default = if field.defaults_to_caller() { self.caller.is_user() } else { field.default.is_some() };
+        field.required && field.is_stored() && field.is_written() && !has_default && field.auto_increment.is_none()
+    }
+
+    fn is_key(&self, field: &Field) -> bool {
+        self.collection.keys().flat_map(|index| &index.elements).any(|element| element.path == [field.id])
+    }
+
+    fn updates(&self, field: &Field) -> bool {
+        self.member(&self.collection.update_type(), &field.name).is_some()
+            && (field.rules.is_empty() || self.may(&field.rules, Update))
+    }
+
+    /// Whether the caller can find the records that a field refers to, if it is a relation.
+    fn reaches(&self, field: &Field) -> bool {
+        let target = field.relation().and_then(|(target, _)| self.catalog.collection(target));
+        target.is_none_or(|target| self.may(&target.rules, Read))
+    }
+
+    /// Whether the caller may do it by a rule of its own: it does not repeat what any user, or anybody, does.
+    fn is_meant(&self, operation: AccessOperation) -> bool {
+        let (Caller::User(Some(role)) | Caller::Key(role)) = self.caller else {
+            return self.may(&self.collection.rules, operation);
+        };
+        self.usable(&self.collection.rules, operation).any(|rule| rule.roles.contains(role))
+    }
+
+    fn may(&self, rules: &[Rule], operation: AccessOperation) -> bool {
+        *self.caller == Caller::Admin || self.usable(rules, operation).next().is_some()
+    }
+
+    /// The rules that can allow the caller an operation: it has the values that their conditions read.
+    fn usable<'r>(&'r self, rules: &'r [Rule], operation: AccessOperation) -> impl Iterator<Item = &'r Rule> {
+        let has = |text: String| self.caller.is_user() && !matches!(Parameter::parse(&text), Some(Parameter::Claim(_)));
+        rules.iter().filter(move |rule| {
+            self.roles.applies(rule)
+                && rule.operations.contains(&operation)
+                && rule.conditions().flat_map(parameters).all(has)
+        })
+    }
+}
+
+/// An input object in the arguments of a root field.
+fn object(members: &[String]) -> String {
+    match members.join(", ") {
+        line if line.is_empty() => "{}".to_owned(),
+        line if line.len() <= COLUMNS_MAX / 2 => format!("{{ {line} }}"),
+        _ => format!("{{\n    {}\n  }}", members.join("\n    ")),
+    }
+}
+
+/// Whether a field has values enough for each record to have its own.
+fn is_open(field: &Field) -> bool {
+    field.list.is_none() && matches!(field.kind, FieldKind::Scalar(scalar) if scalar != Scalar::Boolean)
+}
