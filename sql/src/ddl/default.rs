@@ -7,7 +7,7 @@ use super::schema::{Schema, named_type, texts};
 use crate::tables::declaration::{no_label, usual_text};
 use crate::tables::deparse::{of_default as shown, parse_expression};
 use crate::tables::names::literal;
-use crate::tables::{input_json, value};
+use crate::tables::{input_json, spelling, value};
 use sqlparser::ast::{self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
@@ -148,7 +148,11 @@ impl Schema {
         if value.is_null() {
             return Ok(());
         }
-        if self.tables[table].foreign_key(column).is_some() || input == Input::Null {
+        // The writer takes the spelling of an interval or a `json` from its literal, and has none for other constants.
+        let has_literal = declared.as_ref().is_some_and(|text| text.starts_with('\''))
+            && matches!(sql.ty.element().unwrap_or(sql.ty), Type::Json | Type::Interval);
+        let is_unspelled = !has_literal && spelling::of(sql.ty, &value).is_some();
+        if self.tables[table].foreign_key(column).is_some() || input == Input::Null || is_unspelled {
             let text = declared.unwrap_or(literal(&value.to_text(sql.ty, &Utc)?));
             match self.default_key(table, column, &value)? {
                 Some(key) => {

@@ -106,6 +106,9 @@ fn other_apis_get_a_default_or_must_give_a_value() {
     let whole = server.get("/rest/notes/1", None);
     assert_eq!(server.request("PUT", "/rest/notes/1", &json, whole.text().as_bytes()).status, 200);
     assert_eq!(session.rows("SELECT count(*), count(*) FILTER (WHERE id = 9) FROM notes"), "3|0");
+
+    session.run("CREATE TABLE odd (zero float8 DEFAULT '-0', spans interval[] DEFAULT ARRAY[interval '36 hours'])");
+    assert_eq!(session.rows("INSERT INTO odd DEFAULT VALUES RETURNING *"), "-0|{36:00:00}");
 }
 
 #[test]
