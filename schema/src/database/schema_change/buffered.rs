@@ -82,6 +82,8 @@ pub(in crate::database) struct BufferedChange {
     pub(in crate::database) schema: Arc<CompiledSchema>,
     pub(in crate::database) sequences: Sequences,
     migrations: Vec<Arc<CommittedMigration>>,
+    /// An edit has read the records of a collection that others can write, if only to index them.
+    has_read_records: bool,
     drop_collections: Vec<CollectionId>,
     drop_indexes: Vec<IndexId>,
 }
@@ -104,6 +106,7 @@ impl BufferedChange {
             base,
             sequences: database.inner.sequences.clone(),
             migrations: Vec::new(),
+            has_read_records: false,
             drop_collections: Vec::new(),
             drop_indexes: Vec::new(),
         })
@@ -111,7 +114,7 @@ impl BufferedChange {
 
     /// Whether an edit has read the records of a collection that others can write.
     pub(in crate::database) fn has_migrated(&self) -> bool {
-        !self.migrations.is_empty()
+        self.has_read_records || !self.migrations.is_empty()
     }
 
     /// Makes an edit. After a failure, the transaction has a part of its writes.
@@ -144,6 +147,7 @@ impl BufferedChange {
             clock: (database.node().runtime(), now_micros),
         };
         migrator.check_sizes(transaction, edit.records_max).await?;
+        self.has_read_records |= migrator.collections().iter().any(|it| self.base.catalog.collection(it.id).is_some());
         migrator.migrate_records(transaction).await?;
         migrator.convert_links(transaction).await?;
         catalog_store::carry_sequences(transaction, id, &target).await?;
