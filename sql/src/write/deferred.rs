@@ -229,7 +229,7 @@ fn can_dangle(source: &TableSource, table: &Table, key: &ForeignKey) -> Result<b
 }
 
 /// The reference, if it is a field of the record itself.
-fn field_of(table: &Table, key: &ForeignKey) -> Option<FieldId> {
+pub(super) fn field_of(table: &Table, key: &ForeignKey) -> Option<FieldId> {
     match &table.columns[key.columns[0]].start {
         Start::Field(path) if path.len() == 1 => Some(path[0]),
         _ => None,

@@ -112,8 +112,12 @@ impl Target<'_> {
                 .filter(|key| key.on_update == ReferentialAction::Cascade && key.target_table == self.table.name)
             {
                 let shown = Vec::from_iter(key.target_columns.iter().filter_map(|name| self.table.position(name)));
-                let is_nulled = shown.iter().any(|at| cells[*at].as_ref().is_some_and(Value::is_null));
-                if !is_nulled || shown.iter().any(|at| row[*at].is_null()) {
+                let is_nulled = |at: &usize| cells[*at].as_ref().is_some_and(Value::is_null);
+                // The writer clears such a reference.
+                let is_cleared = shown.iter().all(is_nulled)
+                    && super::deferred::field_of(from, key).is_some()
+                    && key.columns.iter().all(|at| !from.columns[*at].is_required);
+                if is_cleared || !shown.iter().any(is_nulled) || shown.iter().any(|at| row[*at].is_null()) {
                     continue;
                 }
                 let equal =
