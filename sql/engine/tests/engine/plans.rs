@@ -150,8 +150,8 @@ fn one_scan_serves_many_outer_rows_if_the_relation_does_not_fit_in_memory() {
         ("x = (SELECT max(x) FROM n b WHERE b.x / 2 = a.x / 2)", ROWS / 2 + 1),
         // The rows that a batch finds do not fit either.
         ("4 = (SELECT count(*) FROM n b WHERE b.x / 4 = a.x)", ROWS / 4 - 1),
-        // Nor do those of the one key that every third outer row has.
-        ("1 = (SELECT count(*) FROM n b WHERE b.x * sign(b.g)::int = a.x * sign(a.g)::int)", 2 * ROWS / 3),
+        // Nor do those of the key 0 alone, which each batch has.
+        ("1 = (SELECT count(*) FROM n b WHERE b.x * sign(b.g)::int = a.x * sign(a.x % 99)::int)", 2 * ROWS / 3),
         // An error belongs to a row that the subquery does not run for.
         ("CASE WHEN x <> 900 THEN EXISTS (SELECT FROM n b WHERE b.x = a.x + 0 / (a.x - 900)) END", ROWS - 1),
     ];
