@@ -163,7 +163,8 @@ impl<'a> Search<'a> {
 
     /// Prints what the seeds exercised, and returns what they did not.
     fn judge(&mut self, coverage: &Coverage, excused: &[String]) -> Vec<String> {
-        let gaps = coverage.gaps(excused);
+        let mut gaps = coverage.gaps(excused);
+        gaps.extend(self.run.too_few(self.passed));
         self.output.say(&coverage.table());
         self.output.event(&json!({ "event": "coverage", "steps": coverage.json(), "gaps": gaps }));
         if gaps.is_empty() {
