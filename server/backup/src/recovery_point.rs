@@ -9,13 +9,29 @@ use vivarium_storage::{Version, runtime};
 /// Later than every commit.
 pub const LATEST: Version = Version(u64::MAX);
 
+/// The state to restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// The one after the commit of this version.
+    Commit(Version),
+    /// The one at this time, by the server's clock.
+    Time(Version),
+}
+
+impl Target {
+    /// The version up to which commits are included.
+    pub fn version(self) -> Version {
+        let (Target::Commit(version) | Target::Time(version)) = self;
+        version
+    }
+}
+
 /// Parses an RFC 3339 time, one that ends in ` UTC`, or a commit version.
-pub fn parse(text: &str) -> std::result::Result<Version, &'static str> {
+pub fn parse(text: &str) -> std::result::Result<Target, &'static str> {
     let time = || u64::try_from(text.replace(" UTC", "Z").parse::<Timestamp>().ok()?.as_microsecond()).ok();
-    text.parse()
-        .ok()
-        .or_else(time)
-        .map(Version)
+    let commit = text.parse().ok().map(Version).map(Target::Commit);
+    commit
+        .or_else(|| time().map(Version).map(Target::Time))
         .ok_or("expected a time with its offset, such as 2026-12-01T09:00:00Z, or a commit version")
 }
 
@@ -75,29 +91,31 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation> {
     while let Some(mut generation) = generations.pop() {
         let mut log = open_log(&generation)?;
         if log.start.version > target {
-            next_start = Some(timestamp(log.start.version));
+            next_start = Some(log.start.version);
             continue;
         }
         log.skip_to(target).map_err(|fault| unusable_log(&generation, &log, &fault))?;
         // Logs overlap, so one that was stopped while catching up may end before its predecessor.
-        if log.through() < target
+        if log.last_version() < target
             && log.is_behind()
             && let Some(previous) = generations.pop()
             && let Ok(mut longer) = open_log(&previous)
             && longer.skip_to(target).is_ok()
+            && longer.last_version() >= log.last_version()
             && longer.through() > log.through()
             && previous.snapshot().exists()
         {
             (generation, log) = (previous, longer);
         }
-        let end = timestamp(log.through());
-        return match next_start {
-            _ if at.is_none_or(|at| log.through() >= at) => Ok(generation),
+        let covered = log.covered(next_start);
+        let end = timestamp(covered);
+        return match next_start.map(timestamp) {
+            _ if at.is_none_or(|at| covered >= at) => Ok(generation),
             Some(next) => Err(uncovered(format!("it has a gap between {end} and {next}. Choose one of these times"))),
             None => Err(uncovered(format!("it ends at {end}. Omit --at to restore all of it"))),
         };
     }
-    Err(uncovered(format!("it begins at {}", next_start.unwrap_or_default())))
+    Err(uncovered(format!("it begins at {}", next_start.map(timestamp).unwrap_or_default())))
 }
 
 /// The failure for a log that was read up to a fault.
@@ -117,6 +135,18 @@ pub fn cut_warning(generation: &Generation, log: &LogReader) -> Option<String> {
             "Warning: {} ends inside a frame: a write was interrupted, or this copy is truncated. It reaches {}; any later commits are missing.",
             generation.log().display(),
             timestamp(log.through())
+        )
+    })
+}
+
+/// A warning if a log that was read up to a commit ends before it. Only a clock says that there is no such commit.
+pub fn missing_commit_warning(generation: &Generation, log: &LogReader, commit: Version) -> Option<String> {
+    (log.last_version() < commit).then(|| {
+        format!(
+            "Warning: {} has no commit of version {}; its last is {}. If that version names a commit, it is missing from the restore.",
+            generation.log().display(),
+            commit.0,
+            log.last_version().0
         )
     })
 }

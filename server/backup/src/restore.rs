@@ -3,7 +3,7 @@
 //! Invariant: the folder is created only if every byte that was needed is intact.
 
 use crate::archive::Commits;
-use crate::recovery_point::{self, LATEST};
+use crate::recovery_point::{self, LATEST, Target};
 use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Result};
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ pub struct RestoredArchive {
     pub snapshot: Contents,
     /// The moment whose state the folder has.
     pub version: Version,
-    /// Set if the whole log was asked for, and it ends inside a frame.
+    /// Set if commits may be missing: the whole log was asked for and ends inside a frame, or it ends before the target.
     pub warning: Option<String>,
 }
 
@@ -28,16 +28,17 @@ pub async fn restore_file(options: &NodeOptions, path: &Path, decryption: &dyn D
     restore(options, path, decryption, &|_| Ok(()), &mut iter::empty()).await
 }
 
-/// Restores the continuous backup in `dir` as of the moment `at`, or else as far as it reaches.
+/// Restores the continuous backup in `dir` as of `target`, or else as far as it reaches.
 ///
 /// # Errors
 /// As [`restore_file`] and [`recovery_point::locate`].
 pub async fn restore_archive(
     options: &NodeOptions,
     dir: &Path,
-    at: Option<Version>,
+    target: Option<Target>,
     decryption: &dyn Decryption,
 ) -> Result<RestoredArchive> {
+    let at = target.map(Target::version);
     let generation = recovery_point::locate(dir, at)?;
     let (head, mut log) = (recovery_point::open_log(&generation)?, recovery_point::open_log(&generation)?);
     let check = |snapshot: &Contents| recovery_point::check_pair(&generation, snapshot, &head);
@@ -46,7 +47,11 @@ pub async fn restore_archive(
         let mut commits = commits.map(|commit| commit.map_err(|fault| Error::unusable(&generation.log(), &fault)));
         restore(options, &generation.snapshot(), decryption, &check, &mut commits).await?
     };
-    let warning = recovery_point::cut_warning(&generation, &log).filter(|_| at.is_none());
+    let warning = match target {
+        None => recovery_point::cut_warning(&generation, &log),
+        Some(Target::Commit(version)) => recovery_point::missing_commit_warning(&generation, &log, version),
+        Some(Target::Time(_)) => None,
+    };
     Ok(RestoredArchive { snapshot, version: at.unwrap_or(log.through()), warning })
 }
 

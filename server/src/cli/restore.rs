@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 use vivarium_backup::archive::LogReader;
 use vivarium_backup::{Contents, Error as BackupError, Header, recovery_point, restore_archive, restore_file};
 use vivarium_consensus::{Error, Node};
-use vivarium_storage::Version;
 
 /// Restore a backup into a new data folder, or chosen collections into a running database.
 #[derive(Args)]
@@ -24,7 +23,7 @@ pub struct Restore {
     data: PathBuf,
     /// Restore a continuous backup as of this time (2026-12-01T09:00:00Z) or commit version [default: the latest state]
     #[arg(long, value_name = "TIME", value_parser = recovery_point::parse)]
-    at: Option<Version>,
+    at: Option<recovery_point::Target>,
     /// Print nothing on success
     #[arg(long)]
     quiet: bool,

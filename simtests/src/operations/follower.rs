@@ -17,8 +17,10 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 use vivarium_backup::archive::{self, Generation};
-use vivarium_backup::recovery_point::{LATEST, open_log};
-use vivarium_backup::{Error, ErrorKind, Fetch, FetchError, FollowOptions, Follower, Notice, Plain, restore_archive};
+use vivarium_backup::recovery_point::{LATEST, Target, open_log};
+use vivarium_backup::{
+    Error, ErrorKind, Fetch, FetchError, FollowOptions, Follower, Notice, Plain, RestoredArchive, restore_archive,
+};
 use vivarium_consensus::LogGap;
 use vivarium_storage::runtime::{Runtime, sometimes};
 use vivarium_storage::{DatabaseId, Version};
@@ -95,25 +97,44 @@ impl ContinuousBackup {
             (std::mem::take(&mut state.points), state.only)
         };
         for point in points.iter().chain([&last]) {
-            // Without a moment, a restore goes as far as the backup reaches.
-            let at = (point.version != end).then_some(Version(point.version));
-            let folder = self.backups.new_folder()?;
-            match restore_archive(&folder, &dir, at, &Plain).await {
-                Ok(_) => compare(folder, point, only).await?,
-                Err(Error { kind: ErrorKind::Incomplete, message })
-                    if !periods.iter().any(|period| period.contains(&Version(point.version))) =>
-                {
-                    note(&message);
-                    sometimes("a restore is refused for a moment that the backup lacks");
-                    continue;
-                }
-                Err(error) => return Err(unusable(error)),
+            self.restore(&dir, point, &periods, only).await?;
+        }
+        Ok(())
+    }
+
+    /// Restores to a point. Outside the periods of the logs, the restore must be refused or warn.
+    async fn restore(
+        &self,
+        dir: &Path,
+        point: &RecoveryPoint,
+        periods: &[RangeInclusive<Version>],
+        only: Option<DatabaseId>,
+    ) -> Result<(), Violation> {
+        let version = Version(point.version);
+        let is_covered = periods.iter().any(|period| period.contains(&version));
+        let target = match periods.iter().map(|period| *period.end()).max() {
+            Some(end) if end == version => None,
+            // Beyond a log's last commit, a time is only as right as the clocks.
+            _ if point.is_past && is_covered => Some(Target::Time(version)),
+            _ => Some(Target::Commit(version)),
+        };
+        let folder = self.backups.new_folder()?;
+        match restore_archive(&folder, dir, target, &Plain).await {
+            Ok(RestoredArchive { warning: Some(message), .. })
+            | Err(Error { kind: ErrorKind::Incomplete, message })
+                if !is_covered =>
+            {
+                note(&message);
+                sometimes("a restore reports that the backup lacks its point");
+                return Ok(());
             }
-            match at {
-                Some(_) if point.is_past => sometimes("a continuous backup is restored to a moment"),
-                Some(_) => sometimes("a continuous backup is restored to a version"),
-                None => sometimes("a continuous backup is restored to its end"),
-            }
+            Ok(_) => compare(folder, point, only).await?,
+            Err(error) => return Err(unusable(error)),
+        }
+        match target {
+            Some(Target::Time(_)) => sometimes("a continuous backup is restored to a moment"),
+            Some(Target::Commit(_)) => sometimes("a continuous backup is restored to a version"),
+            None => sometimes("a continuous backup is restored to its end"),
         }
         Ok(())
     }

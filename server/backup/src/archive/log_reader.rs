@@ -12,6 +12,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
+use vivarium_storage::runtime::mutant;
 
 pub(super) const MAGIC: &[u8; 15] = b"vivarium log 1\n";
 
@@ -84,6 +85,14 @@ impl LogReader {
         self.last.through
     }
 
+    /// The time that a log covers when all its frames are read, given the start of the next generation. That snapshot
+    /// may have a commit from before [`LogReader::through`] that the log lacks, if a node's clock was ahead.
+    pub fn covered(&self, next_start: Option<Version>) -> Version {
+        let is_refuted = next_start.is_some_and(|next| self.last_version() < next && next <= self.through());
+        // A planted bug: a clock that was ahead hides a gap.
+        if is_refuted && !mutant("backup-trusts-clock-across-gap") { self.last_version() } else { self.through() }
+    }
+
     /// The version of the last commit in the frames read so far.
     pub fn last_version(&self) -> Version {
         self.last.end.version
@@ -99,12 +108,12 @@ impl LogReader {
         self.length - self.offset
     }
 
-    /// Reads frames until they cover `time` or the log ends.
+    /// Reads frames until one has a commit at or after `time`, or the log ends.
     ///
     /// # Errors
     /// [`DecodeError`].
     pub fn skip_to(&mut self, time: Version) -> Result<(), DecodeError> {
-        while self.through() < time && self.next_body()?.is_some() {}
+        while self.last_version() < time && self.next_body()?.is_some() {}
         Ok(())
     }
 

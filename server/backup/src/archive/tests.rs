@@ -4,6 +4,7 @@ use super::*;
 use crate::DecodeError;
 use crate::Plain;
 use crate::frame::{self, Frame, FrameHeader};
+use crate::recovery_point::{locate, missing_commit_warning};
 use vivarium_consensus::LoggedCommit;
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
@@ -55,4 +56,33 @@ fn only_the_last_frame_may_be_torn() {
     log.skip_to(Version(u64::MAX)).unwrap();
     LogWriter::resume(&path, log).unwrap().append(frame(2), &Plain).unwrap();
     assert_eq!(std::fs::read(&path).unwrap(), whole);
+}
+
+#[test]
+fn a_clock_that_was_ahead_hides_no_gap() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = |version| Position { index: version, term: 7, version: Version(version) };
+    let first = Generation::next(dir.path()).unwrap();
+    let mut log = LogWriter::create(&first.log(), Manifest::default(), at(0)).unwrap();
+    log.append(Frame { header: FrameHeader { has_more: false, ..frame(1).header }, ..frame(1) }, &Plain).unwrap();
+    std::fs::write(first.snapshot(), "").unwrap();
+    assert_eq!(locate(dir.path(), Some(Version(3))).unwrap(), first, "only the clock tells");
+    let mut read = LogReader::open(&first.log()).unwrap();
+    read.skip_to(Version(3)).unwrap();
+    assert!(missing_commit_warning(&first, &read, Version(3)).is_some());
+    assert!(missing_commit_warning(&first, &read, Version(1)).is_none());
+
+    // The first log claims every commit up to 9, and lacks the one of version 5.
+    let second = Generation::next(dir.path()).unwrap();
+    LogWriter::create(&second.log(), Manifest::default(), at(5)).unwrap();
+    assert_eq!(locate(dir.path(), Some(Version(1))).unwrap(), first);
+    assert!(locate(dir.path(), Some(Version(3))).unwrap_err().message.contains("a gap between"));
+    assert_eq!(locate(dir.path(), None).unwrap(), second);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted only with debug assertions")]
+fn a_hidden_gap_is_noticed() {
+    let test = "archive::tests::a_clock_that_was_ahead_hides_no_gap";
+    vivarium_storage::runtime::mutation_testing::assert_killed("backup-trusts-clock-across-gap", test);
 }

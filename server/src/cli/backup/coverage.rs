@@ -46,8 +46,12 @@ impl Coverage {
     /// The first file that is unusable.
     pub fn verify(dir: &Path, identities: &Identities) -> Result<Coverage, CliError> {
         warn(missing_logs(dir)?);
-        let generations: Vec<_> =
-            generations(dir)?.iter().map(|each| verify(each, identities)).collect::<Result<_, _>>()?;
+        let all = generations(dir)?;
+        // A log that cannot be opened is reported in its turn.
+        let start = |next: &Generation| open_log(next).ok().map(|log| log.start.version);
+        let verified =
+            all.iter().enumerate().map(|(nth, each)| verify(each, all.get(nth + 1).and_then(start), identities));
+        let generations: Vec<_> = verified.collect::<Result<_, _>>()?;
         let between = generations.windows(2).map(|pair| Period { from: pair[0].period.to, to: pair[1].period.from });
         Ok(Coverage { gaps: between.filter(|gap| gap.from < gap.to).collect(), generations })
     }
@@ -80,7 +84,7 @@ impl Coverage {
     }
 }
 
-fn verify(generation: &Generation, identities: &Identities) -> Result<Verified, CliError> {
+fn verify(generation: &Generation, next_start: Option<Version>, identities: &Identities) -> Result<Verified, CliError> {
     let snapshot = Contents::of_file(&generation.snapshot(), identities)?;
     let mut log = open_log(generation)?;
     check_pair(generation, &snapshot, &log)?;
@@ -90,7 +94,7 @@ fn verify(generation: &Generation, identities: &Identities) -> Result<Verified, 
     Ok(Verified {
         log: generation.log().display().to_string(),
         commits,
-        period: Period { from: log.start.version, to: log.through() },
+        period: Period { from: log.start.version, to: log.covered(next_start) },
         incomplete_bytes: log.remaining_bytes(),
         snapshot,
     })
