@@ -10,6 +10,17 @@ use vivarium_schema::{Catalog, plan, sdl};
 
 /// The deepest nesting of a file, as of a request. It guards the parser's stack.
 const RECURSION_MAX: usize = 128;
+/// The parser's names for tokens, and the reader's.
+const TOKENS: [(&str, &str); 8] = [
+    ("a StringValue, Name or OperationDefinition", "a definition"),
+    ("L_CURLY", "{"),
+    ("R_CURLY", "}"),
+    ("L_PAREN", "("),
+    ("R_PAREN", ")"),
+    ("R_BRACK", "]"),
+    ("COLON", ":"),
+    ("EOF", "the end of the file"),
+];
 
 /// Files whose syntax is valid.
 pub(crate) struct Definitions<'a> {
@@ -128,6 +139,7 @@ fn document(source: &Source) -> Result<Document, Error> {
         let first = failed.errors.iter().next().expect("a document that does not parse has an error");
         let text = first.error.to_string();
         let text = text.trim_start_matches("syntax error: ").trim_end_matches('.');
+        let text = TOKENS.iter().fold(text.to_owned(), |text, (token, words)| text.replace(token, words));
         source.error(ToCliReport::location(first.error), format!("This cannot be read as GraphQL: {text}."))
     })
 }

@@ -90,7 +90,9 @@ fn a_role_is_a_user_if_a_record_can_hold_it() {
 
 /// Each case is a workload, in which `^` marks the position of its only error, and a part of the message.
 const BAD: &[(&str, &str)] = &[
-    ("query Q { sales { totalCount } } ^}", "cannot be read as GraphQL"),
+    ("query Q { sales { totalCount } } ^}", "cannot be read as GraphQL: expected a definition."),
+    ("query Q { sales { totalCount }^", "expected }, got the end of the file"),
+    ("^mutation M @step(as: \"user\") { deleteSale(by: { id: 1 }) { deletedId } }", "allows \"user\" no mutation"),
     ("query Q @step(weight: 2) { sales { ^totalCont } }", "Did you mean totalCount?"),
     (
         "query Q { sales { ...F } } fragment F on SaleConnection { nodes { id @export(as: \"é\") ^quantty } }",

@@ -80,6 +80,10 @@ impl Operation {
         caller: &Caller,
         api: &Arc<Api>,
     ) -> Result<(Operation, BTreeSet<String>), Errors> {
+        if api.0.root_operation(located.node.operation_type).is_none() {
+            let kind = located.node.operation_type.name();
+            return Err(located.error(format!("The schema allows \"{caller}\" no {kind} at all.")).into());
+        }
         let (fragments, used, cuts, errors) = Default::default();
         let mut cutter = Cutter { definitions, api: &api.0, fragments, used, cuts, errors };
         let excerpt = cutter.excerpt(located);
