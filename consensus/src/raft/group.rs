@@ -17,7 +17,7 @@ use raft::eraftpb::{ConfState, HardState, MessageType};
 use raft::{Config, RawNode, Ready as RawReady, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
 use vivarium_storage::wal::{GroupId, RecoveredGroup};
 use vivarium_storage::{Store, Wal};
 
@@ -138,11 +138,10 @@ impl Group {
             max_election_tick: ELECTION_TICKS_MAX,
             heartbeat_tick: HEARTBEAT_TICKS,
             applied,
-            // The planted bug only shows when entries are replicated one at a time.
-            max_size_per_msg: if mutant("older-term-entry-committed-by-count") { 0 } else { MESSAGE_BYTES_MAX },
+            max_size_per_msg: if buggify_setting("buggify: an append has one entry") { 0 } else { MESSAGE_BYTES_MAX },
             max_inflight_msgs: MESSAGES_IN_FLIGHT_MAX,
             // Planted bugs: a leader without a quorum does not step down, and a partitioned node disrupts the others.
-            check_quorum: !mutant("leader-without-quorum-stays") && !mutant("campaign-skips-pre-vote"),
+            check_quorum: !mutant("leader-without-quorum-stays"),
             pre_vote: !mutant("campaign-skips-pre-vote"),
             max_uncommitted_size: options.uncommitted_bytes_max as u64,
             max_committed_size_per_ready: COMMITTED_BYTES_MAX,

@@ -96,7 +96,6 @@ impl Applier {
             // A planted bug: watches fire before the snapshot is published.
             if mutant("watch-fires-before-publish") {
                 batch.iter().for_each(|task| self.config.watches.fire_early(&task.entry.written_keys()));
-                sleep(Duration::from_millis(20)).await;
             }
             if buggify("buggify: the applier is slow") {
                 sleep(SLOW_APPLY).await;

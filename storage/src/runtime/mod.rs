@@ -33,7 +33,7 @@ pub use meter::WorkMeter;
 pub use network::set_network;
 pub use network::{MessageFault, message_fault, reset_due};
 pub use offload::offload;
-pub use probes::{buggify, mutant, sometimes};
+pub use probes::{buggify, buggify_setting, mutant, sometimes};
 #[cfg(madsim)]
 pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
 pub(crate) use scheduler::{thread_id, waits_if_runnable};

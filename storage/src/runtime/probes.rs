@@ -27,8 +27,17 @@ pub const fn buggify(_name: &str) -> bool {
     false
 }
 
+/// Whether a setting has a legal but unusual value in this run. Always false outside simulation.
+#[cfg(not(madsim))]
+#[inline(always)]
+pub const fn buggify_setting(_name: &str) -> bool {
+    false
+}
+
 #[cfg(madsim)]
-pub use planted::{buggify, disable_buggify, enable_buggify, marks, mutant, plant, reached, sometimes};
+pub use planted::{
+    buggify, buggify_setting, disable_buggify, enable_buggify, marks, mutant, plant, reached, sometimes,
+};
 
 #[cfg(madsim)]
 mod planted {
@@ -90,11 +99,7 @@ mod planted {
     /// Whether to take a legal but rare path now.
     pub fn buggify(name: &'static str) -> bool {
         with(|probes| {
-            let Some(seed) = probes.buggify_seed else { return false };
-            let site = mixed(seed ^ u64::from(crc32c::crc32c(name.as_bytes())));
-            if !site.is_multiple_of(ONE_IN) {
-                return false;
-            }
+            let Some(site) = active_site(probes, name) else { return false };
             let passed = probes.passed.entry(name).or_default();
             *passed += 1;
             let happens = mixed(site.wrapping_add(*passed)).is_multiple_of(ONE_IN);
@@ -103,6 +108,17 @@ mod planted {
             }
             happens
         })
+    }
+
+    /// Whether a setting has a legal but unusual value in this run: as [`buggify`], but an active site always fires.
+    pub fn buggify_setting(name: &'static str) -> bool {
+        with(|probes| active_site(probes, name).map(|_| *probes.marks.entry(name).or_default() += 1).is_some())
+    }
+
+    /// The seed of a site, if it is active in this run.
+    fn active_site(probes: &Probes, name: &str) -> Option<u64> {
+        let site = mixed(probes.buggify_seed? ^ u64::from(crc32c::crc32c(name.as_bytes())));
+        site.is_multiple_of(ONE_IN).then_some(site)
     }
 
     /// The finalizer of splitmix64.

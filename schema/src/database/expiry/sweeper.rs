@@ -11,7 +11,7 @@ use crate::view::{Horizons, View};
 use crate::write::Dependents;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, FeatureLevel};
-use vivarium_storage::runtime::{self, Instant, buggify, mutant, sometimes};
+use vivarium_storage::runtime::{self, Instant, buggify_setting, mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, Key, key};
 
 /// The longest pause between rounds, and so the time until a new item is noticed.
@@ -215,11 +215,7 @@ impl Pass<'_> {
             self.hide(view).await?;
             return Ok(POLL_INTERVAL);
         }
-        let batch = if buggify("buggify: expiry deletes one item a commit") || mutant("index-count-includes-expired") {
-            1
-        } else {
-            BATCH
-        };
+        let batch = if buggify_setting("buggify: expiry deletes one item a commit") { 1 } else { BATCH };
         let mut due = queue.items(view, self.cursor.start.clone(), self.until(), batch + 1).await?;
         if due.len() > batch || batch == 1 {
             self.hide(view).await?;
@@ -227,8 +223,7 @@ impl Pass<'_> {
         }
         let Some(first) = due.first() else { return Ok(POLL_INTERVAL) };
         self.cursor.start = first.key.clone();
-        if mutant("sweeper-deletes-prolonged-record") {
-            // Gives a client time to extend an item's lifetime.
+        if buggify_setting("buggify: expiry pauses between its read and its commit") {
             runtime::sleep(Duration::from_millis(50)).await;
         }
         match queue {

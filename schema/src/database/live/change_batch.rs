@@ -71,8 +71,10 @@ impl Batch {
         let rendered = render(database, &ready, &mut transaction, &page, &related).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
-        if changes == 0 && mutant("empty-message-overshoots-token") {
+        if runtime::buggify("buggify: a message of a change stream is slow to render") {
             runtime::sleep(Duration::from_millis(20)).await;
+        }
+        if changes == 0 && mutant("empty-message-overshoots-token") {
             through = database.node().store()?.position().version;
         }
         let token = Box::pin(continuity.token_at(through, &mut transaction)).await?;
