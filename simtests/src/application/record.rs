@@ -160,7 +160,7 @@ pub struct InvariantVerdict {
     pub version: u64,
     /// When it was committed, as nearly as that is known.
     pub micros: u64,
-    /// The step that committed; none for the migration.
+    /// The step that committed; none for the migration or an expiry.
     pub step: Option<usize>,
     /// The caller whose answers these are, as in [`StepRecord::caller`].
     pub caller: String,

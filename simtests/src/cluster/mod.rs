@@ -248,7 +248,7 @@ impl Cluster {
         self.poll_membership();
         self.poll_upgrades()?;
         // A machine that lost its log counts as repaired once its new node is a voter.
-        let is_agreed = self.is_agreed();
+        let is_agreed = !self.atlas.is_clear() && self.is_agreed();
         let is_repaired = |slot: &MachineSlot| slot.handle().is_some() && !slot.machine.has_rotten_tables();
         let is_intact = |index: &usize| is_agreed && is_repaired(&self.slots[*index]);
         for index in self.atlas.damaged().filter(is_intact).collect::<Vec<usize>>() {

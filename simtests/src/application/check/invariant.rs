@@ -58,12 +58,7 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
 
 /// Fills in the log's invariants. The findings are in the order of their commits.
 pub(super) async fn check(past: &Past<'_>, log: &mut Log) -> Result<Vec<Finding>, Violation> {
-    let mut moments: Vec<Moment> = vec![(log.first_version, None, log.began_micros)];
-    moments.extend(past.step_commits().map(|(commit, step)| (commit.version, Some(step), commit.micros)));
-    // A migration and an expiry commit too.
-    if moments.last().is_some_and(|(version, ..)| *version < past.last_version) {
-        moments.push((past.last_version, None, trace::micros()));
-    }
+    let moments = moments(past, log);
     let mut findings = Vec::new();
     for (index, invariant) in log.workload.clone().invariants.iter().enumerate() {
         let mut record = log.invariants[index].clone();
@@ -72,6 +67,19 @@ pub(super) async fn check(past: &Past<'_>, log: &mut Log) -> Result<Vec<Finding>
     }
     findings.sort_by_key(|(version, _)| *version);
     Ok(findings.into_iter().map(|(_, finding)| finding).collect())
+}
+
+/// Each commit of a step. Where a migration or an expiry commits too, also the versions just before those and the last
+/// one, so that no step is blamed for them.
+fn moments(past: &Past<'_>, log: &Log) -> Vec<Moment> {
+    let mut moments = vec![(log.first_version, None, log.began_micros)];
+    let has_other_commits = !is_replayable(log);
+    for (commit, step) in past.step_commits() {
+        moments.extend(has_other_commits.then_some((commit.version - 1, None, commit.micros)));
+        moments.push((commit.version, Some(step), commit.micros));
+    }
+    moments.extend(has_other_commits.then(|| (past.last_version, None, trace::micros())));
+    moments
 }
 
 /// Evaluates one invariant at every moment.

@@ -4,10 +4,10 @@
 //! finds faults of concurrency and recovery, never of logic.
 
 use super::buckets::BucketReads;
-use super::past::{Commit, Past, unreadable};
+use super::past::{Answer, Commit, Past, unreadable};
 use crate::application::file::{self, Operation};
 use crate::application::record::Finding;
-use crate::application::run::{Log, data_of, location, outcome_of};
+use crate::application::run::{Log, location};
 use crate::check::Violation;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -102,10 +102,10 @@ impl Replay {
                 // A sweep of links took the version, so later answers cannot be compared.
                 return Ok(None);
             }
-            let (again, first) = (outcome_of(&response), outcome_of(&commit.witnessed.response));
-            let (is_same, body) = (again.0 == first.0 && again.1["data"] == first.1["data"], again.1);
-            if !is_same {
-                let message = format!("it was answered {}, but alone it is answered {body}", data_of(first.1));
+            let (again, first) = (Answer::of(&response), Answer::of(&commit.witnessed.response));
+            if again != first {
+                let message =
+                    format!("it was answered {first}, but after the same commits alone it is answered {again}");
                 return Ok(Some((commit.step, message)));
             }
         }

@@ -46,8 +46,13 @@ async fn wrong_answer(past: &Past<'_>, step: &LoggedStep) -> Result<Option<Strin
     let answers: Vec<_> = step.answers().collect();
     for (call, version) in answers {
         let right = past.answer(version, &call.request, &step.session).await?;
-        // A page of a pinned snapshot obeys the caller's newest rights.
-        let is_comparable = right != Answer::Unknown && !call.request.query.contains("SNAPSHOT");
+        let is_comparable = match &right {
+            Answer::Unknown => false,
+            // A query's cost is estimated from the newest sizes.
+            Answer::Refused { code, .. } if code == "QUERY_TOO_COMPLEX" => false,
+            // A later page of a pinned snapshot obeys the caller's newest rights.
+            _ => !call.request.query.contains("SNAPSHOT"),
+        };
         if is_comparable && right != Answer::Data(call.data.clone()) {
             return Ok(Some(format!("it was answered {}, but version {version} has {right}", call.data)));
         }
