@@ -80,12 +80,12 @@ pub fn shrink(
         process::run_all(candidates.iter().cloned(), limits.jobs, limit, |candidate, report| {
             runs += 1;
             if is_same(&report, violation) {
-                failing.push(candidate.seed);
+                failing.push(candidate.clone());
             }
             failing.is_empty() && Instant::now() < deadline
         });
         // The first in order, not in time, so that the result does not depend on the machine's load.
-        let found = candidates.iter().position(|candidate| failing.contains(&candidate.seed));
+        let found = candidates.iter().position(|candidate| failing.contains(candidate));
         found.inspect(|place| progress(&candidates[*place], runs)).map_or(Trial::Holds, Trial::Fails)
     });
     Found { small, runs }
