@@ -3,6 +3,7 @@
 use super::{Cluster, now};
 use crate::check::Violation;
 use crate::machine_slot::{PlannedCrash, State};
+use crate::nemesis::Fault;
 use crate::node::NodeHandle;
 use crate::plan::Operation;
 use crate::{releases, trace};
@@ -13,7 +14,7 @@ use vivarium_storage::runtime::sometimes;
 /// The level of shards.
 const SHARDS_LEVEL: u8 = 4;
 
-/// The upgrades that are yet to come, with their times.
+/// The upgrades and joins that are yet to come, with their times.
 pub(super) type Upgrades = VecDeque<(Duration, Operation)>;
 
 impl Cluster {
@@ -41,14 +42,17 @@ impl Cluster {
 
     /// Schedules the plan's upgrades from now on.
     pub(super) fn schedule_upgrades(&mut self) {
-        let upgrades = self.plan.operations.iter().filter(|it| matches!(it.operation, Operation::Upgrade { .. }));
+        let upgrades = self.plan.operations.iter().filter(|it| matches!(it.operation, Operation::Upgrade { .. } | Operation::Join));
         self.upgrades = upgrades.map(|it| (now() + Duration::from_millis(it.at_ms), it.operation)).collect();
     }
 
     /// Makes the upgrades that are due, and checks the release of each member that stays.
     pub(super) fn poll_upgrades(&mut self) -> Result<(), Violation> {
         while let Some((_, upgrade)) = self.upgrades.pop_front_if(|(at, _)| *at <= now()) {
-            let Operation::Upgrade { node, kills, down_ms } = upgrade else { continue };
+            let Operation::Upgrade { node, kills, down_ms } = upgrade else {
+                self.change(&Fault::Join { machines: 1 })?;
+                continue;
+            };
             let Some(index) = (0..self.slots.len()).find(|index| *index as u64 + 1 == node) else { continue };
             let down = Duration::from_millis(down_ms);
             if self.install_this_release(index) {

@@ -144,8 +144,8 @@ impl Operators {
                 Ok(())
             }
             Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
-            // Changes of databases have one task together, and the cluster restarts its machines.
-            Operation::Database { .. } | Operation::OlderRelease { .. } | Operation::Upgrade { .. } => Ok(()),
+            // Changes of databases have one task together, and the cluster starts its machines.
+            Operation::Database { .. } | Operation::OlderRelease { .. } | Operation::Upgrade { .. } | Operation::Join => Ok(()),
         }
     }
 

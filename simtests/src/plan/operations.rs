@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 const SWARM_ONE_IN: u64 = 6;
 /// The names of further databases. Each costs every node a compiled schema.
 const DATABASES_MAX: u64 = 2;
+/// About the time from a start until a node asks to join.
+const JOIN_LEAD_MS: u64 = 20;
 
 /// An operation and its start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +90,8 @@ pub enum Operation {
         /// Virtual milliseconds that it stays down.
         down_ms: u64,
     },
+    /// A spare machine joins with the release that it has, if there is one.
+    Join,
     /// Asks once for a feature that raises the level, which is refused while a member lacks it.
     Use {
         /// Which.
@@ -149,11 +153,11 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     if cluster.is_some_and(|cluster| cluster.lost_majority.is_some()) {
         return Vec::new();
     }
-    let machines = cluster.map_or(1, |cluster| cluster.nodes + cluster.spares);
+    let (nodes, machines) = cluster.map_or((1, 1), |cluster| (cluster.nodes, cluster.nodes + cluster.spares));
     let burst_ms = BURST_MS[usize::from(cluster.is_none())];
     let mut all = Vec::new();
     let mut add = |kind: Profile, stream: &str, draw: fn(&mut Draft)| {
-        let mut draft = Draft { rng: Rng::stream(seed, stream), bursts, burst_ms, machines, operations: &mut all };
+        let mut draft = Draft { rng: Rng::stream(seed, stream), bursts, burst_ms, nodes, machines, operations: &mut all };
         if profile == kind || (profile == Profile::Swarm && draft.rng.chance(1, SWARM_ONE_IN)) {
             draw(&mut draft);
         }
@@ -175,6 +179,8 @@ struct Draft<'a> {
     rng: Rng,
     bursts: &'a Bursts,
     burst_ms: u64,
+    nodes: u64,
+    /// With the spare ones, which are the last.
     machines: u64,
     operations: &'a mut Vec<ScheduledOperation>,
 }
@@ -246,9 +252,10 @@ fn draw_upgrades(draft: &mut Draft) {
     let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
     draft.add(0, Operation::OlderRelease { level });
     let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::SessionQuota];
+    let mut upgraded_ms = 0;
     for node in 1..=draft.machines {
-        // The last machines are the spare ones. Healing upgrades those that are left.
-        if draft.rng.chance(1, if node == draft.machines { 2 } else { 10 }) {
+        // Healing upgrades the machines that are left.
+        if draft.rng.chance(if node > draft.nodes { 15 } else { 1 }, 20) {
             continue;
         }
         // Early, so that the level rises while faults go on.
@@ -257,7 +264,13 @@ fn draw_upgrades(draft: &mut Draft) {
         draft.add(at_ms, Operation::Upgrade { node, kills, down_ms });
         let back_ms = at_ms + down_ms + draft.rng.spread(1, 2000);
         draft.add(back_ms, Operation::Use { feature: Feature::SessionQuota });
+        upgraded_ms = upgraded_ms.max(back_ms);
     }
+    // An older node asks to join while the level is raised, or after that.
+    let raised_ms = upgraded_ms + draft.rng.between(0, 2000);
+    draft.add(raised_ms, Operation::Use { feature: Feature::SessionQuota });
+    let joins_ms = (raised_ms + draft.rng.spread(1, 1000)).saturating_sub(JOIN_LEAD_MS);
+    draft.add(joins_ms, Operation::Join);
     for _ in 0..draft.rng.between(4, 10) {
         let feature = *draft.rng.pick(&features);
         draft.scatter(Operation::Use { feature });
