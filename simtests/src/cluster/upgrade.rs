@@ -42,7 +42,11 @@ impl Cluster {
 
     /// Schedules the plan's upgrades from now on.
     pub(super) fn schedule_upgrades(&mut self) {
-        let upgrades = self.plan.operations.iter().filter(|it| matches!(it.operation, Operation::Upgrade { .. } | Operation::Join));
+        let upgrades = self
+            .plan
+            .operations
+            .iter()
+            .filter(|it| matches!(it.operation, Operation::Upgrade { .. } | Operation::Join));
         self.upgrades = upgrades.map(|it| (now() + Duration::from_millis(it.at_ms), it.operation)).collect();
     }
 

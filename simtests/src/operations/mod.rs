@@ -145,7 +145,10 @@ impl Operators {
             }
             Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
             // Changes of databases have one task together, and the cluster starts its machines.
-            Operation::Database { .. } | Operation::OlderRelease { .. } | Operation::Upgrade { .. } | Operation::Join => Ok(()),
+            Operation::Database { .. }
+            | Operation::OlderRelease { .. }
+            | Operation::Upgrade { .. }
+            | Operation::Join => Ok(()),
         }
     }
 

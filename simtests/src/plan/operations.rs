@@ -157,7 +157,8 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     let burst_ms = BURST_MS[usize::from(cluster.is_none())];
     let mut all = Vec::new();
     let mut add = |kind: Profile, stream: &str, draw: fn(&mut Draft)| {
-        let mut draft = Draft { rng: Rng::stream(seed, stream), bursts, burst_ms, nodes, machines, operations: &mut all };
+        let mut draft =
+            Draft { rng: Rng::stream(seed, stream), bursts, burst_ms, nodes, machines, operations: &mut all };
         if profile == kind || (profile == Profile::Swarm && draft.rng.chance(1, SWARM_ONE_IN)) {
             draw(&mut draft);
         }

@@ -26,7 +26,7 @@ const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
 /// As [`crate::Node::members_below`].
 pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLevel) -> Result<Vec<u64>> {
     let members = members(node);
-    if is_alone(node, &members) {
+    if is_alone(node, &members) && FeatureLevel::running() >= required {
         return Ok(Vec::new());
     }
     let probed = join_all(members.iter().map(|member| probe(node, member))).await;
