@@ -14,6 +14,8 @@ use vivarium_schema::{Database, OperationKind, Request, Session};
 
 /// The users that a caller gets if the setup made none.
 const USERS: usize = 3;
+/// There are no faults yet, but `buggify` sites lose some answers.
+const RETRIES_MAX: usize = 10;
 
 impl Run {
     /// Prepares the database of a cluster that has only this node so far.
@@ -73,8 +75,12 @@ impl Run {
         }
         let request = Arc::new(request);
         self.log().setup.extend(request.witness.as_ref().map(|_| request.clone()));
-        let response = database.execute(request, &Session::admin()).await;
-        let (outcome, body) = outcome_of(&response);
+        let (mut outcome, mut body) = outcome_of(&database.execute(request.clone(), &Session::admin()).await);
+        for _ in 0..RETRIES_MAX {
+            if matches!(outcome, Outcome::Unknown { .. }) {
+                (outcome, body) = outcome_of(&database.execute(request.clone(), &Session::admin()).await);
+            }
+        }
         let reason = match outcome {
             Outcome::Refused { code, message } => format!("{code}: {message}"),
             Outcome::Unknown { reason } => return Err(Violation::new("liveness", "no-answer", reason)),
