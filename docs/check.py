@@ -8,6 +8,8 @@ Each page has its own working folder. Its requests go to the server that it star
 
     graphql       an operation; a line `# Variables: {...}` holds its variables.
                   Or a schema, which is applied to a new, empty server. One that begins with `extend` adds to the last.
+    graphql from FILE
+                  a quotation of that file of the repository, which is not run.
     sh            commands that must succeed. `cargo run -- ...` starts a server.
     sh stream     a command that keeps printing, as a subscription does.
     sh ignore     commands that are not run, because they need more than the binary.
@@ -110,6 +112,9 @@ class Reader:
     def follow(self, block: Block) -> None:
         text = PLACEHOLDER.sub(lambda name: self.values.get(name[1], name[0]), block.text)
         match block.kind:
+            case kind if kind.startswith("graphql from "):
+                if text not in (ROOT / kind.split()[2]).read_text():
+                    raise CheckError("the file has no such text")
             case "sh" if text.startswith("cargo run -- "):
                 self.compare(block.response, self.serve(text.replace("cargo run --", "vivarium")))
             case "graphql" if SCHEMA.search(text):

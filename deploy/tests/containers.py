@@ -127,7 +127,7 @@ def vivarium_image(target: str = "server") -> Image:
                 image.command = json.loads(rest)
             case ["HEALTHCHECK", *_]:
                 image.health_check = json.loads(rest.split(" CMD ")[1])
-            case [] | ["LABEL" | "VOLUME" | "EXPOSE", *_]:
+            case [] | [""] | ["LABEL" | "VOLUME" | "EXPOSE", *_]:
                 pass
             case _:
                 raise AssertionError(f"the tests do not understand: {line}")

@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# examples.sh [SCALE]: `vivarium sim` as a user meets it. Each application of examples/sim fails as its README says, and
+# its mend passes 2 * SCALE seeds that the commit decides: `examples.sh 500` runs 1,000 of each.
+# VIVARIUM_SIM names a simulator that is already built. What a failing check printed and saved stays in sim-failures/.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+[ -n "${VIVARIUM_SIM:-}" ] || simtests/sim --help > /dev/null
+sim=$(realpath -e "${VIVARIUM_SIM:-${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim}")
+from=$((16#$(git rev-parse --short=7 HEAD 2> /dev/null || echo 1)))
+seeds=$((2 * ${1:-1}))
+work=$PWD/sim-failures/examples
+rm -rf "$work" && mkdir -p "$work" && cp -r examples/sim/* "$work" && cd "$work"
+
+fail() { cat out; echo "examples.sh: $1; see $work" >&2; exit 1; }
+exits() { # exits CODE ARGUMENTS...
+  local code=0
+  "$sim" "${@:2}" > out 2>&1 || code=$?
+  [ $code = "$1" ] || fail "${*:2} exited with $code, not $1"
+}
+says() { for pattern in "$@"; do grep -Eq -- "$pattern" out || fail "the output lacks $pattern"; done; }
+junit() { # junit CASES: exactly these cases failed
+  local failed
+  failed=$(python3 -c 'import xml.etree.ElementTree as x
+print(*(case.get("name") for case in x.parse("sim.xml").findall(".//testcase[failure]")))')
+  [ "$failed" = "$1" ] || fail "the failed cases are '$failed', not '$1'"
+}
+
+example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many seeds, and its mend passes
+  local next=() fixed_next=()
+  [ ! -d "$1/next" ] || { next=(--migrate "$1/next/schema.graphql"); fixed_next=(--migrate "$1/fixed/next/schema.graphql"); }
+  exits 1 run "$1"/*.graphql "${next[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
+  cat out
+  says 'minimised to [0-2] flows? and (no fault|1 kind of fault)' "${@:4}"
+  junit "$3"
+  grep -q '"story":{' "$1"/failures/*.html || fail "the page has no story"
+  exits 1 replay "$1"/failures/*.toml
+  says "${@:4}"
+  exits 0 replay "$1"/failures/*.toml "$1"/fixed/*.graphql "${fixed_next[@]}"
+  # So few seeds may all switch a flow off, which is no fault of the mend.
+  exits 0 run "$1"/fixed/*.graphql "${fixed_next[@]}" --from $from --seeds $seeds "${excuses[@]}" --junit sim.xml
+  tail -n 1 out
+  junit ""
+}
+
+excuses=()
+example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'Buy .*lost update: product.stock was'
+example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
+example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
+example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
+excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
+example phone 3 migration '^FAIL migration:'
+
+short=(--seeds 1 --time 1s --nodes 1)
+echo 'mutation Never { updateProduct(by: { sku: "<none>" }, data: { stock: 1 }) { commit { version } } }' > never.graphql
+exits 1 run stock/schema.graphql never.graphql "${short[@]}" --junit sim.xml
+says '^FAIL coverage: Never \(never.graphql:1\) never succeeded: .*NOT_FOUND'
+junit coverage
+
+exits 0 init payment/schema.graphql
+says '^mutation '
+exits 0 run payment/schema.graphql --seeds 3 --time 5s --nodes 1 --profile cluster-calm
+says 'generated operations'
+
+printf 'query Look {\n  prodcts { totalCount } }' > wrong.graphql
+exits 2 run stock/schema.graphql wrong.graphql
+says '^wrong.graphql:2:3: '
+sed 's/== 500/== 501/' stock/workload.graphql > false.graphql
+exits 2 run stock/schema.graphql false.graphql
+says '^false.graphql:11:[0-9]+: '
+printf '#\n# \xff' > bytes.graphql
+exits 2 run bytes.graphql
+says '^bytes.graphql:2:3: '
+exits 2 run --json stock/*.graphql
+exits 8 run missing.graphql
+exits 8 run stock/*.graphql --seeds 10 --time 3s --jobs 1 --minimise-s 0 --failures wrong.graphql
+says '^FAIL StockAddsUp' 'cannot write wrong.graphql'
+
+# As the playground runs it.
+python3 -c 'import json, sys
+json.dump({"files": [{"name": name, "text": open(name).read()} for name in sys.argv[1:]]}, sys.stdout)' notes/*.graphql > input
+exits 1 run --stdin --json --seeds 3 --time 3s --jobs 1 --minimise-s 0 < input
+python3 -c 'import json
+events = {event["event"]: event for event in map(json.loads, open("out"))}
+assert list(events) == ["start", "seed", "failure", "end"] and events["failure"]["page"], list(events)' || fail "wrong events"
+[ ! -e sim-failures ] || fail "--stdin saved a failure"
+
+# A signal ends the workers, and removes their disks.
+"$sim" run stock/fixed/*.graphql --jobs 1 > out 2>&1 &
+driver=$!
+until worker=$(pgrep --parent $driver) && [ -d "/dev/shm/vivarium-sim-$worker" ]; do
+  kill -0 $driver || fail "it ended before it had a worker"
+  sleep 0.02
+done
+kill $driver
+wait $driver && fail "it survived a signal"
+[ ! -e "/proc/$worker" ] || fail "a worker survived a signal"
+[ ! -e "/dev/shm/vivarium-sim-$worker" ] || fail "a worker's disks survived a signal"
+
+rm -rf "$work"
