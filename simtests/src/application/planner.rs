@@ -231,7 +231,7 @@ fn disturb_clients(cluster: &mut Cluster, rng: &mut Rng) {
 mod tests {
     use super::*;
 
-    const FILE: &str = r#"type Item @collection { n: Int! }
+    const FILE: &str = r#"type Item @collection { id: ID! n: Int! }
 mutation Add($n: Int!) @step(weight: 3) { createItem(data: { n: $n }) { commit { version } } }
 query List @step(flow: "two") { items { nodes { n } } }
 query Again @step(flow: "two") { items { nodes { n } } }
@@ -247,7 +247,8 @@ query Again @step(flow: "two") { items { nodes { n } } }
 
     #[test]
     fn a_plan_has_its_steps_and_survives_being_kept_as_text() {
-        let schema = Source { name: "next.graphql".into(), text: "# '''\r\ntype Item @collection { n: Int }".into() };
+        let schema =
+            Source { name: "next.graphql".into(), text: "# '''\r\ntype Item @collection { id: ID! n: Int }".into() };
         let loaded = Application { migration: Some(schema), ..application(FILE) }.load().unwrap();
         for (seed, profile) in (0..60).zip([Profile::Application, Profile::Swarm, Profile::Shards].iter().cycle()) {
             let plan = loaded.draw(seed, &options(*profile));

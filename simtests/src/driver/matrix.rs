@@ -106,7 +106,7 @@ mod tests {
         let rows = [("a-1", both), ("a-2", row(&[("certificate", 1, 1)])), ("a-3", row(&[]))];
         let lines = lines(&rows.into_iter().map(|(label, row)| (label.to_owned(), row)).collect());
         let (last, table) = lines.split_last().unwrap();
-        assert!(last.starts_with("never alone: access, bank, counter,") && !last.contains("certificate"), "{last}");
+        assert!(last.starts_with("never alone: access, backup, bank,") && !last.contains("certificate"), "{last}");
         assert_eq!(
             table,
             [

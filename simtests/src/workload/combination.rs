@@ -27,8 +27,9 @@ const DISTURBING: [Workload; 8] = [
     Workload::Interactive,
     Workload::Ledger,
 ];
-/// Workloads that cannot share a database, and why.
-const EXCLUSIONS: [(Workload, fn(Workload) -> bool, &str); 2] = [
+/// A workload, those that cannot share a database with it, and why.
+type Exclusion = (Workload, fn(Workload) -> bool, &'static str);
+const EXCLUSIONS: [Exclusion; 2] = [
     (Workload::Access, Workload::has_notes, "each has its own @account collection"),
     (Workload::Interactive, |other| other == Workload::Append, "one runs the transactions of the other as blocks"),
 ];
