@@ -57,7 +57,7 @@ pub fn with_file_limit(command: &Command, files: impl std::fmt::Display) -> Comm
 }
 
 /// A command that ignores the developer's own settings.
-fn without_settings(mut command: Command) -> Command {
+pub fn without_settings(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VIVARIUM_")) {
         command.env_remove(name);
     }

@@ -28,5 +28,6 @@ mod postgres;
 mod released;
 mod rest;
 mod sim;
+mod simulation;
 mod slow_disks;
 mod sql;

@@ -10,7 +10,7 @@ use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
     access, account, admin, backup, bulk, cors, graphql, guard, health, host, kv, path_prefix, playground,
-    response_memory, rest, schema, sql, stream, websocket,
+    response_memory, rest, schema, simulation, sql, stream, websocket,
 };
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
@@ -142,6 +142,8 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Admin => admin::handle(context, caller, request).await,
         Handler::Sql => sql::handle(context, caller, request).await,
         Handler::Access => access::handle(context, caller, request).await,
+        Handler::Simulation => simulation::run(context, caller, request).await,
+        Handler::SimulationInit => simulation::init(context, caller, request).await,
         Handler::Import => bulk::import(context, caller, request).await,
         Handler::ImportChanges => bulk::change(context, caller, request).await,
         Handler::ImportFile => bulk::upload(context, caller, request).await,

@@ -38,6 +38,7 @@ mod route;
 mod schema;
 mod server;
 mod service;
+mod simulation;
 mod sql;
 mod sql_guard;
 mod stream;

@@ -12,10 +12,17 @@ use std::fmt::Write;
 use std::sync::{Mutex, OnceLock};
 use vivarium_playground::{Asset, NONCE};
 
-/// No inline script, no inline style without the nonce, no other origin, no frames: stored strings cannot execute.
+/// No inline script, no inline style without the nonce, no other origin: stored strings cannot execute.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-__CSP_NONCE__'; \
                       img-src 'self' data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
-                      frame-ancestors 'none'; require-trusted-types-for 'script'";
+                      frame-src 'self'; frame-ancestors 'none'; require-trusted-types-for 'script'";
+
+/// The document in which the page shows the report of a simulation, which has inline script and style.
+const FRAME: &str = "report.html";
+/// A report may come from anybody, so it gets an origin of its own and no network.
+const FRAME_POLICY: &str = "sandbox allow-scripts; default-src 'none'; script-src 'unsafe-inline'; \
+                            style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; \
+                            frame-ancestors 'self'";
 
 /// Where the page's files are, as its build writes it into the HTML. They name each other by relative addresses.
 const BASE: &str = "/playground/";
@@ -59,6 +66,9 @@ fn file(path: &str, asset: Asset, request: &Request) -> Response {
     };
     let headers = response.headers_mut();
     protect(headers, asset.media_type);
+    if path == FRAME {
+        headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(FRAME_POLICY));
+    }
     if let Some(name) = encoding.name() {
         headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static(name));
     }

@@ -31,6 +31,8 @@ const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/admin/graphql", Privilege::Operator, Handler::Admin),
     ("/admin/sql", Privilege::Admin, Handler::Sql),
     ("/admin/access", Privilege::Admin, Handler::Access),
+    ("/admin/simulation", Privilege::Admin, Handler::Simulation),
+    ("/admin/simulation/init", Privilege::Admin, Handler::SimulationInit),
     ("/admin/import", Privilege::Admin, Handler::Import),
     ("/admin/import/changes", Privilege::Admin, Handler::ImportChanges),
     ("/admin/import/file", Privilege::Admin, Handler::ImportFile),
@@ -65,6 +67,8 @@ pub enum Handler {
     Admin,
     Sql,
     Access,
+    Simulation,
+    SimulationInit,
     Import,
     ImportChanges,
     ImportFile,
@@ -143,7 +147,7 @@ impl Route {
     /// For `Allow`.
     pub fn methods(self) -> &'static str {
         match self.handler {
-            Handler::Graphql | Handler::Sql => "GET, HEAD, POST",
+            Handler::Graphql | Handler::Sql | Handler::Simulation => "GET, HEAD, POST",
             Handler::Kv => "GET, HEAD, POST, PUT, DELETE",
             Handler::Rest(Resource::Records) => "GET, HEAD, POST, PUT, PATCH, DELETE",
             Handler::Rest(Resource::Collections | Resource::Databases) => "GET, HEAD, POST, DELETE",

@@ -21,7 +21,7 @@ use poem::http::{HeaderValue, StatusCode, header};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use vivarium_schema::{Code, Database};
 use vivarium_storage::runtime::BoxFuture;
 
@@ -95,6 +95,7 @@ struct Inner {
     attempts: AttemptLog,
     persisted_queries: PersistedQueries,
     sql_console: SqlConsole,
+    simulator_turn: Arc<Semaphore>,
 }
 
 impl HttpService {
@@ -128,6 +129,7 @@ impl HttpService {
             attempts: AttemptLog::default(),
             persisted_queries: PersistedQueries::default(),
             sql_console: SqlConsole::default(),
+            simulator_turn: Arc::new(Semaphore::new(1)),
             options,
         };
         HttpService { inner: Arc::new(inner) }
@@ -206,6 +208,10 @@ impl HttpService {
     }
     pub(super) fn sql_console(&self) -> &SqlConsole {
         &self.inner.sql_console
+    }
+    /// Its one permit is held while a simulator runs.
+    pub(super) fn simulator_turn(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.inner.simulator_turn)
     }
     /// Notes the address of the SQL port, which admins can ask for.
     pub fn announce_sql_port(&self, address: SocketAddr) {

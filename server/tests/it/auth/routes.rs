@@ -6,7 +6,7 @@ use serde_json::json;
 use std::io::{Read, Write};
 use vivarium_schema::auth::TokenKind;
 
-const CLOSED: [(&str, &str); 14] = [
+const CLOSED: [(&str, &str); 16] = [
     ("POST", "/admin/graphql"),
     ("GET", "/metrics"),
     ("POST", "/admin/import"),
@@ -18,6 +18,8 @@ const CLOSED: [(&str, &str); 14] = [
     ("POST", "/admin/sql"),
     ("GET", "/admin/sql"),
     ("POST", "/admin/access"),
+    ("GET", "/admin/simulation"),
+    ("POST", "/admin/simulation/init"),
     ("POST", "/admin/restore"),
     ("GET", "/admin/export?collection=Note"),
     ("GET", "/admin/backup"),
@@ -73,9 +75,9 @@ fn each_role_reaches_its_routes_only() {
             status == 403
         })
     };
-    assert_eq!(forbidden(&app.admin), [false; 14]);
-    assert_eq!(forbidden(&sign_up(&app, ADA)), [true; 14]);
-    assert_eq!(forbidden(&key(r#"name: "ci", roles: ["importer"]"#)), [true; 14]);
+    assert_eq!(forbidden(&app.admin), [false; 16]);
+    assert_eq!(forbidden(&sign_up(&app, ADA)), [true; 16]);
+    assert_eq!(forbidden(&key(r#"name: "ci", roles: ["importer"]"#)), [true; 16]);
     assert_eq!(forbidden(&key(r#"name: "owner", roles: ["admin"]"#)), CLOSED.map(|(_, path)| path == "/metrics"));
     let monitor = key(r#"name: "monitor", roles: ["monitor"], cluster: true"#);
     assert_eq!(forbidden(&monitor), CLOSED.map(|(_, path)| !["/admin/graphql", "/metrics"].contains(&path)));

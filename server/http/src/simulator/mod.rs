@@ -2,6 +2,9 @@
 //!
 //! Only the one beside this binary counts, and only if it has the same version.
 
+mod process;
+
+pub(crate) use process::Process;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
