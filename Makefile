@@ -19,7 +19,7 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 check: ## Everything that CI runs
 	@./.ci/check
 
-long: test-long test-tools drawn-ddl tpch test-simulated sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
+long: test-long test-tools drawn-ddl tpch test-simulated sim-long sim-kills worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
 
 # Lints
 
@@ -105,16 +105,20 @@ build-sim:
 test-simulated: ## The tests of the transport, under madsim
 	$(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes -- transport:: simulated::
 
-sim: ## The simulation's quick set: determinism, crash points, a quarter of the planted bugs
+sim: ## The simulation's quick set: each profile and workload, the examples, a quarter of the planted bugs
 	simtests/quick.sh
 
 # Long runs
 
-SEEDS ?= 500
-sim-long: ## SEEDS=500: all planted bugs, the swarm at full length, and shards, from a seed that the commit determines
+SEEDS ?= 1000
+sim-long: ## SEEDS=1000: all planted bugs, the swarm at full length, every mark, and the mends of the examples
 	simtests/quick.sh 4
-	from=$$((0x$$(git rev-parse --short=7 HEAD))) && simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 20 && \
-		simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 5 --profile shards
+	simtests/long.sh $(SEEDS)
+	simtests/examples.sh $$(($(SEEDS) / 2))
+
+sim-kills: ## Which planted bugs the plain swarm kills and how soon, and whether a kill rate has fallen
+	simtests/sim mutants --swarm --max-seeds 50 --images 10
+	simtests/sim mutants --rates --max-seeds 30
 
 REALITY_SECONDS ?= 600
 reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, under kills, partitions, failing disks and replacement
