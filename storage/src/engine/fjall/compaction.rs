@@ -288,7 +288,9 @@ impl Tables {
     }
     /// Deletes the replaced files and memtables that no view reads. fjall does that only when it seals a memtable.
     pub fn release(&self) -> Result<()> {
-        (0..CLOSES_PER_COLLECTION).for_each(|_| drop(self.database.snapshot()));
+        if self.oldest_view() < self.newest_view() {
+            (0..CLOSES_PER_COLLECTION).for_each(|_| drop(self.database.snapshot()));
+        }
         let oldest = self.oldest_view();
         for keyspace in &self.keyspaces {
             let released = keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), oldest);
