@@ -43,14 +43,38 @@ pub enum Disk {
 pub struct Classification {
     /// How the call ended.
     pub end: End,
-    /// A violation that this response proves by itself.
+    /// A violation that this response proves by itself, unless the [`Circumstances`] explain it.
     pub violation: Option<Violation>,
 }
 
-/// True if a cursor was rejected because its snapshot is no longer retained: the walk must restart.
-pub fn is_of_an_old_snapshot(reply: &Reply) -> bool {
-    let old = |(code, message): &(String, String)| code == "INVALID_CURSOR" && message.contains("is gone");
-    !reply.errors.is_empty() && reply.errors.iter().all(old)
+/// What happens in a run, and makes refusals correct that are violations in other runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Circumstances {
+    /// Wall clocks jump, so the snapshot of a cursor may expire between two calls.
+    pub clocks_jump: bool,
+    /// A workload changes the schema, which ends the walks over one snapshot.
+    pub schema_changes: bool,
+    /// The cluster begins with an older release, beside which no block rewrites records or restarts a sequence.
+    pub older_release: bool,
+}
+
+impl Circumstances {
+    /// True if the response is a refusal for one of them.
+    pub fn explain(self, reply: &Reply) -> bool {
+        self.clocks_jump && is_refusal(reply, "INVALID_CURSOR", "is gone")
+            || self.schema_changes && is_refusal(reply, "INVALID_CURSOR", "The schema has changed since")
+            || self.older_release && is_refused_for_older_release(reply)
+    }
+}
+
+/// True if a request was refused because a member has an older release. It did nothing.
+pub fn is_refused_for_older_release(reply: &Reply) -> bool {
+    is_refusal(reply, "PRECONDITION_FAILED", "older release")
+}
+
+fn is_refusal(reply: &Reply, code: &str, words: &str) -> bool {
+    let is_it = |error: &(String, String)| error.0 == code && error.1.to_lowercase().contains(&words.to_lowercase());
+    !reply.errors.is_empty() && reply.errors.iter().all(is_it)
 }
 
 /// True if the earlier version that an action names was rejected. The checkers `stream` and `past` judge that.
@@ -85,7 +109,9 @@ pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
         Some(Violation::new("workload", "bad-request", detail()))
     } else if codes.contains(&"INTERNAL_SERVER_ERROR") && disk == Disk::Sound {
         Some(Violation::new("certificate", "internal-error", detail()))
-    } else if codes.contains(&"DISK_FULL") && (disk != Disk::Small || !action.is_mutation()) {
+    } else if codes.contains(&"DISK_FULL") && (disk != Disk::Small || !action.is_mutation())
+        || is_refused_for_older_release(&reply)
+    {
         Some(Violation::new("certificate", "wrongly-refused", detail()))
     } else {
         None
@@ -108,5 +134,23 @@ mod tests {
         let disks = [Disk::Sound, Disk::Faulty, Disk::Small];
         assert_eq!(disks.map(|disk| is_accepted(Workload::Set.probe(1), disk)), [false, false, true]);
         assert!(!is_accepted(Workload::Set.read_probe(), Disk::Small));
+    }
+
+    #[test]
+    fn a_refusal_is_a_violation_that_only_its_own_circumstance_explains() {
+        let none = Circumstances::default();
+        let cases = [
+            ("INVALID_CURSOR", "Its snapshot is gone.", Circumstances { clocks_jump: true, ..none }),
+            ("INVALID_CURSOR", "The schema has changed since then.", Circumstances { schema_changes: true, ..none }),
+            ("PRECONDITION_FAILED", "Older releases do not notice.", Circumstances { older_release: true, ..none }),
+        ];
+        for (code, message, own) in cases {
+            let errors = vec![(code.to_owned(), message.to_owned())];
+            let reply = Reply { data: serde_json::Value::Null, errors, version: None };
+            assert!(judge(&Workload::Ledger.probe(1), reply.clone(), Disk::Sound).violation.is_some());
+            for (.., circumstances) in cases {
+                assert_eq!(circumstances.explain(&reply), circumstances == own, "{message}");
+            }
+        }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A panic anywhere in the node or the harness is a violation like any other; its place is part of the report.
 
+use crate::answer::Circumstances;
 use crate::check::{Violation, muted_checkers, oracles};
 use crate::client::Shared;
 use crate::cluster;
@@ -73,11 +74,13 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     if plan.forgets_versions() {
         shared.forget_versions();
     }
-    if plan.has_clock_jumps() {
-        shared.expect_snapshots_to_age();
-        if plan.knobs.workload.has_notes() || plan.knobs.workload.has(Workload::Ledger) {
-            shared.record_clock_jump();
-        }
+    shared.set_circumstances(Circumstances {
+        clocks_jump: plan.has_clock_jumps(),
+        schema_changes: plan.knobs.workload.iter().any(Workload::changes_schema),
+        older_release: plan.older_level().is_some(),
+    });
+    if plan.has_clock_jumps() && (plan.knobs.workload.has_notes() || plan.knobs.workload.has(Workload::Ledger)) {
+        shared.record_clock_jump();
     }
     let ended = simulate(plan.clone(), base.clone(), shared.clone());
     let _ = std::fs::remove_dir_all(&base);

@@ -170,8 +170,9 @@ fn check_refusal(
 ) -> Result<(), Violation> {
     let Some(ended) = call.ended else { return Ok(()) };
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
-    // `answer::judge` has reported a full disk where none can be.
-    if codes == ["TRANSACTION_CONFLICT"] || codes == ["DISK_FULL"] || answer::refuses_version(&call.action, reply) {
+    // `answer::judge` has reported a full disk, or an older release, where none can be.
+    let is_judged = codes == ["DISK_FULL"] || answer::is_refused_for_older_release(reply);
+    if codes == ["TRANSACTION_CONFLICT"] || is_judged || answer::refuses_version(&call.action, reply) {
         return Ok(());
     }
     let done = history.calls.iter().filter_map(|other| match other.end {

@@ -2,6 +2,7 @@
 //! belong to the era that their block saw, references lead to their payers, and all invoices fit the schema.
 
 use super::Violation;
+use crate::answer;
 use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::ledger::{ERA_NUMBERS, Extra, Task};
@@ -21,6 +22,7 @@ type Finding = (&'static str, String);
 /// # Errors
 /// The first violation.
 pub fn check(history: &History) -> Result<(), Violation> {
+    history.calls.iter().try_for_each(check_refusal)?;
     for (call, task, data) in answered(history) {
         let checked = match task {
             Task::Bill { with, .. } if data["committed"] != (with != Extra::UndoneNewPayer) => {
@@ -40,6 +42,31 @@ fn answered(history: &History) -> impl Iterator<Item = (&Call, Task, &Value)> {
         (Action::Ledger(task), End::Done { reply, .. }) => Some((call, *task, &reply.data)),
         _ => None,
     })
+}
+
+/// Besides conflicts and full disks, only an older release is a reason, and only against a restart or a migration.
+fn check_refusal(call: &Call) -> Result<(), Violation> {
+    let (Action::Ledger(task), End::Refused(reply)) = (&call.action, &call.end) else { return Ok(()) };
+    let needs_this_release = matches!(
+        task,
+        Task::Bill { with: Extra::Restart | Extra::UndoneRestart | Extra::Migration | Extra::UndoneMigration, .. }
+    );
+    let is_passing = reply.errors.iter().all(|(code, _)| code == "TRANSACTION_CONFLICT" || code == "DISK_FULL");
+    if is_passing || needs_this_release && answer::is_refused_for_older_release(reply) {
+        return Ok(());
+    }
+    let detail = format!("{task:?} was refused with {:?}", reply.errors);
+    Err(Violation::new("ledger", "wrongly-refused", detail).about([call]))
+}
+
+/// The stamps of the bills of which some call was not refused.
+fn unrefused_stamps(history: &History) -> BTreeSet<u64> {
+    let stamp = |call: &Call| match (&call.action, &call.end) {
+        (_, End::Refused(_)) => None,
+        (Action::Ledger(Task::Bill { stamp, .. }), _) => Some(*stamp),
+        _ => None,
+    };
+    history.calls.iter().filter_map(stamp).collect()
 }
 
 /// With right clocks, nobody takes a lock away before its lease has ended.
@@ -71,6 +98,9 @@ fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Findin
     let stamps: BTreeSet<u64> = invoices.iter().filter_map(|invoice| invoice["stamp"].as_u64()).collect();
     if stamps.contains(&0) {
         return Err(("undone-write", "there is an invoice that was rolled back to a savepoint".into()));
+    }
+    if let Some(stamp) = stamps.difference(&unrefused_stamps(history)).next() {
+        return Err(("refused-write", format!("there is an invoice {stamp}, whose bill was refused each time")));
     }
     for (call, task, data) in answered(history) {
         let Task::Bill { stamp, .. } = task else { continue };

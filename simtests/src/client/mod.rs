@@ -9,7 +9,7 @@ mod subscriber;
 
 pub use epilogue::{AGE_MICROS, Epilogue};
 
-use crate::answer;
+use crate::answer::{self, Circumstances};
 use crate::application::Run;
 use crate::audit::Answered;
 use crate::check::{Violation, muted_checkers};
@@ -56,8 +56,7 @@ struct Inner {
     network: ClientNetwork,
     /// In-flight requests that no client waits for.
     detached_requests: usize,
-    /// Wall clocks jump, so a snapshot may expire between two calls.
-    snapshots_age: bool,
+    circumstances: Circumstances,
     subscribers: Subscribers,
     application: Option<Run>,
 }
@@ -150,9 +149,9 @@ impl Shared {
         self.inner().violation.clone()
     }
 
-    /// From now on a cursor may outlive its snapshot.
-    pub fn expect_snapshots_to_age(&self) {
-        self.inner().snapshots_age = true;
+    /// Accepts the refusals that these explain.
+    pub fn set_circumstances(&self, circumstances: Circumstances) {
+        self.inner().circumstances = circumstances;
     }
 
     /// Records in the history that clocks may be far off from now on.
@@ -409,9 +408,9 @@ async fn send(
 /// Classifies a response; an incorrect one is a violation.
 fn judge(shared: &Shared, handle: &NodeHandle, action: &Action, reply: Reply) -> End {
     let disk = if handle.expects_errors() { answer::Disk::Faulty } else { answer::Disk::Sound };
-    let aged = shared.inner().snapshots_age && answer::is_of_an_old_snapshot(&reply);
+    let is_explained = shared.inner().circumstances.explain(&reply);
     let meaning = answer::judge(action, reply, disk);
-    if let Some(violation) = meaning.violation.filter(|_| !aged) {
+    if let Some(violation) = meaning.violation.filter(|_| !is_explained) {
         shared.report(violation);
     }
     meaning.end

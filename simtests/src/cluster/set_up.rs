@@ -16,7 +16,7 @@ impl Cluster {
                 slot.machine.skew(skew, None);
             }
         }
-        if self.older_level().is_some() {
+        if self.plan.older_level().is_some() {
             releases::begin(&self.shared);
         }
         let address = self.slots[0].machine.address();

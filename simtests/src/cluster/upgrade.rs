@@ -18,18 +18,10 @@ const SHARDS_LEVEL: u8 = 4;
 pub(super) type Upgrades = VecDeque<(Duration, Operation)>;
 
 impl Cluster {
-    /// The level of the plan's older release, if it has one.
-    pub(super) fn older_level(&self) -> Option<u8> {
-        self.plan.operations.iter().find_map(|scheduled| match scheduled.operation {
-            Operation::OlderRelease { level } => Some(level),
-            _ => None,
-        })
-    }
-
     /// Gives all machines the older release, while the founder is alone and has the schema. That release must be able to
     /// run the workload.
     pub(super) async fn install_older_release(&mut self, founder: &NodeHandle) -> Result<(), Violation> {
-        let Some(level) = self.older_level() else { return Ok(()) };
+        let Some(level) = self.plan.older_level() else { return Ok(()) };
         let required = founder.run(|databases| async move { releases::required(databases.main().node()) }).await;
         let (_, required) = required.flatten().ok_or_else(|| Violation::new("harness", "level", "it is unreadable"))?;
         let level = level.max(required).max(if self.cluster.sharding.is_some() { SHARDS_LEVEL } else { 0 });
@@ -69,7 +61,7 @@ impl Cluster {
                 }
             }
         }
-        if self.older_level().is_none() {
+        if self.plan.older_level().is_none() {
             return Ok(());
         }
         for slot in self.members.iter().map(|index| &self.slots[*index]).filter(|slot| !slot.is_leaving) {

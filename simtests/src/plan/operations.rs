@@ -3,7 +3,7 @@
 //! Each of the three has its own random stream, and an operation that does not apply at its time does nothing.
 
 use super::bursts::Bursts;
-use super::{BURST_MS, Cluster, Profile};
+use super::{BURST_MS, Cluster, Plan, Profile};
 use crate::defaults::is_default;
 use crate::rng::Rng;
 use crate::simfs::image::Policy;
@@ -133,6 +133,16 @@ impl Feature {
             Feature::Expiry => 3,
             Feature::SessionQuota => 5,
         }
+    }
+}
+
+impl Plan {
+    /// The level of its older release, if it has one.
+    pub fn older_level(&self) -> Option<u8> {
+        self.operations.iter().find_map(|scheduled| match scheduled.operation {
+            Operation::OlderRelease { level } => Some(level),
+            _ => None,
+        })
     }
 }
 
@@ -281,7 +291,7 @@ fn draw_upgrades(draft: &mut Draft) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Plan, RunOptions};
+    use crate::plan::RunOptions;
 
     fn plans(profile: Profile) -> Vec<Plan> {
         let options =

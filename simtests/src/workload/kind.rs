@@ -135,6 +135,12 @@ impl Workload {
         !matches!(self, Workload::Import | Workload::Access | Workload::Ledger)
     }
 
+    /// Whether its clients change the schema.
+    pub fn changes_schema(self) -> bool {
+        use Workload::{Access, Interactive, Ledger, Live, Past, Schema, Stream};
+        matches!(self, Schema | Access | Live | Stream | Past | Interactive | Ledger)
+    }
+
     /// Whether it is one of the workloads in [`super::task`].
     pub fn has_tasks(self) -> bool {
         matches!(self, Workload::Append | Workload::Bank | Workload::Register | Workload::Set | Workload::Interactive)
