@@ -54,8 +54,8 @@ def check_notices(prefix: Path) -> None:
     """Of both binaries' crates, the playground's packages and Rust's library; not of what only tests use."""
     notices = (prefix / "share/doc/vivarium/third-party-notices.txt").read_text()
     names = set(re.findall(r"^(\S+) \S+ \((?:crate|npm), ", notices, re.MULTILINE))
-    missing = {"tokio", "madsim", "ring", "sqlparser", "preact", "@fontsource/ibm-plex-mono", "vite", "rolldown"} - names
-    assert not missing, missing
+    expected = {"tokio", "madsim", "ring", "sqlparser", "preact", "@fontsource/ibm-plex-mono", "vite", "rolldown"}
+    assert expected <= names, expected - names
     assert not names & {"proptest", "vivarium-storage", "vitest"}, names
     assert "Tokio Contributors" in notices and "SIL OPEN FONT LICENSE" in notices
     assert "Rust Standard Library" in (prefix / "share/doc/vivarium/rust-library-notices.html").read_text()
