@@ -46,7 +46,14 @@ function inputs(folder) {
 
 function writeRecord() {
   const hash = createHash('sha256');
-  const files = ['index.html', 'package-lock.json', 'tsconfig.json', 'vite.config.ts', ...inputs('src')];
+  const files = [
+    'index.html',
+    'package-lock.json',
+    'tsconfig.json',
+    'vite.config.ts',
+    ...inputs('public'),
+    ...inputs('src'),
+  ];
   for (const file of files.filter(existsSync)) hash.update(file).update('\0').update(readFileSync(file)).update('\0');
   const version = name => JSON.parse(readFileSync(join('node_modules', name, 'package.json'), 'utf8')).version;
   const record = { inputs: hash.digest('hex'), vite: version('vite'), rolldown: version('rolldown') };

@@ -1,4 +1,4 @@
-import{L as e,Mt as t,Nt as n,Ot as r,Rn as i,Tt as a,Un as o,Xn as s,dn as c,fn as l,ft as u,mn as d,tr as f,yt as p,zn as m}from"./app.js";import{C as h,Ct as g,Pt as _,St as v,ct as y,d as b,ft as x,o as S,u as C,vt as w,w as T,xt as E,yt as D}from"./Query.js";import{o as O}from"./read.js";var k=(e,t)=>e.map(e=>`${t}${e}`).join(`
+import{L as e,Mt as t,Nt as n,Ot as r,Rn as i,Tt as a,Un as o,Zn as s,dn as c,fn as l,ft as u,mn as d,nr as f,yt as p,zn as m}from"./app.js";import{C as h,Ct as g,Pt as _,St as v,ct as y,d as b,ft as x,o as S,u as C,vt as w,w as T,xt as E,yt as D}from"./Query.js";import{o as O}from"./read.js";var k=(e,t)=>e.map(e=>`${t}${e}`).join(`
 `),A=e=>`subscription {
   ${e.plural}(first: 50${e.orders.includes(`id`)?`, orderBy: [{ id: DESC }]`:``}) {
     nodes {

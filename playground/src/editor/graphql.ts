@@ -27,20 +27,30 @@ export interface OperationOptions {
   schema?: GraphQLSchema;
   /** Somebody asked for the documentation of a type or a field. */
   onDocs?(type?: string, field?: string): void;
+  suggest?: typeof suggestionsAt;
+  /** Messages of validation that do not apply. */
+  ignored?: RegExp;
 }
 
 /** Nothing is wrong with an operation that nobody began. */
-const unlessBlank = (found: readonly Diagnostic[], state: EditorState): Diagnostic[] =>
-  /\S/.test(state.doc.toString()) ? [...found] : [];
+const filterOf =
+  (ignored?: RegExp) =>
+  (found: readonly Diagnostic[], state: EditorState): Diagnostic[] =>
+    /\S/.test(state.doc.toString()) ? found.filter(one => !ignored?.test(one.message)) : [];
 
-export const operationLanguage = ({ schema, onDocs }: OperationOptions): Extension => [
+export const operationLanguage = ({
+  schema,
+  onDocs,
+  suggest = suggestionsAt,
+  ignored,
+}: OperationOptions): Extension => [
   graphqlLanguageSupport(),
   lint,
-  linter(null, { markerFilter: unlessBlank, tooltipFilter: unlessBlank }),
+  linter(null, { markerFilter: filterOf(ignored), tooltipFilter: filterOf(ignored) }),
   jump,
   stateExtensions(schema, { onShowInDocs: (field, type, parent) => onDocs?.(parent ?? type, field) }),
   hover,
-  graphqlLanguage.data.of({ autocomplete: complete }),
+  graphqlLanguage.data.of({ autocomplete: (context: CompletionContext) => complete(context, suggest) }),
   graphqlLanguage.data.of({ autocomplete: offerFill }),
   placeholder('Write an operation, or press Ctrl-Space'),
 ];
@@ -69,12 +79,12 @@ export const isOpened = ({ state, pos }: CompletionContext): boolean =>
   /[(:$@] ?$|\{ $/.test(state.sliceDoc(pos - 2, pos));
 
 /** What the schema takes at the cursor: asked for once a word. */
-function complete(context: CompletionContext): CompletionResult | null {
+function complete(context: CompletionContext, suggest: typeof suggestionsAt): CompletionResult | null {
   const schema = getSchema(context.state);
   const word = context.matchBefore(/\w*/);
   if (!schema || !word || (word.text === '' && !isAsked(context) && !isOpened(context))) return null;
   const { doc } = context.state;
-  const options = suggestionsAt(schema, doc.toString(), offsetToPos(doc, context.pos));
+  const options = suggest(schema, doc.toString(), offsetToPos(doc, context.pos));
   return options.length > 0 ? { from: word.from, options, validFor: /^\w*$/ } : null;
 }
 

@@ -107,6 +107,13 @@ export const GROUPS: Page[][] = [
       keywords: 'two users roles side by side view as rules access',
       load: () => import('./compare/Compare'),
     },
+    {
+      id: 'simulation',
+      name: 'Simulation',
+      icon: 'M7 3h6M8.5 3v5L4 15.5A1 1 0 005 17h10a1 1 0 001-1.5L11.5 8V3M6 12.5h8',
+      keywords: 'test workload seeds faults invariants race report',
+      load: () => import('./simulation/Simulation'),
+    },
   ],
   [
     {

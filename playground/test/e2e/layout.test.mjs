@@ -139,6 +139,7 @@ describe('layout', () => {
     ['#/live', '.cm-content[aria-label="Subscription"]'],
     ['#/sql', '.sql-table'],
     ['#/buckets/carts', '.empty'],
+    ['#/simulation', '.sim-outcome'],
     ['#/indexes', 'table[aria-label="Indexes"] td'],
     ['#/cluster', 'table.nodes td'],
   ]) {

@@ -29,6 +29,7 @@ export class Server {
   /** `demo` in place of `serve` brings the shop with its records. */
   constructor(schema, command = 'serve') {
     this.command = command;
+    this.binary = BINARY;
     this.folder = mkdtempSync(join(tmpdir(), 'vivarium-e2e-'));
     this.port = 0;
     /** Further options of the command. */
@@ -41,7 +42,7 @@ export class Server {
     const args = [this.command, '--data', join(this.folder, 'data'), '--listen', `127.0.0.1:${this.port}`];
     args.push(...this.options);
     if (this.schema) args.push('--schema', this.schema);
-    this.#process = spawn(BINARY, args, { stdio: ['ignore', 'pipe', 'ignore'] });
+    this.#process = spawn(this.binary, args, { stdio: ['ignore', 'pipe', 'ignore'] });
     this.#ended = new Promise(resolve => this.#process.once('exit', resolve));
     for await (const line of createInterface({ input: this.#process.stdout })) {
       const found = /http:\/\/127\.0\.0\.1:(\d+)/.exec(line);

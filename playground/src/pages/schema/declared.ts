@@ -93,15 +93,20 @@ export const isExample = (): boolean => applied.value?.version === 0 && text.val
 
 export const isChanged = () => text.value !== (applied.value?.sdl ?? '');
 
+/** The newest text that is not applied, if there is one. */
+export async function loadDraft(): Promise<Draft | undefined> {
+  for (const draft of leavings.left()) await keep(draft);
+  if (unkept) await keep(draftOf(text.value));
+  return (await all<Draft>('drafts')).find(one => one.id === DRAFT);
+}
+
 /** Reads what is applied, and the draft of earlier if there is one. */
 export async function loadSchema(): Promise<void> {
   try {
     const found = await declaredSchema();
     applied.value = found;
     trouble.value = '';
-    for (const draft of leavings.left()) await keep(draft);
-    if (unkept) await keep(draftOf(text.value));
-    const draft = (await all<Draft>('drafts')).find(one => one.id === DRAFT);
+    const draft = await loadDraft();
     base.value = draft?.base ?? found.version;
     replaceText(draft?.sdl ?? (found.version === 0 ? FIRST_SCHEMA : found.sdl));
   } catch (error) {

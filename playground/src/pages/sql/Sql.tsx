@@ -1,12 +1,12 @@
 //! The SQL console: tables and history at the left, statements above their results.
 
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { messageOf, type Place } from '../../api/errors';
 import { loadSqlCatalog, type SqlTable } from '../../api/sql';
 import { type EditorView, type Fault, reveal } from '../../editor/create';
 import { closeCompletion, setTables, sqlLanguage } from '../../editor/sql';
 import { replace, route } from '../../router';
-import { isKey, SHORTCUTS, shown } from '../../shortcuts';
+import { SHORTCUTS, shown } from '../../shortcuts';
 import { schema } from '../../state/server';
 import { keepMeasure, measure } from '../../state/settings';
 import { atOnce } from '../../ui/atOnce';
@@ -17,6 +17,7 @@ import { Split, Splitter } from '../../ui/Split';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
+import { useRunKeys } from '../../ui/useRunKeys';
 import History from '../query/History';
 import { asking, cancel, draft, keepDraft, type Outcome, outcome, run, running } from './console';
 import { Results } from './Results';
@@ -58,7 +59,7 @@ export default function Sql() {
     atOnce(() => setPane('Console'));
     editor.current?.focus();
   };
-  useKeys(start);
+  useRunKeys(start, stop);
   const linked = route.value.parameters.get('text');
   useEffect(() => {
     if (!linked) return;
@@ -152,22 +153,6 @@ export default function Sql() {
       <Confirmation />
     </div>
   );
-}
-
-function useKeys(start: () => void): void {
-  const latest = useRef(start);
-  latest.current = start;
-  useEffect(() => {
-    const onKeyDown = (event: KeyboardEvent) => {
-      if (event.defaultPrevented || document.querySelector('dialog[open]')) return;
-      if (isKey(event, SHORTCUTS.run.key)) latest.current();
-      else if (isKey(event, SHORTCUTS.cancel.key)) void stop();
-      else return;
-      event.preventDefault();
-    };
-    addEventListener('keydown', onKeyDown);
-    return () => removeEventListener('keydown', onKeyDown);
-  }, []);
 }
 
 /** Selects a text, after adding it at the end unless it has lines of its own already. Nothing is replaced. */
