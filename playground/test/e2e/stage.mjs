@@ -199,7 +199,8 @@ export async function open(
   page.setDefaultTimeout(15_000);
   if (DIST) {
     const assets = `${server.url}${prefix}/playground/`;
-    await page.route(`${assets}**`, async route => {
+    // Documents come from the server, which gives them their policies.
+    await page.route(`${assets}assets/**`, async route => {
       const isServed = await fetch(`${server.url}/health/live`).then(
         () => true,
         () => false,

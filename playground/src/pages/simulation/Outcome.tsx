@@ -80,8 +80,10 @@ function Story({ failure, onReport }: { failure: Failure; onReport(): void }) {
     <Card title="Story">
       <p class="sim-headline">{headline?.replace(/^FAIL /, '')}</p>
       {steps.length > 0 && (
-        <pre class="sim-story" role="region" aria-label="Steps of the story" tabIndex={0}>
-          {steps.map(step => step.replace(/^ {2}/, '')).join('\n')}
+        <pre class="sim-story">
+          {steps.map((step, at) => (
+            <span key={at}>{`${step.replace(/^ {2}/, '')}\n`}</span>
+          ))}
         </pre>
       )}
       <p class="related">

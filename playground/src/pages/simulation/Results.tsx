@@ -122,7 +122,12 @@ function Unavailable({ reason }: { reason: string }) {
       <div>
         <p>Run the workload on your own machine, and open its report here:</p>
         <pre>vivarium sim run schema.graphql workload.graphql</pre>
-        <button type="button" class="plain" onClick={() => saveFile('workload.graphql', [draft.value])}>
+        <button
+          type="button"
+          class="plain"
+          disabled={!draft.value.trim()}
+          onClick={() => saveFile('workload.graphql', [draft.value])}
+        >
           Download the workload
         </button>
       </div>
