@@ -10,6 +10,20 @@ fn free(session: &mut Client) -> String {
 }
 
 #[test]
+fn a_worker_that_claims_the_first_free_job_locks_only_that() {
+    let server = SqlServer::start();
+    let mut first = server.session(
+        "CREATE TABLE jobs (id int PRIMARY KEY, rank int); INSERT INTO jobs SELECT n, -n FROM generate_series(1, 40) n",
+    );
+    let claim = |order: &str| {
+        format!("SELECT id FROM jobs WHERE pg_try_advisory_lock(id) AND id % 2 = 0 ORDER BY {order} LIMIT 1")
+    };
+    let (mut second, mut third) = (server.session(""), server.session(""));
+    assert_eq!([first.rows(&claim("id")), second.rows(&claim("id")), third.rows(&claim("rank"))], ["2", "4", "40"]);
+    assert_eq!(first.rows("SELECT count(*) FROM pg_locks"), "3");
+}
+
+#[test]
 fn a_lock_excludes_other_sessions_until_it_is_released_as_often_as_it_was_taken() {
     let server = SqlServer::start();
     let mut holder = server.session("SELECT pg_advisory_lock(1), pg_advisory_lock(1), pg_advisory_lock_shared(2)");

@@ -4,7 +4,7 @@ use std::{iter, sync::Arc};
 
 use super::{Env, Pushdown, Stream, optional};
 use crate::{
-    Comparison, Result, Value, deeper,
+    Comparison, Order, Result, Value, deeper,
     function::Body,
     plan::{Expr, Op, Plan, Quantified, Test},
 };
@@ -26,8 +26,13 @@ impl Env {
         if conditions.iter().all(Expr::is_fixed) {
             return if self.holds(conditions.iter(), seed)? { self.open(input, seed, pushdown) } else { none() };
         }
+        let has_effects = pushdown.limit.is_some() && conditions.iter().any(Expr::has_effect);
+        let order = if has_effects { pushdown.order.clone() } else { Vec::new() };
         let Some(pushdown) = pushdown.through_filter(conditions, self) else { return none() };
         let input = self.prefetching(self.open(input, seed, pushdown)?, conditions);
+        if !order.is_empty() && !input.ordered {
+            return self.filter_in_order(input, conditions, &order);
+        }
         let (env, mut conditions, mut rows) = (self.clone(), conditions.clone(), 0);
         Ok(input.select(move |row| {
             rows += 1;
@@ -38,6 +43,19 @@ impl Env {
             }
             Ok(env.holds(conditions.iter(), &row)?.then_some(row))
         }))
+    }
+
+    /// Sorts before it evaluates the conditions with effects, so that a limit spares the later rows: a worker that
+    /// claims the first free job with an advisory lock must not lock all others too.
+    fn filter_in_order(&self, input: Stream, conditions: &[Expr], order: &[Order]) -> Result<Stream> {
+        let (late, early): (Vec<Expr>, Vec<Expr>) = conditions.iter().cloned().partition(Expr::has_effect);
+        let matching = |rows: Stream, conditions: Vec<Expr>| {
+            let env = self.clone();
+            rows.select(move |row| Ok(env.holds(conditions.iter(), &row)?.then_some(row)))
+        };
+        let mut sorted = self.sort_rows(matching(input, early), order, usize::MAX)?;
+        sorted.ordered = true;
+        Ok(matching(sorted, late))
     }
 
     /// Replaces the operations that do not depend on the row with their values. Returns whether `expr` is known.

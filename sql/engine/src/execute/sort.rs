@@ -19,6 +19,11 @@ impl Env {
         if std::mem::take(&mut input.ordered) {
             return Ok(input);
         }
+        self.sort_rows(input, order, limit)
+    }
+
+    /// Returns at least the first `limit` rows in that order.
+    pub(super) fn sort_rows(&self, input: Stream, order: &[Order], limit: usize) -> Result<Stream> {
         let (mut rows, mut memory) = (Vec::<Row>::new(), self.context.reserve());
         for row in input {
             let row = row?;

@@ -3,7 +3,11 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use super::Plan;
-use crate::{Column, Comparison, Type, Value, deeper, function::Callee, value::cast::Coercion};
+use crate::{
+    Column, Comparison, Type, Value, deeper,
+    function::{Body, Callee},
+    value::cast::Coercion,
+};
 
 /// An operation and its operands.
 #[derive(Debug, PartialEq)]
@@ -141,6 +145,11 @@ impl Expr {
             Op::Subquery(subquery) => subquery.volatile,
             _ => false,
         })
+    }
+
+    /// Whether it calls a function that changes the session or the database, such as one that takes a lock.
+    pub fn has_effect(&self) -> bool {
+        self.ops().any(|op| matches!(op, Op::Call(callee) if matches!(callee.body, Body::Host { volatile: true })))
     }
 
     /// Whether it has the same value for every row.
