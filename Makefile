@@ -71,7 +71,7 @@ test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=
 test-slow: nextest
 	$(NEXTEST) --workspace --filterset '$(SLOW)'
 
-test-long: nextest ## The Rust tests named long_..., and all browser tests
+test-long: nextest build-sim ## The Rust tests named long_..., and all browser tests
 	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG)'
 	LONG_TESTS=1 playground/check.sh
 
