@@ -3,6 +3,7 @@
 use super::check::unnested;
 use super::default::{DEPTH_MAX, call};
 use super::schema::Schema;
+use crate::tables::deparse::columns_mut;
 use crate::tables::names::literal;
 use crate::tables::value::MODIFIER_OFFSET;
 use sqlparser::ast::{self, BinaryOperator as Operator, Expr, UnaryOperator};
@@ -17,8 +18,9 @@ impl Schema {
         let field = self.own_field(table, column)?;
         let mut fields = vec![field.clone()];
         let mut text = self.expression(table, expr, &mut fields, DEPTH_MAX)?;
-        // SQL rounds a value to its column's scale, whereas `@precision` would reject it.
         let sql = &self.column(table, column)?.sql;
+        self.check_operands(table, expr, sql.ty)?;
+        // SQL rounds a value to its column's scale, whereas `@precision` would reject it.
         if sql.ty == Type::Numeric && sql.modifier != NO_MODIFIER {
             text = format!("round({text}, {})", (sql.modifier - MODIFIER_OFFSET) & 0xffff);
         }
@@ -30,6 +32,18 @@ impl Schema {
         probed.map_err(|detail| unsupported().with_detail(detail))?;
         self.member(table, &field).directives.push(computed.with("sql", Input::String(expr.to_string())));
         self.slot(table, column).is_empty = false;
+        Ok(())
+    }
+
+    /// Refuses operands that are stored in another form than the one that SQL computes with.
+    fn check_operands(&self, table: &str, expr: &Expr, result: Type) -> Result<()> {
+        for operand in columns_mut(&mut expr.clone()) {
+            let Expr::Identifier(name) = operand else { continue };
+            let ty = self.column(table, &identifier(name))?.sql.ty;
+            if matches!(ty, Type::Interval | Type::Json | Type::Jsonb) || ty == Type::Float4 && result != ty {
+                return Err(unsupported().with_detail(format!("It reads a column of type {ty}.")));
+            }
+        }
         Ok(())
     }
 

@@ -57,10 +57,9 @@ impl Schema {
         drop_default(member);
         let (text, (name, arguments)) = (shown(expr, ty), call(expr).unwrap_or_default());
         // The writer's time is not that of midnight.
-        let is_time = ty == Type::Date
-            || matches!(ty, Type::Timestamp | Type::TimestampTz)
-                && !text.contains("CURRENT_DATE")
-                && !text.contains("::date");
+        let source = expr.to_string().to_lowercase();
+        let is_of_date = ["current_date", "::date", " as date)"].iter().any(|part| source.contains(part));
+        let is_time = ty == Type::Date || matches!(ty, Type::Timestamp | Type::TimestampTz) && !is_of_date;
         let plus = Self::offset_from_now(expr, ty).filter(|_| is_time);
         let (argument, usual) = match (name.as_str(), ty) {
             _ if plus.is_some() => ("now", None),
@@ -72,11 +71,7 @@ impl Schema {
             ("nextval", _) => return self.use_sequence(table, column, &arguments),
             _ => match constant(expr) {
                 Some(constant) => return self.declare_constant((table, column), &constant, Some(text)),
-                None if is_evaluable(expr, DEPTH_MAX) => {
-                    self.notices
-                        .push(format!("only SQL evaluates the default of \"{column}\": other APIs must give a value"));
-                    ("", None)
-                }
+                None if is_evaluable(expr, DEPTH_MAX) => ("", None),
                 None => {
                     let hint = "A default is made of constants, operators, now(), gen_random_uuid() and the like.";
                     return Err(Error::unsupported(format_args!("the default of column \"{column}\"")).with_hint(hint));
@@ -84,7 +79,7 @@ impl Schema {
             },
         };
         if argument.is_empty() || self.tables[table].foreign_key(column).is_some() {
-            self.member(table, &field).directives.push(Directive::new("default").with("sql", Input::String(text)));
+            self.declare_for_sql((table, column), &field, text);
             return Ok(());
         }
         let mut default = Directive::new("default").with(argument, Input::Bool(true));
@@ -93,6 +88,15 @@ impl Schema {
         default.set("sql", (usual != Some(text.as_str()) && name != "uuid").then_some(Input::String(text)));
         self.member(table, &field).directives.push(default);
         Ok(())
+    }
+
+    fn declare_for_sql(&mut self, (table, column): (&str, &str), field: &str, text: String) {
+        let notice = format!("only SQL evaluates the default of \"{column}\": other APIs must give a value");
+        // A change of the column declares its default again.
+        if !self.notices.contains(&notice) {
+            self.notices.push(notice);
+        }
+        self.member(table, field).directives.push(Directive::new("default").with("sql", Input::String(text)));
     }
 
     /// The Duration that an expression adds to the current time, if that is all it does. Months have no fixed length.
@@ -160,10 +164,7 @@ impl Schema {
                     default.set("sql", self.enum_of_key(table, column).is_none().then_some(Input::String(text)));
                     self.member(table, &field).directives.push(default);
                 }
-                None => self
-                    .member(table, &field)
-                    .directives
-                    .push(Directive::new("default").with("sql", Input::String(text))),
+                None => self.declare_for_sql(place, &field, text),
             }
             return Ok(());
         }

@@ -24,6 +24,30 @@ fn statements_have_the_answers_of_postgresql() {
 }
 
 #[test]
+fn a_default_at_midnight_is_never_taken_for_the_current_time() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE dues (n int); INSERT INTO dues VALUES (1)");
+    for default in ["current_date + interval '9 hours'", "CAST(now() AS date) + interval '1 day'", "now()::date"] {
+        session.fails(&format!("ALTER TABLE dues ADD due timestamptz DEFAULT {default}"), "0A000");
+        session.run(&format!("CREATE TABLE bills (n int, due timestamp DEFAULT {default})"));
+        assert_eq!(session.rows("INSERT INTO bills VALUES (1) RETURNING due = date_trunc('hour', due)"), "t");
+        let refused = server.post("/graphql", None, &query("mutation { createBill(data: { n: 2 }) { bill { due } } }"));
+        assert!(refused.text().contains("only SQL can evaluate"), "{default}: {}", refused.text());
+        session.run("DROP TABLE bills");
+    }
+}
+
+#[test]
+fn a_generated_column_refuses_operands_that_it_would_misread() {
+    let server = SqlServer::start();
+    let mut session =
+        server.session("CREATE TABLE t (i interval, r real, twice real GENERATED ALWAYS AS (r * 2) STORED)");
+    session.fails("ALTER TABLE t ADD g interval GENERATED ALWAYS AS (i) STORED", "0A000");
+    session.fails("ALTER TABLE t ADD g float8 GENERATED ALWAYS AS (r * 2) STORED", "0A000");
+    assert_eq!(session.rows("INSERT INTO t (r) VALUES (0.1) RETURNING twice"), "0.2");
+}
+
+#[test]
 fn graphql_obeys_the_types_and_gets_the_defaults() {
     let server = SqlServer::start();
     let mut session = server.session(
