@@ -13,7 +13,7 @@ mod run;
 pub mod values;
 
 pub use file::Source;
-pub use plan::{ApplicationPlan, Migration, PlannedFlow, TIME_S, TIME_S_MAX};
+pub use plan::{AWAITED_TTL_S_MAX, ApplicationPlan, Migration, PlannedFlow, TIME_S, TIME_S_MAX};
 pub use planner::{Application, Loaded};
 pub use record::{Blame, Finding, Record};
 #[cfg(madsim)]

@@ -11,6 +11,8 @@ use std::collections::BTreeSet;
 pub const TIME_S: u64 = 30;
 /// The longest one.
 pub const TIME_S_MAX: u64 = 300;
+/// At its end, a run with invariants waits for the expiry of a `@ttl` of up to this many seconds.
+pub const AWAITED_TTL_S_MAX: u64 = 60;
 
 /// What the clients of an application do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@
 use crate::check::Violation;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The checkers whose findings are the application's.
 pub const APPLICATION_CHECKERS: [&str; 6] =
@@ -25,6 +25,9 @@ pub struct Record {
     pub steps: Vec<StepRecord>,
     /// Every invariant, in file order.
     pub invariants: Vec<InvariantRecord>,
+    /// Whether the commit of any step changed data.
+    #[serde(default)]
+    pub changed_data: bool,
     /// The schema change of `--migrate`, once it has begun.
     pub migration: Option<MigrationRecord>,
     /// The first finding of each checker and subject, the gravest first. The first that is not allowed is the verdict.
@@ -44,6 +47,9 @@ pub struct OperationCounts {
     pub succeeded: u64,
     /// How often its `if` was false.
     pub skipped: u64,
+    /// Its variables that ran out of unique values, which ended its flow.
+    #[serde(default)]
+    pub exhausted: BTreeSet<String>,
     /// Its refusals, by error code.
     pub refusals: BTreeMap<String, Refusals>,
 }
@@ -145,7 +151,8 @@ pub struct InvariantRecord {
     pub location: String,
     /// How many commits it was checked after.
     pub commits: u64,
-    /// False if every answer was empty: nothing but nulls, empty lists and counts of 0.
+    /// False if every answer had nothing but nulls, empty lists and counts of 0, and a collection that it reads stayed
+    /// empty.
     pub saw_data: bool,
     /// The commits at which its verdict changed. It holds before the first, so the first is a failure.
     pub verdicts: Vec<InvariantVerdict>,
@@ -160,14 +167,26 @@ pub struct InvariantVerdict {
     pub version: u64,
     /// When it was committed, as nearly as that is known.
     pub micros: u64,
-    /// The step that committed; none for the migration or an expiry.
-    pub step: Option<usize>,
+    /// What committed.
+    pub cause: Cause,
     /// The caller whose answers these are, as in [`StepRecord::caller`].
     pub caller: String,
     /// The answer before the commit.
     pub before: Value,
     /// The answer after it.
     pub after: Value,
+}
+
+/// What made a commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    /// This step.
+    Step(usize),
+    /// An expiry, in these collections as far as they are known.
+    Expiry(Vec<String>),
+    /// The schema change of `--migrate`.
+    Migration,
 }
 
 /// The schema change of `--migrate`.

@@ -34,6 +34,7 @@ impl Cluster {
         self.poll_during(self.operators.clone().finish()).await?;
         self.poll_during(async {
             run.finish_migration(&shared, machines).await;
+            run.await_expiry().await;
             Ok(())
         })
         .await?;

@@ -95,13 +95,13 @@ pub enum Command {
 /// The scenario of a run.
 #[derive(Args, Clone, Copy)]
 pub struct Scenario {
-    /// The profile: topology and kinds of faults.
+    /// The profile: topology and kinds of faults. With files, the default is `application`.
     #[arg(long, value_enum, default_value = "swarm")]
     pub profile: Profile,
     /// The clients' workload, or several that run side by side, such as schema,live; by default the profile chooses.
     #[arg(long)]
     pub workload: Option<Workloads>,
-    /// The virtual time during which clients work and faults are injected, such as 60s.
+    /// The virtual time during which clients work and faults are injected, such as 60s. With files, the default is 30s.
     #[arg(long, value_parser = seconds, default_value_t = TIME_S, value_name = "SECONDS")]
     pub time: u64,
     /// Discard the versions in responses and check only what an outside observer sees. Some swarm runs always do.
@@ -142,13 +142,13 @@ pub struct Run {
     /// One seed.
     #[arg(long, conflicts_with_all = ["seeds", "from"])]
     pub seed: Option<u64>,
-    /// The number of seeds.
+    /// The number of seeds. With files, the default is 100.
     #[arg(long, default_value_t = 24)]
     pub seeds: u64,
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     pub from: u64,
-    /// The number of parallel runs.
+    /// The number of parallel runs. With files, the default is one for each core.
     #[arg(long, short, default_value_t = 2)]
     pub jobs: usize,
     /// The scenario.

@@ -26,7 +26,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
         return Err("only a failing plan can be minimised".into());
     };
     let limits = Limits { budget: Duration::from_secs(arguments.budget), jobs: JOBS };
-    let Found { small, runs } = shrink(&plan, &report, violation, limits, &mut |_, _| {});
+    let Found { small, runs, .. } = shrink(&plan, &report, violation, limits, &mut |_, _| {});
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
     fs::write(&output, small.print()).map_err(|error| format!("{}: {error}", output.display()))?;
     print_info(&format!("{} ({}): {runs} runs", violation.checker, violation.class));
@@ -59,6 +59,8 @@ pub struct Found {
     pub small: Plan,
     /// The number of candidates that ran.
     pub runs: usize,
+    /// False if the budget ended the search.
+    pub is_complete: bool,
 }
 
 /// Minimises a plan that failed with this report. `progress` gets each smaller plan, and the number of runs so far.
@@ -88,7 +90,7 @@ pub fn shrink(
         let found = candidates.iter().position(|candidate| failing.contains(candidate));
         found.inspect(|place| progress(&candidates[*place], runs)).map_or(Trial::Holds, Trial::Fails)
     });
-    Found { small, runs }
+    Found { small, runs, is_complete: Instant::now() < deadline }
 }
 
 /// True when a run failed as the first one did: the same checker, the same class.

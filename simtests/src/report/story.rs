@@ -4,7 +4,9 @@
 
 use super::describe;
 use super::page_data::FaultSpan;
-use crate::application::record::{Attempt, Blame, Finding, InvariantVerdict, Outcome, Record, StepKind, StepRecord};
+use crate::application::record::{
+    Attempt, Blame, Cause, Finding, InvariantVerdict, Outcome, Record, StepKind, StepRecord,
+};
 use crate::check::Violation;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -67,14 +69,19 @@ impl Story {
     pub fn new(violation: &Violation, record: &Record, faults: &[FaultSpan]) -> Story {
         let finding = finding_of(violation, record);
         let failed_step = finding.and_then(|finding| record.steps.get(finding.step?));
-        let until = failed_step.map_or(u64::MAX, |step| step.ended_micros);
+        let stepless = verdict_of(violation, record).and_then(|verdict| stepless_line(verdict, &violation.class));
+        let until = failed_step.map(|step| step.ended_micros).or(stepless.as_ref().map(|line| line.micros));
+        // A step may fail by what it wrote before the migration.
+        let migrated_until = until.filter(|_| violation.checker != "migration").unwrap_or(u64::MAX);
+        let until = until.unwrap_or(u64::MAX);
         let (steps, omitted) = choose_steps(record, finding, until);
         let mut lines: Vec<Line> = steps.iter().flat_map(|step| step_lines(record, *step)).collect();
         let is_explained = annotate(&mut lines, record, finding);
         let faults: Vec<&FaultSpan> = faults.iter().filter(|fault| fault.from <= until).collect();
         let omitted_faults = faults.len().saturating_sub(FAULTS_MAX);
         lines.extend(faults.into_iter().skip(omitted_faults).map(fault_line));
-        lines.extend(migration_line(record).filter(|line| line.micros <= until));
+        lines.extend(migration_line(record).filter(|line| line.micros <= migrated_until));
+        lines.extend(stepless);
         lines.sort_by_key(|line| line.micros);
         let verdict = verdict_of(violation, record).filter(|_| !is_explained);
         Story {
@@ -240,6 +247,17 @@ fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>) -> b
         }
     }
     is_explained
+}
+
+/// The line of a commit that broke an invariant, unless it is a step's.
+fn stepless_line(verdict: &InvariantVerdict, invariant: &str) -> Option<Line> {
+    let (who, what, words) = match &verdict.cause {
+        Cause::Step(_) => return None,
+        Cause::Expiry(collections) => ("cluster", "expiry", collections.join(", ")),
+        Cause::Migration => ("admin", "migration", "takes effect".to_owned()),
+    };
+    let (who, what, finding) = (who.to_owned(), what.to_owned(), cut(&format!("breaks {invariant}")));
+    Some(Line { micros: verdict.micros, who, what, words: cut(&words), finding, ..Line::default() })
 }
 
 fn fault_line(fault: &FaultSpan) -> Line {

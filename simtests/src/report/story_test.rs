@@ -1,6 +1,7 @@
 //! Tests of stories: records in, text out.
 
 use super::*;
+use crate::application::record::InvariantRecord;
 use serde_json::json;
 
 fn step(flow: usize, operation: &str, variables: Value, attempts: &[(u64, Outcome, Option<u64>)]) -> StepRecord {
@@ -84,4 +85,22 @@ fn a_fault_of_vivarium_asks_for_a_report() {
     let story = Story::new(&Violation::new("raft", "two-leaders", "in term 3"), &Record::default(), &[]);
     let wanted = "ERROR raft (two-leaders): in term 3. Seed 1\n  This is a fault of Vivarium: please report this plan.";
     assert_eq!(story.text("Seed 1"), wanted);
+}
+
+#[test]
+fn a_break_that_no_step_caused_has_its_own_line() {
+    let told = |cause| {
+        let (caller, before, after) = ("admin".into(), json!(1), json!(0));
+        let verdict = InvariantVerdict { holds: false, version: 9, micros: 2_010_000, cause, caller, before, after };
+        let record = Record {
+            steps: vec![step(0, "Take", json!({}), &[done(10)]), step(1, "Later", json!({}), &[done(3000)])],
+            invariants: vec![InvariantRecord { name: "Held".into(), verdicts: vec![verdict], ..Default::default() }],
+            findings: vec![Finding { step: None, ..finding("invariant", "Held", "1 is not 0", 0) }],
+            ..Record::default()
+        };
+        let lines = Story::new(&record.findings[0].violation(), &record, &[]).lines;
+        lines.iter().map(|it| format!("{} {} {}: {}", it.micros, it.what, it.words, it.finding)).collect::<Vec<_>>()
+    };
+    assert_eq!(told(Cause::Expiry(vec!["Hold".into()])), ["10000 Take : ", "2010000 expiry Hold: breaks Held"]);
+    assert_eq!(told(Cause::Migration)[1], "2010000 migration takes effect: breaks Held");
 }

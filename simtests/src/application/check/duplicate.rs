@@ -3,14 +3,14 @@
 //! It does not count that the second commit restored what the first had written, or met what others wrote in between:
 //! then it acted as the step would have, had it come only once and late. Nor does `@updatedAt` count.
 
-use super::past::{Past, unreadable};
+use super::past::Past;
 use crate::application::record::Finding;
 use crate::application::run::Log;
 use crate::check::Violation;
 use std::collections::BTreeMap;
 use vivarium_schema::catalog::{Collection, Field};
 use vivarium_storage::runtime::sometimes;
-use vivarium_storage::{Cell, Document, DocumentId, Space, Version, key};
+use vivarium_storage::{Cell, Document};
 
 /// The first duplicate of each operation.
 pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Violation> {
@@ -35,12 +35,10 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
 /// What the second of two commits did that the first had not done already.
 async fn change(past: &Past<'_>, log: &Log, (first, second): (u64, u64)) -> Result<Option<String>, Violation> {
     for collection in &log.workload.catalog.collections {
-        let mut transaction = past.begin(second).await?;
-        let page = transaction.changes(past.database.id(), collection.id, Version(second - 1), 1).await;
-        for change in page.map_err(unreadable)?.commits.into_iter().flat_map(|commit| commit.changes) {
+        for id in past.written(collection, second).await? {
             let mut cells = [None, None, None];
             for (cell, version) in cells.iter_mut().zip([first, second - 1, second]) {
-                *cell = stored(past, collection, change.id, version).await?;
+                *cell = past.stored(collection, id, version).await?;
             }
             if let Some(change) = difference(collection, first, &cells) {
                 return Ok(Some(change));
@@ -48,11 +46,6 @@ async fn change(past: &Past<'_>, log: &Log, (first, second): (u64, u64)) -> Resu
         }
     }
     Ok(None)
-}
-
-async fn stored(past: &Past<'_>, of: &Collection, id: DocumentId, version: u64) -> Result<Option<Cell>, Violation> {
-    let keys = [key::document(past.database.id(), of.id, id)];
-    Ok(past.begin(version).await?.get_many(Space::Document, &keys).await.map_err(unreadable)?.pop().flatten())
 }
 
 /// Compares a record after the first commit, before the second, and after it.

@@ -1,10 +1,11 @@
 //! The checker `invariant`: each invariant is true after every commit, for each user of its role.
 
 use super::buckets::reads_bucket;
+use super::cause;
 use super::past::{Answer, Past};
 use super::replay::is_replayable;
 use crate::application::file::{Invariant, Position, Variables};
-use crate::application::record::{Finding, INPUT, InvariantRecord, InvariantVerdict};
+use crate::application::record::{Cause, Finding, INPUT, InvariantRecord, InvariantVerdict};
 use crate::application::run::{Log, Sender, input};
 use crate::application::values::Values;
 use crate::check::Violation;
@@ -90,7 +91,7 @@ async fn follow(
     moments: &[Moment],
 ) -> Result<Vec<(u64, Finding)>, Violation> {
     let (operation, mut viewers, mut findings) = (&invariant.operation, viewers(log, invariant), Vec::new());
-    for &(version, step, micros) in moments {
+    for (nth, &(version, step, micros)) in moments.iter().enumerate() {
         let (held, mut changed) = (viewers.iter().all(|viewer| viewer.failure.is_none()), Vec::new());
         for (index, viewer) in viewers.iter_mut().enumerate() {
             let before = match past.answer(version, &viewer.request, &viewer.session).await? {
@@ -113,13 +114,22 @@ async fn follow(
         let holds = viewers.iter().all(|viewer| viewer.failure.is_none());
         let cause = changed.into_iter().find(|(index, _)| viewers[*index].failure.is_none() == holds);
         let Some((index, before)) = cause.filter(|_| holds != held) else { continue };
-        let Viewer { name, answer, failure, .. } = &viewers[index];
+        let Viewer { name, answer, failure, request, session, scope } = &viewers[index];
+        let (version, (cause, micros)) = match step {
+            Some(step) => (version, (Cause::Step(step), micros)),
+            None => {
+                let (since, _, earliest) = moments[nth.saturating_sub(1)];
+                let has_changed = |answer: Answer| matches!(answer, Answer::Data(data) if invariant.expression.check(&data, scope).is_ok() == holds);
+                let version = cause::first_version(past, (request, session), (since, version), &has_changed).await?;
+                (version, cause::of(past, log, version, (earliest, micros)).await?)
+            }
+        };
         if let Some(message) = failure.clone() {
             findings.push((version, Finding { step, ..Finding::about("invariant", operation, message) }));
         }
         if record.verdicts.len() < VERDICTS_MAX {
             let (caller, after) = (name.clone(), answer.clone());
-            record.verdicts.push(InvariantVerdict { holds, version, micros, step, caller, before, after });
+            record.verdicts.push(InvariantVerdict { holds, version, micros, cause, caller, before, after });
         }
     }
     Ok(findings)

@@ -1,4 +1,5 @@
-//! The part of the checker `migration` that finds steps and invariants which the next schema makes invalid.
+//! The part of the checker `migration` that finds steps and invariants which the next schema makes invalid, and
+//! steps that write what its checks refuse.
 
 use super::invariant;
 use super::past::{Answer, Past};
@@ -6,7 +7,10 @@ use crate::application::record::{Finding, Outcome};
 use crate::application::run::Log;
 use crate::check::Violation;
 use std::collections::BTreeSet;
-use vivarium_schema::{Request, Session};
+use vivarium_schema::catalog::{Check, Collection, Field, FieldKind};
+use vivarium_schema::filter::CompiledCheck;
+use vivarium_schema::{Catalog, Request, Session, sdl};
+use vivarium_storage::Document;
 
 /// The errors of a request that does not fit the schema.
 pub(super) const INVALID: [&str; 2] = ["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT"];
@@ -42,7 +46,56 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
             findings.extend(message.map(|message| Finding::about("migration", &declared.operation, message)));
         }
     }
+    findings.extend(refused_writes(past, log, before).await?);
     Ok(findings)
+}
+
+/// The first step of each operation that wrote, up to `before`, a record that a new check refuses. The migration itself
+/// meets only the records that exist at its moment.
+async fn refused_writes(past: &Past<'_>, log: &Log, before: u64) -> Result<Vec<Finding>, Violation> {
+    let catalog = &*log.workload.catalog;
+    let text = log.plan.migration.as_ref().and_then(|migration| log.workload.migration(&migration.schema).ok());
+    let Some(next) = text.and_then(|text| sdl::declare(&text, Some(catalog)).ok()) else { return Ok(Vec::new()) };
+    let commits: Vec<(u64, usize)> = past.step_commits().map(|(commit, step)| (commit.version, step)).collect();
+    let (mut findings, mut found) = (Vec::new(), BTreeSet::new());
+    for collection in &catalog.collections {
+        let checks = new_checks(collection, &next);
+        for &(version, step) in &commits {
+            if checks.is_empty() || version > before || found.contains(&log.steps[step].place) {
+                continue;
+            }
+            for id in past.written(collection, version).await? {
+                let Some(cell) = past.stored(collection, id, version).await? else { continue };
+                let broken = checks.iter().find(|(_, check)| !check.holds(Document::trusted(&cell.value)));
+                if let Some((name, _)) = broken.filter(|_| found.insert(log.steps[step].place)) {
+                    let message = format!("it writes a record that the migration's check of {name} refuses");
+                    findings.push(log.finding("migration", step, message));
+                }
+            }
+        }
+    }
+    Ok(findings)
+}
+
+/// The checks that a collection gains, each with what it is declared on. Those that read a field which the migration
+/// adds or converts cannot judge an old record.
+fn new_checks(old: &Collection, next: &Catalog) -> Vec<(String, CompiledCheck)> {
+    let Some(new) = next.collection(old.id) else { return Vec::new() };
+    let is_kept = |field: &Field| {
+        let is_plain = matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_)) && field.computed.is_none();
+        let shape = |it: &Field| (it.kind, it.required, it.list.is_some(), it.precision, it.computed.is_some());
+        is_plain && old.field(field.id).is_some_and(|was| shape(was) == shape(field))
+    };
+    let is_new = |check: &&Check| {
+        old.checks.iter().all(|was| was.predicate != check.predicate)
+            && new.fields.iter().filter(|field| check.predicate.names(&field.name)).all(is_kept)
+    };
+    let compiled = |check: &Check| {
+        let field = check.field.and_then(|id| new.field(id));
+        let name = field.map_or_else(|| new.name.clone(), |field| format!("{}.{}", new.name, field.name));
+        Some((name, CompiledCheck::compile(next, new, check).ok()?))
+    };
+    new.checks.iter().filter(is_new).filter_map(compiled).collect()
 }
 
 /// Why a request that was valid at `before` is not at the end.

@@ -3,6 +3,8 @@
 //! They look no further than the version that is newest when they begin, so a commit that arrives later changes nothing.
 
 mod buckets;
+mod cause;
+mod coverage;
 mod duplicate;
 mod invariant;
 mod lost_update;
@@ -38,5 +40,6 @@ pub(super) async fn all(database: &Database, mut log: Log, dir: &Path) -> Result
     findings.extend(stale_read::check(&past, &log).await?);
     findings.extend(migration::check(&past, &log).await?);
     log.findings.extend(findings);
+    coverage::note(&past, &mut log).await?;
     Ok(log)
 }

@@ -11,10 +11,11 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Transaction};
+use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::WitnessedCommit;
 use vivarium_schema::{Database, Request, Response, Session};
-use vivarium_storage::Version;
 use vivarium_storage::runtime::{Runtime, now};
+use vivarium_storage::{Cell, DocumentId, Space, Version, key};
 
 /// A healed node begins a transaction within this time.
 const BEGIN_TIME_MAX: Duration = Duration::from_secs(30);
@@ -61,7 +62,7 @@ impl<'d> Past<'d> {
     /// Finds the commits, and notes them in the attempts of the log.
     pub(super) async fn new(database: &'d Database, log: &mut Log) -> Result<Past<'d>, Violation> {
         let last_version = newest_version(database).await?;
-        let epoch = Runtime::seeded(0).now_micros() - trace::micros();
+        let epoch = epoch();
         let commit_of = |request: &Arc<Request>, session: &Session, step| {
             let witnessed = database.commit_of(request).map_err(unreadable)?;
             let commit = witnessed.and_then(|witnessed| {
@@ -112,6 +113,25 @@ impl<'d> Past<'d> {
         }
     }
 
+    /// The records of a collection that the commit of `version` wrote or deleted.
+    pub(super) async fn written(&self, of: &Collection, version: u64) -> Result<Vec<DocumentId>, Violation> {
+        let mut transaction = self.begin(version).await?;
+        let page = transaction.changes(self.database.id(), of.id, Version(version - 1), 1).await;
+        let changes = page.map_err(unreadable)?.commits.into_iter().flat_map(|commit| commit.changes);
+        Ok(changes.map(|change| change.id).collect())
+    }
+
+    /// A record as it was at `version`.
+    pub(super) async fn stored(
+        &self,
+        of: &Collection,
+        id: DocumentId,
+        version: u64,
+    ) -> Result<Option<Cell>, Violation> {
+        let keys = [key::document(self.database.id(), of.id, id)];
+        Ok(self.begin(version).await?.get_many(Space::Document, &keys).await.map_err(unreadable)?.pop().flatten())
+    }
+
     /// A transaction that reads `version`.
     pub(super) async fn begin(&self, version: u64) -> Result<Transaction, Violation> {
         let begun = self.database.node().begin(Consistency::At(Version(version)), now() + BEGIN_TIME_MAX).await;
@@ -119,6 +139,11 @@ impl<'d> Past<'d> {
         transaction.read_only();
         Ok(transaction)
     }
+}
+
+/// The version that a right clock gives to the beginning of the run.
+pub(super) fn epoch() -> u64 {
+    Runtime::seeded(0).now_micros() - trace::micros()
 }
 
 /// A version that is no older than any acknowledged commit.

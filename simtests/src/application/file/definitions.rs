@@ -129,8 +129,7 @@ impl Located<'_, OperationDefinition> {
 
 fn document(source: &Source) -> Result<Document, Error> {
     // The parser refuses a text without definitions.
-    let is_blank = |line: &str| line.trim_start().is_empty() || line.trim_start().starts_with('#');
-    if source.text[source.content()].split(['\n', '\r']).all(is_blank) {
+    if source.is_blank() {
         return Ok(Document::new());
     }
     let mut parser = Document::parser().recursion_limit(RECURSION_MAX);

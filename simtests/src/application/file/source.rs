@@ -51,6 +51,12 @@ pub(crate) struct Excerpt<'a> {
 }
 
 impl Source {
+    /// Whether it has nothing but white space and comments.
+    pub fn is_blank(&self) -> bool {
+        let mut lines = self.text[self.content()].split(['\n', '\r']).map(str::trim_start);
+        lines.all(|line| line.is_empty() || line.starts_with('#'))
+    }
+
     pub(super) fn position(&self, offset: usize) -> Position {
         let before = &self.text[..self.text.floor_char_boundary(offset)];
         let (line, start) = line_starts(before).enumerate().last().expect("a text has a first line");

@@ -40,3 +40,23 @@ fn a_large_schema_keeps_the_most_important_operations() {
     assert_eq!(text.lines().filter(|line| *line == "}").count(), OPERATIONS_MAX);
     assert!(text.contains("mutation CreateT39(") && text.contains("leaves out 80 more operations"), "{text}");
 }
+
+#[test]
+fn only_a_key_with_many_values_is_drawn_as_unique() {
+    let schema = "type B @collection { id: ID! slot: Int! @unique @check(expr: { gte: 8, lte: 18 }) n: Int! @unique }";
+    let text = generate(&sources(schema)).unwrap();
+    assert!(text.contains("$n: Int! @draw(unique: true)") && !text.contains("$slot: Int! @draw"), "{text}");
+}
+
+#[test]
+fn a_record_that_soon_expires_is_created_by_the_flow_that_deletes_it() {
+    let steps = |after: &str| {
+        let schema =
+            format!(r#"type Hold @collection @ttl(field: "at", after: "{after}") {{ id: ID! at: DateTime! }}"#);
+        let application = Application::parse(&sources(&schema)).unwrap();
+        let flow = application.flows.iter().find(|flow| flow.name == "DeleteHold").unwrap();
+        flow.steps.iter().map(|step| step.operation.name.clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(steps("PT2S"), ["PrepareDeleteHold", "DeleteHold"]);
+    assert_eq!(steps("PT15M"), ["DeleteHold"]);
+}

@@ -36,8 +36,8 @@ pub fn generate(sources: &[Source]) -> Result<String, Errors> {
 pub(super) fn workload(catalog: &Catalog) -> String {
     let callers: Vec<_> = Caller::all(catalog).into_iter().map(|caller| (caller.api(catalog), caller)).collect();
     let admin = |collection| Writer::new(catalog, collection, &Caller::Admin, &callers[0].0);
-    // Each operation with its section, and its rank: the lowest are kept if there are too many.
-    let mut all: Vec<(String, usize, String)> = Vec::new();
+    // The operations of each flow with its section, and its rank: the lowest are kept if there are too many.
+    let mut all: Vec<(String, usize, Vec<String>)> = Vec::new();
     let order = creation_order(catalog);
     let mut single = Vec::new();
     for collection in order.iter().take(SETUP_MAX) {
@@ -47,7 +47,7 @@ pub(super) fn workload(catalog: &Catalog) -> String {
         single.extend(is_single.then_some(collection.id));
         let setup = if is_single { " @setup".to_owned() } else { format!(" @setup(times: {SETUP_RECORDS})") };
         let draft = Draft { name: format!("SetUp{}", collection.name), ..writer.creation(None) };
-        all.push(("Setup".to_owned(), 0, draft.text(&setup)));
+        all.push(("Setup".to_owned(), 0, vec![draft.text(&setup)]));
     }
     let mut names = BTreeSet::new();
     for collection in &catalog.collections {
@@ -55,36 +55,40 @@ pub(super) fn workload(catalog: &Catalog) -> String {
         for (api, caller) in &callers {
             let drafts = Writer::new(catalog, collection, caller, api).steps().into_iter();
             for (rank, draft) in drafts.filter(|draft| has_records || draft.kind != "mutation").enumerate() {
-                all.push((format!("{}, as {caller}", collection.name), rank, step(draft, caller, &mut names)));
+                all.push((format!("{}, as {caller}", collection.name), rank, flow(draft, caller, &mut names)));
             }
         }
     }
     let mut kept: Vec<usize> = (0..all.len()).collect();
     kept.sort_by_key(|at| all[*at].1);
-    kept.truncate(OPERATIONS_MAX);
+    let mut operations = 0;
+    kept.retain(|at| {
+        operations += all[*at].2.len();
+        operations <= OPERATIONS_MAX
+    });
     kept.sort_unstable();
     let mut text = HEADER.to_owned();
     if kept.len() < all.len() {
-        let more = counted(all.len() - kept.len(), "more operation");
+        let more = counted(operations - kept.iter().map(|at| all[*at].2.len()).sum::<usize>(), "more operation");
         text += &format!("# A workload has at most {OPERATIONS_MAX} operations, which leaves out {more}.\n");
     }
     let mut current = "";
-    for (section, _, operation) in kept.into_iter().map(|at| &all[at]) {
+    for (section, _, texts) in kept.into_iter().map(|at| &all[at]) {
         if section != current {
             text += &format!("\n# --- {section} ---\n");
             current = section;
         }
-        text += &format!("\n{operation}");
+        text += &format!("\n{}", texts.join("\n"));
     }
     text
 }
 
-/// The text of a step. `names` are those of the steps so far.
-fn step(mut draft: Draft, caller: &Caller, names: &mut BTreeSet<String>) -> String {
-    let mut arguments = Vec::new();
+/// The texts of a step and of its preparation. `names` are those of the steps so far.
+fn flow(mut draft: Draft, caller: &Caller, names: &mut BTreeSet<String>) -> Vec<String> {
+    let (mut arguments, mut suffix) = (Vec::new(), String::new());
     if *caller != Caller::Admin {
         let words = caller.role().split(|letter: char| !letter.is_ascii_alphanumeric());
-        draft.name += &format!("As{}", words.map(|word| capitalize(&word.to_lowercase())).collect::<String>());
+        suffix = format!("As{}", words.map(|word| capitalize(&word.to_lowercase())).collect::<String>());
         arguments.push(format!("as: {}", serde_json::Value::from(caller.role())));
     }
     // Creates must outweigh deletes, which cascade. And rules refuse most of the writes that they apply to.
@@ -94,10 +98,20 @@ fn step(mut draft: Draft, caller: &Caller, names: &mut BTreeSet<String>) -> Stri
         _ => None,
     };
     arguments.extend(weight.map(|weight| format!("weight: {weight}")));
-    while !names.insert(draft.name.clone()) {
-        draft.name.push('_');
-    }
-    draft.text(&if arguments.is_empty() { String::new() } else { format!(" @step({})", arguments.join(", ")) })
+    let mut name = |draft: &mut Draft| {
+        draft.name += &suffix;
+        while !names.insert(draft.name.clone()) {
+            draft.name.push('_');
+        }
+    };
+    let step = |arguments: &[String]| {
+        if arguments.is_empty() { String::new() } else { format!(" @step({})", arguments.join(", ")) }
+    };
+    name(&mut draft);
+    let Some(mut first) = draft.preparation.take() else { return vec![draft.text(&step(&arguments))] };
+    name(&mut first);
+    arguments.insert(0, format!("flow: \"{}\"", draft.name));
+    vec![first.text(&step(&arguments)), draft.text(&step(&arguments[..1]))]
 }
 
 /// The query that lists the users with a role, and the mutation that creates one.

@@ -2,7 +2,9 @@
 //!
 //! Names and types come from the caller's API, so the operations are valid. Those that no rule can allow are left out.
 
+use crate::application::TIME_S_MAX;
 use crate::application::file::{Api, Caller, ME};
+use crate::application::values::has_many_values;
 use apollo_compiler::ast::Type;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
@@ -23,11 +25,13 @@ pub(super) struct Draft {
     pub(super) name: String,
     pub(super) variables: Vec<String>,
     pub(super) body: String,
+    /// The step before it in its flow, which creates the record that it needs.
+    pub(super) preparation: Option<Box<Draft>>,
 }
 
 impl Draft {
     pub(super) fn text(&self, directives: &str) -> String {
-        let Draft { kind, name, variables, body } = self;
+        let Draft { kind, name, variables, body, .. } = self;
         let mut list = if variables.is_empty() { String::new() } else { format!("({})", variables.join(", ")) };
         if kind.len() + name.len() + list.len() + directives.len() > COLUMNS_MAX && !list.is_empty() {
             list = format!("(\n  {}\n)", variables.join("\n  "));
@@ -85,14 +89,36 @@ impl<'a> Writer<'a> {
         let steps = [
             // Users sign up, which is not simulated. And a client keeps its user, so none is deleted.
             self.create().filter(|_| has(Create) && (!is_account || *self.caller == Caller::Admin)),
-            self.update().filter(|_| has(Update)),
+            self.update().filter(|_| has(Update)).map(|draft| self.prepared(draft)),
             self.read().filter(|_| has(Read)),
-            self.delete().filter(|_| has(Delete) && !is_account),
-            self.connect().filter(|_| has(Update)),
+            self.delete().filter(|_| has(Delete) && !is_account).map(|draft| self.prepared(draft)),
+            self.connect().filter(|_| has(Update)).map(|draft| self.prepared(draft)),
             list,
             live,
         ];
         steps.into_iter().flatten().chain(indexed).collect()
+    }
+
+    /// A record that expires within a run is mostly gone when a step looks for it, so the step's flow creates one.
+    fn prepared(&self, draft: Draft) -> Draft {
+        let is_brief = |each: &Collection| {
+            each.ttl.as_ref().is_some_and(|ttl| ttl.after_micros.unsigned_abs() <= TIME_S_MAX * 1_000_000)
+        };
+        let is_needed =
+            self.catalog.cascades_from(self.collection.id, is_brief) && self.may(&self.collection.rules, Create);
+        let preparation = is_needed.then(|| self.create()).flatten().and_then(|create| {
+            // The step would take the values of variables with its own names.
+            let renamed = |text: &str| text.replace('$', "$first_");
+            let (start, end) = create.body.rsplit_once("{ id }")?;
+            Some(Box::new(Draft {
+                kind: create.kind,
+                name: format!("Prepare{}", draft.name),
+                variables: create.variables.iter().map(|variable| renamed(variable)).collect(),
+                body: format!("{}{{ id @export(as: \"id\") }}{end}", renamed(start)),
+                preparation: None,
+            }))
+        });
+        Draft { preparation, ..draft }
     }
 
     fn create(&self) -> Option<Draft> {
@@ -147,13 +173,14 @@ impl<'a> Writer<'a> {
             name: format!("Read{}", collection.name),
             variables: vec![format!("${name}: {}!", key.ty.inner_named_type())],
             body: format!("{}(by: {{ {name}: ${name} }}) {}", collection.singular, self.selection()),
+            preparation: None,
         })
     }
 
     fn list(&self, kind: &'static str, verb: &str, arguments: &str) -> Draft {
         let plural = &self.collection.plural;
         let body = format!("{plural}{arguments} {{ nodes {} }}", self.selection());
-        Draft { kind, name: format!("{verb}{}", capitalize(plural)), variables: Vec::new(), body }
+        Draft { kind, name: format!("{verb}{}", capitalize(plural)), body, ..Draft::default() }
     }
 
     /// Filters by the first element of an index, and sorts by the second.
@@ -225,7 +252,7 @@ impl<'a> Writer<'a> {
     fn change(&self, name: String, fields: &[&Field]) -> Option<Draft> {
         let (root, input) = (self.collection.update_field(), self.collection.update_type());
         self.api.0.type_field("Mutation", &root).ok().filter(|_| !fields.is_empty())?;
-        let mut draft = Draft { kind: "mutation", name, variables: vec!["$id: ID!".to_owned()], body: String::new() };
+        let mut draft = Draft { kind: "mutation", name, variables: vec!["$id: ID!".to_owned()], ..Draft::default() };
         let data: Vec<String> = fields.iter().filter_map(|field| self.assign(&input, field, &mut draft)).collect();
         let body = format!("{root}(by: {{ id: $id }}, data: {}) {{ commit {{ version }} }}", object(&data));
         Some(Draft { body, ..draft })
@@ -235,7 +262,7 @@ impl<'a> Writer<'a> {
         let (root, name) = (self.collection.delete_field(), format!("Delete{}", self.collection.name));
         self.api.0.type_field("Mutation", &root).ok()?;
         let body = format!("{root}(by: {{ id: $id }}) {{ deletedId }}");
-        Some(Draft { kind: "mutation", name, variables: vec!["$id: ID!".to_owned()], body })
+        Some(Draft { kind: "mutation", name, variables: vec!["$id: ID!".to_owned()], body, preparation: None })
     }
 
     /// Declares a variable for a field, and returns the member of `data` that sets it.
@@ -246,7 +273,9 @@ impl<'a> Writer<'a> {
             draft.variables.push(format!("${variable}: ID!"));
             return Some(format!("{name}: {{ connect: {{ id: ${variable} }} }}"));
         }
-        let draw = if self.is_key(field) && is_open(field) { " @draw(unique: true)" } else { "" };
+        let is_unique =
+            self.is_key(field) && is_open(field) && has_many_values(self.catalog, &self.collection.name, name);
+        let draw = if is_unique { " @draw(unique: true)" } else { "" };
         draft.variables.push(format!("${variable}: {}{draw}", of.clone().non_null()));
         Some(format!("{name}: ${variable}"))
     }

@@ -28,6 +28,7 @@ pub struct Log {
     pub migration: Option<MigrationRecord>,
     /// A forced recovery took place, so answers may rest on commits that are gone.
     pub has_lost_commits: bool,
+    pub changed_data: bool,
     pub invariants: Vec<InvariantRecord>,
     pub findings: Vec<Finding>,
 }
@@ -81,6 +82,7 @@ impl Log {
             steps: Vec::new(),
             migration: None,
             has_lost_commits: false,
+            changed_data: false,
             findings: Vec::new(),
         }
     }
@@ -152,6 +154,7 @@ impl Log {
             operations: places.map(|place| self.counts(place)).collect(),
             steps: self.steps.iter().map(|step| step.record.clone()).collect(),
             invariants: self.invariants.clone(),
+            changed_data: self.changed_data,
             migration: self.migration.clone(),
             findings: self.ranked_findings(),
         }

@@ -13,7 +13,7 @@ pub(super) use log::{Call, Log, LoggedStep, Sender, location};
 pub(super) use network::{data_of, outcome_of};
 pub(super) use setup::input;
 
-use super::plan::ApplicationPlan;
+use super::plan::{AWAITED_TTL_S_MAX, ApplicationPlan};
 use super::planner::flow_named;
 use super::record::{INPUT, Record};
 use super::values::Values;
@@ -26,6 +26,10 @@ use client::Client;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// A record that is due has expired this much later, even by a clock that is off.
+const EXPIRY_LAG_MICROS: u64 = 3_000_000;
 
 /// One run. Cheap to clone.
 #[derive(Clone)]
@@ -96,7 +100,26 @@ impl Run {
 
     /// What was recorded so far.
     pub fn record(&self) -> Record {
-        self.log().record()
+        let mut record = self.log().record();
+        for counts in &mut record.operations {
+            counts.exhausted = self.values().exhausted(&counts.name);
+        }
+        record
+    }
+
+    /// Lets the records of the last step expire. Otherwise the invariants would see that only in a run that a fault
+    /// has prolonged, and the fault would be blamed.
+    pub async fn await_expiry(&self) {
+        let ttls = self.workload.catalog.collections.iter().filter_map(|collection| collection.ttl.as_ref());
+        let lives = ttls.map(|ttl| ttl.after_micros.unsigned_abs());
+        let longest = lives.filter(|micros| *micros <= AWAITED_TTL_S_MAX * 1_000_000).max();
+        let Some(life) = longest.filter(|_| !self.workload.invariants.is_empty()) else { return };
+        let began = self.log().began_micros;
+        let ended = self.log().steps.iter().map(|step| step.record.ended_micros).fold(began, u64::max);
+        let left = (ended + life + EXPIRY_LAG_MICROS).saturating_sub(trace::micros());
+        if left > 0 {
+            madsim::time::sleep(Duration::from_micros(left)).await;
+        }
     }
 
     fn log(&self) -> MutexGuard<'_, Log> {

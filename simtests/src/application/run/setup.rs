@@ -65,7 +65,8 @@ impl Run {
     async fn execute(&self, database: &Database, operation: &Operation, rng: &mut Rng) -> Result<Value, Violation> {
         let mut scope = Variables::new();
         let variables = self.values().bind(operation, &mut scope, rng);
-        let variables = variables.ok_or_else(|| input(operation, "A variable of this setup has no value."))?;
+        let variables = variables
+            .ok_or_else(|| input(operation, "A variable of this setup has no value, or no unique one is left."))?;
         let variables = Value::Object(variables).to_string();
         let mut request = Request { query: operation.text.clone(), ..Request::default() };
         request.variables = Some(variables.clone());

@@ -8,6 +8,7 @@ use crate::rng::Rng;
 use apollo_compiler::ast::{InputValueDefinition, Type};
 use apollo_compiler::schema::InputObjectType;
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use vivarium_schema::catalog::{FieldKind, is_create_input};
 use vivarium_schema::{Catalog, GlobalId};
 use vivarium_storage::DocumentId;
@@ -17,6 +18,8 @@ const USUAL_NUMBER_MAX: u64 = 20;
 const UNIQUE_NUMBER_MIN: u64 = 1_000;
 /// How often a value is made up before its field counts as unsatisfiable. The server's refusal then says why.
 const ATTEMPTS_MAX: usize = 64;
+/// A field with fewer values than this runs out of unique ones in a run of the default length.
+const MANY_VALUES: usize = 200;
 /// From this depth on, an input object gets only what it needs, which ends the recursion of filters.
 const DEPTH_MAX: usize = 3;
 /// The members that a filter or a relation is given by, where it has one of them.
@@ -66,12 +69,12 @@ impl Choice<'_> {
         self.leaf(&place, name)
     }
 
-    /// A value that no variable has had, and that the field is not known to have.
-    pub(super) fn unique(&mut self, place: &Place, of: &str) -> Json {
+    /// A value that no variable has had, and that the field is not known to have. `None` once they run out.
+    pub(super) fn unique(&mut self, place: &Place, of: &str) -> Option<Json> {
         let catalog = self.values.catalog.clone();
         let place = place.of_leaf(&catalog, of);
         if let Some(id) = self.new_id(&place, of) {
-            return id;
+            return Some(id);
         }
         let domain = Domain::new(&catalog, &place, of);
         for attempt in 1..=ATTEMPTS_MAX as u64 {
@@ -82,11 +85,11 @@ impl Choice<'_> {
             for value in candidates {
                 let is_new = domain.accepts(&value) && !self.values.written.contains(&place, &value);
                 if is_new && self.values.issued.insert(format!("{} {} {value}", place.owner, place.field)) {
-                    return value;
+                    return Some(value);
                 }
             }
         }
-        domain.plain(UNIQUE_NUMBER_MIN + self.values.serial)
+        None
     }
 
     fn leaf(&mut self, place: &Place, of: &str) -> Json {
@@ -95,7 +98,7 @@ impl Choice<'_> {
         let written = match place.usage {
             Usage::Lookup if operation.is_setup => self.values.written.nth(place, self.turn),
             Usage::Lookup if self.rng.chance(9, 10) => self.values.written.pick(place, self.user, self.rng),
-            Usage::Data if operation.is_setup && is_key(&catalog, place) => return self.unique(place, of),
+            Usage::Data if operation.is_setup && is_key(&catalog, place) => self.unique(place, of),
             // Rules compare addresses with those of users.
             Usage::Data if of == "Email" && !is_key(&catalog, place) && self.rng.chance(1, 2) => {
                 login(&catalog).and_then(|login| self.values.written.pick(&login, None, self.rng))
@@ -163,6 +166,19 @@ impl Choice<'_> {
         };
         chosen.into_iter().map(member).collect()
     }
+}
+
+/// Whether a field has enough values for `@draw(unique: true)`.
+pub(in crate::application) fn has_many_values(catalog: &Catalog, owner: &str, field: &str) -> bool {
+    let place = Place { owner: owner.to_owned(), field: field.to_owned(), usage: Usage::Data };
+    let (domain, mut rng) = (Domain::new(catalog, &place, "String"), Rng::stream(0, "many values"));
+    let mut found = BTreeSet::new();
+    (1..=2 * MANY_VALUES as u64).any(|number| {
+        let candidates =
+            [domain.plain(UNIQUE_NUMBER_MIN + number)].into_iter().chain(domain.suggested(number, &mut rng));
+        found.extend(candidates.filter(|value| domain.accepts(value)).map(|value| value.to_string()));
+        found.len() >= MANY_VALUES
+    })
 }
 
 /// Three to five values, if the field has so many.

@@ -8,6 +8,8 @@ mod pattern;
 mod place;
 mod written;
 
+pub(super) use choice::has_many_values;
+
 use super::file::{Application, Argument, Caller, Draw, ME, Operation, Selected, Variable, Variables, to_json};
 use crate::rng::Rng;
 use choice::Choice;
@@ -30,6 +32,8 @@ pub struct Values {
     usual: BTreeMap<(String, String, String), Vec<Json>>,
     /// The unique values so far, as JSON.
     issued: BTreeSet<String>,
+    /// The variables of each operation that have run out of unique values.
+    exhausted: BTreeMap<String, BTreeSet<String>>,
     /// Counts the attempts at unique values.
     serial: u64,
     /// How often each operation has been bound.
@@ -42,13 +46,14 @@ impl Values {
     /// The values of a run in which nothing is written yet.
     pub fn new(application: &Application, seed: u64) -> Values {
         let (catalog, inputs) = (application.catalog.clone(), Inputs::new(&application.catalog));
-        let (written, usual, issued, rounds) = Default::default();
-        Values { seed, catalog, inputs, written, usual, issued, serial: 0, rounds, version: None }
+        let (written, usual, issued, exhausted, rounds) = Default::default();
+        Values { seed, catalog, inputs, written, usual, issued, exhausted, serial: 0, rounds, version: None }
     }
 
     /// Gives the variables their values, adds those to the flow's, and returns the ones to send.
     ///
-    /// `None` ends the flow: a variable needs one value of an exported list that is empty, or its `expr` has no value.
+    /// `None` ends the flow: a variable needs one value of an exported list that is empty, its `expr` has no value, or
+    /// its unique values have run out.
     pub fn bind(&mut self, operation: &Operation, scope: &mut Variables, rng: &mut Rng) -> Option<Variables> {
         let mut sent = Variables::new();
         *self.rounds.entry(operation.name.clone()).or_default() += 1;
@@ -59,7 +64,13 @@ impl Values {
                     Some(values.get(rng.below(values.len() as u64) as usize)?.clone())
                 }
                 Some(value) if !value.is_null() || !variable.of.is_non_null() => Some(value.clone()),
-                _ => self.draw(operation, variable, scope, rng),
+                _ => match self.draw(operation, variable, scope, rng) {
+                    None if matches!(variable.draw, Some(Draw::Unique)) => {
+                        self.exhausted.entry(operation.name.clone()).or_default().insert(variable.name.clone());
+                        return None;
+                    }
+                    drawn => drawn,
+                },
             };
             let Some(value) = value else { continue };
             if value.is_null() && variable.of.is_non_null() {
@@ -71,6 +82,11 @@ impl Values {
             scope.insert(variable.name.clone(), value);
         }
         Some(sent)
+    }
+
+    /// The variables of an operation that have run out of unique values.
+    pub fn exhausted(&self, operation: &str) -> BTreeSet<String> {
+        self.exhausted.get(operation).cloned().unwrap_or_default()
     }
 
     /// Notes what a response shows to exist, and what to be gone. `scope` is as [`Values::bind`] left it.
@@ -107,7 +123,7 @@ impl Values {
         deleted.iter().for_each(|(place, value)| self.written.remove(place, value));
     }
 
-    /// `None` leaves an optional variable out.
+    /// `None` leaves an optional variable out, or says that no unique value is left.
     fn draw(&mut self, operation: &Operation, variable: &Variable, scope: &Variables, rng: &mut Rng) -> Option<Json> {
         let of = variable.of.inner_named_type().as_str();
         let scalar = Scalar::named(of).unwrap_or(Scalar::String);
@@ -119,8 +135,8 @@ impl Values {
             Some(Draw::Of(choices)) => choice.rng.pick(choices).clone(),
             Some(Draw::Range(min, max)) => to_json(scalar, &domain::between(min, max, choice.rng)),
             Some(Draw::Computed(expression)) => to_json(scalar, &expression.value(scope)),
-            Some(Draw::Unique) => choice.unique(&place, of),
-            None if place.owner == "@idempotent" => choice.unique(&place, of),
+            Some(Draw::Unique) => choice.unique(&place, of)?,
+            None if place.owner == "@idempotent" => choice.unique(&place, of)?,
             None if is_free && variable.default.is_some() => return variable.default.clone(),
             // Cursors, versions and the like cannot be made up.
             None if is_free && !variable.of.is_non_null() && is_optional(&place, of) => return None,

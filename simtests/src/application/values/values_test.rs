@@ -141,3 +141,17 @@ fn the_value_of_the_flow_comes_before_a_draw() {
     assert_eq!(distinct(&all, "/scope/share"), ["0.10", "0.11", "0.12"]);
     assert_eq!(distinct(&all, "/scope/day"), ["2026-02-28", "2026-03-01"]);
 }
+
+#[test]
+fn a_flow_ends_once_its_unique_values_have_run_out() {
+    let workload = "mutation Rate($stars: Int! @draw(unique: true)) {
+        updateItems(where: { note: { eq: \"a\" } }, data: { stars: $stars }) { affectedCount } }";
+    let application = application(SCHEMA, workload);
+    let (mut values, mut rng) = (Values::new(&application, 1), Rng::stream(1, "test"));
+    let operation = &application.flows[0].steps[0].operation;
+    let sent = (0..10).filter_map(|_| values.bind(operation, &mut Variables::new(), &mut rng));
+    let mut stars: Vec<f64> = sent.map(|sent| sent["stars"].as_f64().unwrap()).collect();
+    stars.sort_by(f64::total_cmp);
+    assert_eq!(stars, [1.0, 2.0, 3.0, 4.0, 5.0]);
+    assert_eq!(Vec::from_iter(values.exhausted("Rate")), ["stars"]);
+}

@@ -5,12 +5,18 @@ use crate::report::{count, printable};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+/// `--allow coverage:` with this name accepts a workload that changes no data. No operation can have it.
+pub const READ_ONLY: &str = "read-only";
+
 /// The sums over the seeds.
 pub struct Coverage {
     steps: Vec<OperationCounts>,
     invariants: Vec<InvariantRecord>,
     /// The number of seeds that had each finding that `--allow` accepts.
     allowed: BTreeMap<String, u64>,
+    changed_data: bool,
+    /// The number of seeds in which the migration was applied.
+    migrated: u64,
 }
 
 impl Coverage {
@@ -18,14 +24,24 @@ impl Coverage {
     pub fn new(calm: &Record) -> Coverage {
         let unseen = |one: &InvariantRecord| InvariantRecord { commits: 0, saw_data: false, ..one.clone() };
         let invariants = calm.invariants.iter().map(unseen).collect();
-        Coverage { steps: calm.operations.clone(), invariants, allowed: BTreeMap::new() }
+        Coverage {
+            steps: calm.operations.clone(),
+            invariants,
+            allowed: BTreeMap::new(),
+            changed_data: false,
+            migrated: 0,
+        }
     }
 
     /// Adds one seed.
     pub fn add(&mut self, record: &Record) {
+        self.changed_data |= record.changed_data;
+        let migration = record.migration.as_ref();
+        self.migrated += u64::from(migration.is_some_and(|it| it.ended_micros.is_some() && it.refusal.is_none()));
         for (sum, step) in self.steps.iter_mut().zip(&record.operations) {
             sum.succeeded += step.succeeded;
             sum.skipped += step.skipped;
+            sum.exhausted.extend(step.exhausted.iter().cloned());
             for (code, refusals) in &step.refusals {
                 let known = sum.refusals.entry(code.clone());
                 known.and_modify(|known| known.count += refusals.count).or_insert_with(|| refusals.clone());
@@ -53,24 +69,22 @@ impl Coverage {
     /// What was never exercised, except for the steps and invariants that are named.
     pub fn gaps(&self, excused: &[String]) -> Vec<String> {
         let steps = self.steps.iter().filter(|step| step.succeeded == 0 && !excused.contains(&step.name));
-        let steps = steps.map(|step| {
-            let why = match commonest_refusal(step) {
-                Some(refusal) => format!("refused {}, mostly with {refusal}", count(refused(step), "time")),
-                None if step.skipped > 0 => "its `if` was always false".to_owned(),
-                None => "no seed reached it; an earlier step ends its flow, or more seeds are needed".to_owned(),
-            };
-            format!("{} ({}) never succeeded: {why}", step.name, step.location)
-        });
+        let unreached = "no seed reached it; an earlier step ends its flow, or more seeds are needed";
+        let steps = steps.map(|step| gap(&never_succeeded(step, unreached), &step.name));
         let invariants = self.invariants.iter().filter(|one| !one.saw_data && !excused.contains(&one.name));
-        let invariants = invariants.map(|one| format!("{} ({}) saw only empty data", one.name, one.location));
-        let mut gaps: Vec<String> = steps.chain(invariants).map(|gap| printable(&gap)).collect();
+        let invariants =
+            invariants.map(|one| gap(&format!("{} ({}) saw only empty data", one.name, one.location), &one.name));
+        let mut gaps: Vec<String> = steps.chain(invariants).collect();
         if gaps.is_empty() && self.steps.iter().all(|step| step.succeeded == 0) {
             gaps.push("no step succeeded, so nothing was tested".into());
+        }
+        if gaps.is_empty() && !self.changed_data && !excused.iter().any(|name| name == READ_ONLY) {
+            gaps.push(gap("no step changed any data", READ_ONLY));
         }
         gaps
     }
 
-    /// A table of the steps, and a line for each invariant and allowed finding.
+    /// A table of the steps, and a line for each invariant, exhausted variable and allowed finding.
     pub fn table(&self) -> String {
         let width = self.steps.iter().map(|step| step.name.len()).max().unwrap_or(0).max("step".len());
         let mut rows = vec![format!("  {:width$}  succeeded  refused  commonest refusal", "step")];
@@ -81,6 +95,12 @@ impl Coverage {
         let checked =
             |one: &InvariantRecord| format!("  {} was checked after {}", one.name, count(one.commits, "commit"));
         rows.extend(self.invariants.iter().map(checked));
+        for step in &self.steps {
+            rows.extend(exhaustion(step).map(|words| format!("  {}: {words}, which ended its flow", step.name)));
+        }
+        if self.migrated > 0 {
+            rows.push(format!("  the migration was applied in {}", count(self.migrated, "seed")));
+        }
         rows.extend(
             self.allowed.iter().map(|(name, seeds)| format!("  {name} was allowed in {}", count(*seeds, "seed"))),
         );
@@ -95,6 +115,24 @@ impl Coverage {
         };
         self.steps.iter().map(step).collect()
     }
+}
+
+/// Says that a step never succeeded, and why; `otherwise` is the reason if its counts have none.
+pub fn never_succeeded(step: &OperationCounts, otherwise: &str) -> String {
+    let why = match commonest_refusal(step) {
+        Some(refusal) => format!("refused {}, mostly with {refusal}", count(refused(step), "time")),
+        None if step.skipped > 0 => "its `if` was always false".to_owned(),
+        None => exhaustion(step).unwrap_or_else(|| otherwise.to_owned()),
+    };
+    printable(&format!("{} ({}) never succeeded: {why}", step.name, step.location))
+}
+
+fn gap(words: &str, name: &str) -> String {
+    printable(&format!("{}. If that is intended: --allow coverage:{name}", words.trim_end_matches('.')))
+}
+
+fn exhaustion(step: &OperationCounts) -> Option<String> {
+    step.exhausted.first().map(|variable| format!("${variable} ran out of unique values that fit its field"))
 }
 
 fn refused(step: &OperationCounts) -> u64 {
@@ -116,7 +154,7 @@ mod tests {
         let refusals = refusals.iter().map(refusal).collect();
         let step =
             OperationCounts { name: "Buy".into(), location: "w:3".into(), succeeded, refusals, ..Default::default() };
-        Record { operations: vec![step], ..Record::default() }
+        Record { operations: vec![step], changed_data: succeeded > 0, ..Record::default() }
     }
 
     #[test]
@@ -124,9 +162,18 @@ mod tests {
         let mut coverage = Coverage::new(&record(0, &[]));
         coverage.add(&record(0, &[("A", 2), ("B", 3)]));
         coverage.add(&record(0, &[("A", 2)]));
-        assert_eq!(coverage.gaps(&[]), ["Buy (w:3) never succeeded: refused 7 times, mostly with A: no"]);
+        let gap = "Buy (w:3) never succeeded: refused 7 times, mostly with A: no.";
+        assert_eq!(coverage.gaps(&[]), [format!("{gap} If that is intended: --allow coverage:Buy")]);
         assert_eq!(coverage.gaps(&["Buy".into()]), ["no step succeeded, so nothing was tested"]);
         coverage.add(&record(1, &[]));
         assert!(coverage.gaps(&[]).is_empty());
+    }
+
+    #[test]
+    fn some_step_must_change_data() {
+        let mut coverage = Coverage::new(&record(0, &[]));
+        coverage.add(&Record { changed_data: false, ..record(1, &[]) });
+        assert_eq!(coverage.gaps(&[]), ["no step changed any data. If that is intended: --allow coverage:read-only"]);
+        assert!(coverage.gaps(&[READ_ONLY.into()]).is_empty());
     }
 }

@@ -51,15 +51,20 @@ impl Failure {
     /// Minimises it, saves it, and prints its story.
     pub fn tell(self, handling: &Handling, output: &mut Output) -> Told {
         let (seed, violation) = (self.plan.seed, violation(&self.report));
-        let plan = self.minimise(handling, output);
+        let (plan, is_minimal) = self.minimise(handling, output);
         let path = handling.folder.map(|folder| folder.join(format!("{seed}.toml")));
         let name = path.as_ref().map_or_else(|| format!("{seed}.toml"), |path| path.display().to_string());
-        let repeat = format!("{} replay {name}", program());
+        // Without a folder the playground has started this program, and its user has the packaged command.
+        let repeat = format!("{} replay {name}", if path.is_some() { program() } else { "vivarium sim" });
         // A run that hung or died would do so again, and leave nothing.
         let has_ended = !matches!(self.report.verdict, Verdict::Unknown { .. });
         let page_data = has_ended.then(|| html_report::record(&plan, &repeat, Outputs::default()).1.ok()).flatten();
         let story = story(&self.report, page_data.as_ref());
-        let how = if plan == self.plan { "with" } else { "minimised to" };
+        let how = match is_minimal {
+            _ if plan == self.plan => "with",
+            true => "minimised to",
+            false => "cut short by --minimise-s at",
+        };
         let mut text = story.text(&format!("Seed {seed}, {how} {}", contents(&plan)));
         let (plan, page) = (plan.print(), page_data.as_ref().map(report::page));
         let saved = path.as_deref().map(|path| save(path, &plan, page.as_deref()));
@@ -75,10 +80,11 @@ impl Failure {
         Told { violation, text, unsaved: saved.and_then(Result::err) }
     }
 
-    fn minimise(&self, handling: &Handling, output: &mut Output) -> Plan {
-        let Verdict::Fail { violation } = &self.report.verdict else { return self.plan.clone() };
+    /// The smallest plan found, and whether the search for it came to its end.
+    fn minimise(&self, handling: &Handling, output: &mut Output) -> (Plan, bool) {
+        let Verdict::Fail { violation } = &self.report.verdict else { return (self.plan.clone(), false) };
         if handling.budget.is_zero() {
-            return self.plan.clone();
+            return (self.plan.clone(), false);
         }
         let seed = self.plan.seed;
         let mut progress = |plan: &Plan, runs: usize| {
@@ -90,7 +96,8 @@ impl Failure {
         };
         progress(&self.plan, 0);
         let limits = shrink::Limits { budget: handling.budget, jobs: handling.jobs };
-        shrink::shrink(&self.plan, &self.report, violation, limits, &mut progress).small
+        let found = shrink::shrink(&self.plan, &self.report, violation, limits, &mut progress);
+        (found.small, found.is_complete)
     }
 }
 

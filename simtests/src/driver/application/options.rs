@@ -15,7 +15,7 @@ const STDIN_BYTES_MAX: usize = 16 * BYTES_MAX;
 #[command(next_help_heading = "Applications")]
 pub struct ApplicationOptions {
     /// GraphQL files: type definitions are the schema, operations the workload. With only a schema, operations are
-    /// generated. The defaults are then 100 seeds, the profile `application`, 30s and a job for each core.
+    /// generated.
     #[arg(group = "input", conflicts_with_all = ["workload", "black_box", "images"])]
     pub files: Vec<PathBuf>,
     /// Read `{"files": [{"name", "text"}], "migrate": {"name", "text"}}` from standard input, and save no failures.
@@ -63,7 +63,7 @@ impl ApplicationOptions {
     pub(super) fn input(&self) -> Result<Input, Stop> {
         if !self.stdin {
             return Ok(Input {
-                files: read_all(&self.files)?,
+                files: read_defining(&self.files)?,
                 migrate: self.migrate.as_deref().map(read).transpose()?,
             });
         }
@@ -85,6 +85,15 @@ pub fn output_path(text: &str) -> Result<PathBuf, String> {
 
 pub(super) fn read_all(paths: &[PathBuf]) -> Result<Vec<Source>, Stop> {
     paths.iter().map(|path| read(path)).collect()
+}
+
+/// Refuses a file without definitions: an emptied workload would be replaced by generated operations, and pass.
+pub(super) fn read_defining(paths: &[PathBuf]) -> Result<Vec<Source>, Stop> {
+    let files = read_all(paths)?;
+    match files.iter().find(|file| file.is_blank()) {
+        Some(Source { name, .. }) => Err(Stop::usage(format!("{name}:1:1: the file has no definition"))),
+        None => Ok(files),
+    }
 }
 
 pub(super) fn read(path: &Path) -> Result<Source, Stop> {

@@ -1,5 +1,6 @@
 //! `replay PLAN [FILES]` for the plan of an application: the same flows and faults, also with corrected files.
 
+use super::coverage;
 use super::failure;
 use super::options;
 use super::output::Output;
@@ -28,6 +29,15 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
     let (report, page_data) = html_report::record(&plan, "", outputs);
     let contents = failure::contents(&plan);
     if report.verdict == Verdict::Pass {
+        let flows: Vec<&str> =
+            plan.application.iter().flat_map(|it| &it.flows).map(|flow| flow.name.as_str()).collect();
+        let steps = report.application.iter().flat_map(|record| &record.operations);
+        for step in steps.filter(|step| step.succeeded == 0 && flows.contains(&step.flow.as_str())) {
+            output.say(&format!(
+                "note: {}",
+                coverage::never_succeeded(step, "its flow ended before it, or no answer came")
+            ));
+        }
         output.say(&format!("PASS with {contents}, trace {}. That is one schedule: `run` tries others.", report.trace));
         return Ok(Exit::Held);
     }
@@ -48,7 +58,7 @@ fn corrected(mut plan: Plan, arguments: &Replay) -> Result<Plan, Stop> {
         migration.schema = options::read(path)?;
     }
     let application = Application {
-        files: replaced(&planned.files, options::read_all(&arguments.files)?),
+        files: replaced(&planned.files, options::read_defining(&arguments.files)?),
         migration: planned.migration.as_ref().map(|migration| migration.schema.clone()),
         nodes: None,
         allow: Vec::new(),

@@ -1,15 +1,15 @@
 //! `run FILES`: checks the files on a calm node, runs seeds until one fails, and judges what they exercised.
 
-use super::coverage::Coverage;
+use super::coverage::{Coverage, READ_ONLY};
 use super::failure::{self, Failure, Handling, Told};
 use super::options::{ApplicationOptions, Input};
 use super::output::Output;
 use super::{Exit, Stop};
 use crate::application::record::{APPLICATION_CHECKERS, Blame};
-use crate::application::{Application, Loaded, TIME_S_MAX};
+use crate::application::{AWAITED_TTL_S_MAX, Application, Loaded, TIME_S_MAX};
 use crate::driver::command::Run;
 use crate::driver::process::{self, Outputs};
-use crate::driver::{campaign, interrupt};
+use crate::driver::{campaign, interrupt, program};
 use crate::plan::Profile;
 use crate::report::{self, Case, CaseEnd, count};
 use crate::verdict::{Report, Verdict};
@@ -63,9 +63,14 @@ impl<'a> Search<'a> {
             let excused = self.excused(&coverage)?;
             let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
             self.announce(&coverage, is_generated);
+            self.note_lasting_records(&loaded);
             let failures = self.run_seeds(&loaded, &mut coverage);
             results.gaps = failures.is_empty().then(|| self.judge(&coverage, &excused));
             results.told = self.tell(failures)?;
+            if is_generated && results.gaps.as_ref().is_none_or(|gaps| !gaps.is_empty()) {
+                self.output
+                    .say(&format!("generated.graphql is no file: `{} init` prints it from the schema.", program()));
+            }
         } else {
             results.told = self.tell(vec![Failure { plan, report }])?;
         }
@@ -98,7 +103,7 @@ impl<'a> Search<'a> {
 
     /// The names of `--allow coverage:NAME`.
     fn excused(&self, coverage: &Coverage) -> Result<Vec<String>, Stop> {
-        let known = [coverage.steps(), coverage.invariants()].concat();
+        let known = [coverage.steps(), coverage.invariants(), vec![READ_ONLY]].concat();
         let names = self.options.allow.iter().filter_map(|allowed| allowed.strip_prefix("coverage:"));
         let check = |name: &str| match known.contains(&name) {
             true => Ok(name.to_owned()),
@@ -117,6 +122,20 @@ impl<'a> Search<'a> {
             "event": "start", "from": seeds.start, "seeds": seeds.end - seeds.start,
             "steps": steps, "invariants": coverage.invariants(), "generated": is_generated,
         }));
+    }
+
+    /// Names the collections whose `@ttl` outlasts a run.
+    fn note_lasting_records(&self, loaded: &Loaded) {
+        for collection in &loaded.workload().catalog.collections {
+            let seconds = collection.ttl.as_ref().map_or(0, |ttl| ttl.after_micros.unsigned_abs() / 1_000_000);
+            if seconds > self.run.scenario.time.max(AWAITED_TTL_S_MAX) {
+                self.output.say(&format!(
+                    "note: the @ttl of {} is {seconds} s, so no record with a current time expires within a run. \
+                     To test its expiry, shorten it to a few seconds.",
+                    collection.name
+                ));
+            }
+        }
     }
 
     /// Returns the lowest seed that failed; with `--keep-going`, the lowest of each checker and subject.
