@@ -91,7 +91,10 @@ impl<'c> Domain<'c> {
             _ => value.to_string().into(),
         };
         let is_numeric = matches!(self.scalar, Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal);
-        let (whole, hundredths) = (Decimal::from(number), Decimal::new(number as i64, 2));
+        // A number has one spelling, or 9 and 9.00 would both count as unique.
+        let hundredths =
+            if number.is_multiple_of(100) { Decimal::from(number / 100) } else { Decimal::new(number as i64, 2) };
+        let whole = Decimal::from(number);
         let mut found = Vec::new();
         for (operator, operand) in &self.operands {
             let text = match operand {
