@@ -56,6 +56,47 @@ exits 1 run stock/schema.graphql never.graphql "${short[@]}" --junit sim.xml
 says '^FAIL coverage: Never \(never.graphql:1\) never succeeded: .*NOT_FOUND'
 junit coverage
 
+# A filter may have to match nothing, but not for lack of records. And some step must change data.
+calm=("${short[@]}" --profile cluster-calm)
+fill='mutation Fill @setup { createProduct(data: { sku: "mug", stock: 500 }) { commit { version } } }'
+set_stock() { echo "$fill"; echo "mutation Set { updateProducts(where: { sku: { eq: \"$1\" } }, data: { stock: $2 }) { affectedCount } }"; }
+none() { echo "query None @invariant(expr: \"all.totalCount == 0\") { all: $1(where: { $2: { lt: 0 } }) { totalCount } }"; }
+{ set_stock mug 1; none products stock; } > none.graphql
+exits 0 run stock/schema.graphql none.graphql "${calm[@]}"
+{ set_stock mug 1; none sales quantity; } > none.graphql
+exits 1 run stock/schema.graphql none.graphql "${calm[@]}"
+says 'None .* saw only empty data.*--allow coverage:None'
+set_stock mug 500 > same.graphql
+exits 1 run stock/schema.graphql same.graphql "${calm[@]}"
+says 'no step changed any data.*--allow coverage:read-only'
+mkdir dead && sed 's/left >= 0/left >= 1000/' stock/workload.graphql > dead/workload.graphql
+exits 0 replay stock/failures/*.toml dead/workload.graphql
+says '^note: Buy .* never succeeded: its .if. was always false'
+
+# A new check refuses what a step writes, although no such record is left when the migration comes.
+booking() { echo "type Booking @collection { id: ID! slot: Int! @check(expr: { lte: $1 }) }"; }
+booking 18 > wide.graphql && booking 12 > narrow.graphql && booking 20 > wider.graphql
+cat > book.graphql << 'END'
+mutation Book @step(flow: "b") { createBooking(data: { slot: 15 }) { booking { id @export(as: "id") } } }
+mutation Drop($id: ID!) @step(flow: "b") { deleteBooking(by: { id: $id }) { deletedId } }
+END
+exits 1 run wide.graphql book.graphql --migrate narrow.graphql "${calm[@]}" --minimise-s 0 --failures late
+says "^FAIL migration:Book .*check of Booking.slot refuses"
+exits 0 run wide.graphql book.graphql --migrate wider.graphql "${calm[@]}"
+says 'the migration was applied in 1 seed'
+
+cat > hold.graphql << 'END'
+type Hold @collection @ttl(field: "at", after: "PT5S") { id: ID! at: DateTime! @default(now: true) }
+mutation Take @setup { createHold(data: {}) { commit { version } } }
+query Look { holds { totalCount } }
+query Held @invariant(expr: "holds.totalCount == 1") { holds { totalCount } }
+END
+exits 1 run hold.graphql "${calm[@]}" --minimise-s 0 --failures late
+says '^ +[45]\.[0-9]+ s +cluster +expiry +Hold +breaks Held'
+sed -i s/PT5S/PT15M/ hold.graphql
+exits 0 run hold.graphql "${calm[@]}" --allow coverage:read-only
+says '^note: the @ttl of Hold is 900 s'
+
 exits 0 init payment/schema.graphql
 says '^mutation '
 exits 0 run payment/schema.graphql --seeds 3 --time 5s --nodes 1 --profile cluster-calm
@@ -70,6 +111,10 @@ says '^false.graphql:11:[0-9]+: '
 printf '#\n# \xff' > bytes.graphql
 exits 2 run bytes.graphql
 says '^bytes.graphql:2:3: '
+echo '# nothing' > empty.graphql
+exits 2 run stock/schema.graphql empty.graphql
+says '^empty.graphql:1:1: '
+exits 2 replay missing.toml
 exits 2 run --json stock/*.graphql
 exits 8 run missing.graphql
 exits 8 run stock/*.graphql --seeds 10 --time 3s --jobs 1 --minimise-s 0 --failures wrong.graphql
@@ -81,7 +126,7 @@ json.dump({"files": [{"name": name, "text": open(name).read()} for name in sys.a
 exits 1 run --stdin --json --seeds 3 --time 3s --jobs 1 --minimise-s 0 < input
 python3 -c 'import json
 events = {event["event"]: event for event in map(json.loads, open("out"))}
-assert list(events) == ["start", "seed", "failure", "end"] and events["failure"]["page"], list(events)' || fail "wrong events"
+assert list(events) == ["start", "seed", "failure", "end"] and "vivarium sim replay" in events["failure"]["page"], list(events)' || fail "wrong events"
 [ ! -e sim-failures ] || fail "--stdin saved a failure"
 
 # A signal ends the workers, and removes their disks.
