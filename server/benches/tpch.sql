@@ -1,5 +1,6 @@
 -- The tables and the 22 queries of the TPC-H benchmark (Transaction Processing Performance Council), with the
 -- parameters of its validation run. Query 15 has WITH in place of a view. tpch.py fills in the fraction of query 11.
+-- Query 21 asks for Peru, which has 4 and 40 suppliers at the two scales: Saudi Arabia has 1 and 47.
 -- Results are not comparable with published TPC-H results.
 
 -- tables
@@ -245,7 +246,7 @@ WHERE s_suppkey = l1.l_suppkey AND o_orderkey = l1.l_orderkey AND o_orderstatus 
     AND NOT EXISTS (
         SELECT * FROM lineitem l3
         WHERE l3.l_orderkey = l1.l_orderkey AND l3.l_suppkey <> l1.l_suppkey AND l3.l_receiptdate > l3.l_commitdate)
-    AND s_nationkey = n_nationkey AND n_name = 'SAUDI ARABIA'
+    AND s_nationkey = n_nationkey AND n_name = 'PERU'
 GROUP BY s_name
 ORDER BY numwait DESC, s_name
 LIMIT 100;
