@@ -64,7 +64,9 @@ impl Cluster {
         if self.plan.older_level().is_none() {
             return Ok(());
         }
-        for slot in self.members.iter().map(|index| &self.slots[*index]).filter(|slot| !slot.is_leaving) {
+        // A node may learn of its removal before the operator does. Its machine is then spare, and still listed.
+        let members = self.members.iter().map(|index| &self.slots[*index]);
+        for slot in members.filter(|slot| !slot.is_leaving && !matches!(slot.state, State::Spare)) {
             let release = releases::of(slot.machine.id());
             releases::check(|history| history.check_member(&slot.machine.name(), release))?;
         }

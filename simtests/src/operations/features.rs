@@ -5,19 +5,23 @@ use crate::check::Violation;
 use crate::plan::Feature;
 use crate::releases;
 use madsim::time::sleep;
+use std::time::Duration;
+use vivarium_consensus::Consistency;
 use vivarium_schema::database::{ApplyOptions, Databases, Error, MAIN_NAME, Quotas};
 use vivarium_schema::{Code, Session, TransactionError};
-use vivarium_storage::runtime::sometimes;
+use vivarium_storage::runtime::{now, sometimes};
 
 /// The database of [`Feature::Expiry`], and its schema.
 const EXPIRING: &str = "expiring";
 const EXPIRING_SCHEMA: &str = "type Lease @collection @ttl(field: \"expiresAt\") { id: ID! expiresAt: DateTime! }";
 /// A quota that restricts nothing.
 const AMPLE: u32 = 1_000_000;
+/// How long a node may take to apply a commit that it has acknowledged.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 enum Answer {
-    /// With the level that the node's store requires afterwards, if that can be read.
+    /// With the level that the node's store requires once it has the commit, if that can be read.
     Granted(Option<u8>),
     Refused,
     Unknown,
@@ -59,7 +63,7 @@ async fn ask(databases: &Databases, feature: Feature) -> Answer {
         Feature::Expiry => return declare_expiry(databases).await,
     };
     match databases.set_quotas(&admin, MAIN_NAME, move |_| quotas).await {
-        Ok(_) => granted(databases),
+        Ok(_) => granted(databases, feature).await,
         Err(TransactionError::Failed(failure)) if failure.code == Code::PreconditionFailed => Answer::Refused,
         Err(_) => Answer::Unknown,
     }
@@ -70,12 +74,20 @@ async fn declare_expiry(databases: &Databases) -> Answer {
     let _ = databases.create(&Session::admin(), EXPIRING, Quotas::default()).await;
     let Ok(Some(database)) = databases.get(EXPIRING).await else { return Answer::Unknown };
     match database.apply_schema(EXPIRING_SCHEMA, ApplyOptions::default()).await {
-        Ok(_) => granted(databases),
+        Ok(_) => granted(databases, Feature::Expiry).await,
         Err(Error::Refused(_)) => Answer::Refused,
         Err(_) => Answer::Unknown,
     }
 }
 
-fn granted(databases: &Databases) -> Answer {
-    Answer::Granted(releases::required(databases.main().node()).map(|(_, level)| level))
+/// A node that stops, reopens or lags may acknowledge a commit that it has not applied. So a store that requires
+/// too little is judged after a strong read, which brings the commit into it.
+async fn granted(databases: &Databases, feature: Feature) -> Answer {
+    let node = databases.main().node();
+    let stored = || releases::required(node).map(|(_, level)| level);
+    if let Some(level) = stored().filter(|level| *level >= feature.level()) {
+        return Answer::Granted(Some(level));
+    }
+    let begun = node.begin(Consistency::Strong, now() + CATCH_UP_TIME_MAX).await;
+    Answer::Granted(begun.ok().and_then(|_| stored()))
 }
