@@ -1,16 +1,17 @@
 //! The checker `duplicate`: one step committed twice, and the second commit changed data.
 //!
 //! It does not count that the second commit restored what the first had written, or met what others wrote in between:
-//! then it acted as the step would have, had it come only once and late. Nor does `@updatedAt` count.
+//! then it acted as the step would have, had it come only once and late. Nor does `@updatedAt` count. A record
+//! that was deleted in between is restored by one with its id or one of its unique keys; any other is a duplicate.
 
 use super::past::Past;
 use crate::application::record::Finding;
 use crate::application::run::Log;
 use crate::check::Violation;
 use std::collections::BTreeMap;
-use vivarium_schema::catalog::{Collection, Field};
+use vivarium_schema::catalog::{Collection, Field, IndexElement};
 use vivarium_storage::runtime::sometimes;
-use vivarium_storage::{Cell, Document};
+use vivarium_storage::{Cell, Document, DocumentId};
 
 /// The first duplicate of each operation.
 pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Violation> {
@@ -40,12 +41,50 @@ async fn change(past: &Past<'_>, log: &Log, (first, second): (u64, u64)) -> Resu
             for (cell, version) in cells.iter_mut().zip([first, second - 1, second]) {
                 *cell = past.stored(collection, id, version).await?;
             }
+            if let [_, None, Some(created)] = &cells
+                && is_restored(past, collection, (id, created), (first, second)).await?
+            {
+                continue;
+            }
             if let Some(change) = difference(collection, first, &cells) {
                 return Ok(Some(change));
             }
         }
     }
     Ok(None)
+}
+
+/// Whether the record that the second commit created takes the place of one that existed after the first.
+async fn is_restored(
+    past: &Past<'_>,
+    collection: &Collection,
+    (id, created): (DocumentId, &Cell),
+    (first, second): (u64, u64),
+) -> Result<bool, Violation> {
+    // The first commit need not have written it: an upsert may find nothing to change. Then a later one deleted it.
+    for commit in past.commits.iter().filter(|commit| (first..second).contains(&commit.version)) {
+        for other in past.written(collection, commit.version).await? {
+            let Some(once) = past.stored(collection, other, first).await? else { continue };
+            if (other == id || share_unique_key(collection, &once, created))
+                && past.stored(collection, other, second - 1).await?.is_none()
+            {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Whether two records have the same values in a unique index over whole fields.
+fn share_unique_key(collection: &Collection, one: &Cell, other: &Cell) -> bool {
+    let (one, other) = (Document::trusted(&one.value), Document::trusted(&other.value));
+    let agrees = |element: &IndexElement| match element.path[..] {
+        [field] if element.json.is_empty() && !element.each => {
+            !one.field(field).is_null() && one.field(field).to_value() == other.field(field).to_value()
+        }
+        _ => false,
+    };
+    collection.indexes.iter().any(|index| index.unique && index.elements.iter().all(agrees))
 }
 
 /// Compares a record after the first commit, before the second, and after it.
