@@ -129,6 +129,10 @@ events = {event["event"]: event for event in map(json.loads, open("out"))}
 assert list(events) == ["start", "seed", "failure", "end"] and "vivarium sim replay" in events["failure"]["page"], list(events)' || fail "wrong events"
 [ ! -e sim-failures ] || fail "--stdin saved a failure"
 
+# A reader that goes away ends the program quietly.
+{ "$sim" replay --seed 1 --profile calm --time 2s --images 0 --trace full 2> out || echo "exit $?" >> out; } | head -n 1 > /dev/null
+[ "$(cat out)" = "exit 141" ] || fail "a closed pipe did not end it quietly"
+
 # A signal ends the workers, and removes their disks.
 "$sim" run stock/fixed/*.graphql --jobs 1 > out 2>&1 &
 driver=$!

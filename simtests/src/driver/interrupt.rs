@@ -33,12 +33,17 @@ pub fn watch() {
         let mut signal = 0;
         // SAFETY: both pointers are to locals.
         unsafe { libc::sigwait(&raw const signals, &raw mut signal) };
-        // The lock is held until the process ends, so no other worker starts.
-        let workers = workers();
-        workers.iter().for_each(|id| end(*id));
-        let _ = std::fs::remove_dir_all(folder_of(std::process::id()));
-        std::process::exit(128 + signal);
+        exit(signal);
     });
+}
+
+/// Ends the workers and this process, with the exit code that shells report for `signal`.
+pub fn exit(signal: libc::c_int) -> ! {
+    // The lock is held until the process ends, so no other worker starts.
+    let workers = workers();
+    workers.iter().for_each(|id| end(*id));
+    let _ = std::fs::remove_dir_all(folder_of(std::process::id()));
+    std::process::exit(128 + signal)
 }
 
 /// The folder in which a process of the simulator keeps its files.

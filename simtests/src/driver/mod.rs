@@ -17,6 +17,7 @@ mod strace_audit;
 
 use crate::verdict::{Report, Verdict};
 use command::{Arguments, Command};
+use std::io::{ErrorKind, Write};
 use std::process::ExitCode;
 
 /// Exit code when a check failed.
@@ -78,10 +79,13 @@ fn program() -> &'static str {
     }
 }
 
-/// Prints a line: this program's output is its purpose.
-#[allow(clippy::print_stdout, reason = "a command-line program answers on standard output")]
+/// Prints a line. If the reader has gone, as `head` does, the program ends quietly.
 fn print_info(line: &str) {
-    println!("{line}");
+    let written = writeln!(std::io::stdout(), "{line}");
+    if written.as_ref().is_err_and(|error| error.kind() == ErrorKind::BrokenPipe) {
+        interrupt::exit(libc::SIGPIPE);
+    }
+    written.expect("standard output can be written");
 }
 
 #[cfg(madsim)]
