@@ -130,7 +130,9 @@ assert list(events) == ["start", "seed", "failure", "end"] and "vivarium sim rep
 [ ! -e sim-failures ] || fail "--stdin saved a failure"
 
 # A reader that goes away ends the program quietly.
-{ "$sim" replay --seed 1 --profile calm --time 2s --images 0 --trace full 2> out || echo "exit $?" >> out; } | head -n 1 > /dev/null
+exec 3> >(true) && wait $!
+"$sim" replay --seed 1 --profile calm --time 1s --images 0 --trace full >&3 2> out || echo "exit $?" >> out
+exec 3>&-
 [ "$(cat out)" = "exit 141" ] || fail "a closed pipe did not end it quietly"
 
 # A signal ends the workers, and removes their disks.
