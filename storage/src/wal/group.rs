@@ -82,6 +82,16 @@ impl GroupLog {
         }
         Ok(())
     }
+    /// Takes the copy of a record of the last batch, which is applied already: a live entry is read from the copy.
+    ///
+    /// A batch cannot be applied twice, since its later records may have purged its earlier ones.
+    pub fn relocate(&mut self, item: &FlatRecord, location: Location) {
+        if item.kind == RecordKind::Entry
+            && let Some(slot) = self.slot_mut(item.index)
+        {
+            slot.location = Some(location);
+        }
+    }
     fn apply_entry(&mut self, item: &FlatRecord, location: Option<Location>) -> Result<(), String> {
         if item.index <= self.last_index() {
             self.truncate(item.index)?;

@@ -215,6 +215,9 @@ impl<'a> Reader<'a> {
         Ok(None)
     }
     fn apply_batch(&mut self, path: &Path, number: u32, bytes: &[u8], at: usize, good: ValidBatch) -> Result<()> {
+        let repeats = |last: &UnsyncedTail| last.logical_sequence == good.header.logical_sequence;
+        // The batch that stands for a seal has records of its own.
+        let is_copy = self.last.as_ref().is_some_and(|last| repeats(last) && !last.items.is_empty());
         let mut items = Vec::with_capacity(good.records.len());
         for found in &good.records {
             let item = FlatRecord {
@@ -237,7 +240,9 @@ impl<'a> Reader<'a> {
             } else {
                 GroupLog::default
             });
-            if let Err(detail) = group.apply(&item, Some(location)) {
+            if is_copy {
+                group.relocate(&item, location);
+            } else if let Err(detail) = group.apply(&item, Some(location)) {
                 let detail = format!("group {} at offset {}: {detail}", found.group.0, found.span.start);
                 return Err(self.corrupt(path, detail));
             }

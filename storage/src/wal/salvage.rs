@@ -112,6 +112,8 @@ struct Reader<'a> {
     log: Option<u64>,
     /// The number of the next batch; `None` before the first.
     next: Option<u64>,
+    /// The logical sequence of the last intact batch that has records.
+    last_taken: Option<u64>,
     unreadable: Vec<UnreadableBatch>,
 }
 
@@ -127,6 +129,7 @@ impl<'a> Reader<'a> {
             last_max: None,
             log: None,
             next: None,
+            last_taken: None,
             unreadable: Vec::new(),
         }
     }
@@ -170,8 +173,10 @@ impl<'a> Reader<'a> {
             match (header, whole) {
                 (Some(header), Some((records, _))) => {
                     self.classify_unreadable(&header);
+                    let is_copy = self.last_taken == Some(header.logical_sequence);
                     for found in &records {
-                        self.take(number, &bytes, found);
+                        self.take(number, &bytes, found, is_copy);
+                        self.last_taken = Some(header.logical_sequence);
                     }
                     self.next = Some(header.sequence + 1);
                     at += header.span();
@@ -221,7 +226,7 @@ impl<'a> Reader<'a> {
             .push(format!("corrupt log record{location}: batches {next} to {} are damaged", good.logical_sequence - 1));
     }
 
-    fn take(&mut self, number: u32, bytes: &[u8], found: &DecodedRecord) {
+    fn take(&mut self, number: u32, bytes: &[u8], found: &DecodedRecord, is_copy: bool) {
         if found.group != self.group {
             return;
         }
@@ -238,6 +243,9 @@ impl<'a> Reader<'a> {
             bytes: u32::try_from(found.span.len()).expect("a record is below 4 GiB"),
             previous: found.previous,
         };
+        if is_copy {
+            return self.entries.relocate(&item, location);
+        }
         if found.kind == RecordKind::Entry && found.index > self.entries.last_index() + 1 {
             self.begin_run();
         }

@@ -391,6 +391,38 @@ fn a_batch_whose_sync_was_not_proven_survives_in_its_repetition() {
 }
 
 #[test]
+fn a_repeated_batch_may_purge_its_own_entries() {
+    let checkpoint = Record::Checkpoint { index: 10, term: 1, payload: vec![1] };
+    let cases = [
+        (vec![entry(1, 2), checkpoint, entry(2, 11)], 10),
+        (vec![entry(1, 2), Record::PurgePrefix { index: 2, term: 1 }, entry(2, 3)], 2),
+        (vec![Record::TruncateSuffix { index: 1 }, entry(1, 1), Record::PurgePrefix { index: 1, term: 1 }, entry(2, 2)], 1),
+    ];
+    for (batch, first) in cases {
+        let mut dir = scratch();
+        let mut wal = open(dir.path(), 16 << 10).unwrap();
+        append(&wal, vec![entry(1, 1)]).unwrap();
+        append(&wal, batch).unwrap();
+        let expected = wal.recovered(GROUP);
+        assert_eq!((expected.first, expected.last), ((first, 1), (first + 1, 2)));
+        let live = [(first + 1, 2, payload(first + 1))];
+        // Each opening after a crash adds a copy, and the second one begins a segment.
+        for round in 0..4 {
+            let image = copy(dir.path());
+            drop(wal);
+            dir = image;
+            let left = Wal::salvage(dir.path(), GROUP).unwrap();
+            assert!(left.damage().is_empty(), "round {round}: {:?}", left.damage());
+            assert_eq!(left.recovered(), expected, "round {round}");
+            assert_eq!(left.entries(first + 1..first + 2, u64::MAX).unwrap(), live, "round {round}");
+            wal = open(dir.path(), 16 << 10).unwrap();
+            assert_eq!(wal.recovered(GROUP), expected, "round {round}");
+            assert_eq!(wal.entries(GROUP, first + 1..first + 2, u64::MAX).unwrap(), live, "round {round}");
+        }
+    }
+}
+
+#[test]
 fn a_seal_that_never_reached_the_disk_is_replaced_by_what_comes_next() {
     // In the second case, the next batch no longer fits into the segment.
     for blocks in [1, 5] {
