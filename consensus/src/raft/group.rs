@@ -1,7 +1,8 @@
 //! One Raft group on this node: takes a [`GroupInput`], yields a [`Ready`], and uses no clock, disk write or network.
 //!
 //! No entry is applied before it is durable locally, and no vote or acknowledgement is sent before it is durable. A
-//! panic inside raft-rs fails the group permanently, but not the process.
+//! leader sends nothing before its term is durable. A panic inside raft-rs fails the group permanently, but not the
+//! process.
 
 use super::coalesce::coalesce;
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
@@ -85,6 +86,8 @@ pub(crate) struct GroupFailed {
 pub(super) struct UnsyncedReady {
     pub number: u64,
     pub writes: bool,
+    /// The node's term when it was taken.
+    pub term: u64,
     pub messages: Vec<Message>,
 }
 
@@ -93,6 +96,8 @@ pub(crate) struct Group {
     pub(super) options: GroupOptions,
     pub(super) raw: RawNode<RaftStorage>,
     pub(super) unsynced: VecDeque<UnsyncedReady>,
+    /// The highest term that this node cannot campaign for again after a crash.
+    pub(super) durable_term: u64,
     /// The raft-rs `Ready` that is held between [`Group::ready`] and [`Group::advance`].
     pub(super) taken: Option<TakenReady>,
     /// A hard state that differs from the logged one only in its commit index, for instance because the store was ahead
@@ -157,6 +162,7 @@ impl Group {
         };
         let mut group = Group {
             options,
+            durable_term: raw.raft.term,
             raw,
             unsynced: VecDeque::new(),
             taken: None,
@@ -415,6 +421,7 @@ impl Group {
             }
             let front = self.unsynced.pop_front().expect("the entry was just inspected");
             durable = Some(front.number);
+            self.durable_term = front.term;
             messages.extend(front.messages);
         }
         if let Some(durable) = durable {

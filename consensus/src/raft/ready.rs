@@ -68,7 +68,6 @@ impl Group {
             index: entry.index,
             payload: entry::to_log(entry),
         }));
-        ready.messages = raw.take_messages().into_iter().map(Message).collect();
         ready.committed = raw.take_committed_entries().into_iter().map(committed).collect();
         ready.reads = raw
             .take_read_states()
@@ -79,14 +78,19 @@ impl Group {
         let writes = !ready.records.is_empty();
         // raft-rs delays all follower messages until the fsync, but the leader must hear from a follower with a slow
         // disk.
-        let (requires_sync, immediate): (Vec<Message>, Vec<Message>) =
+        let (mut requires_sync, immediate): (Vec<Message>, Vec<Message>) =
             raw.take_persisted_messages().into_iter().map(Message).partition(Message::requires_sync);
+        // A sole voter wins without waiting for its disk. After a crash it would lead in the same term again, and its
+        // learners would take their entries of that term for the new ones.
+        let term = self.term();
+        let from_leader = if term > self.durable_term { &mut requires_sync } else { &mut ready.messages };
+        from_leader.extend(raw.take_messages().into_iter().map(Message));
         ready.messages.extend(immediate);
         let durable = !writes && self.unsynced.is_empty();
         if durable {
             ready.messages.extend(requires_sync);
         } else {
-            self.unsynced.push_back(UnsyncedReady { number: ready.number, writes, messages: requires_sync });
+            self.unsynced.push_back(UnsyncedReady { number: ready.number, writes, term, messages: requires_sync });
         }
         ready.messages = coalesce(ready.messages, self.raw.raft.max_msg_size);
         let last = raw.entries().last().map(|entry| (entry.index, entry.term));

@@ -142,3 +142,25 @@ fn a_follower_with_apply_paused_still_responds_and_appends() {
     cluster.settle();
     assert_eq!(cluster.node(followers[0]).commands().len(), 40);
 }
+
+#[test]
+fn a_sole_voter_sends_nothing_to_its_learner_before_its_term_is_durable() {
+    let dir = TempDir::new().unwrap();
+    let mut node = open(&dir, 1, &[1]);
+    let mut learner = raft::eraftpb::ConfChange { node_id: 2, ..Default::default() };
+    learner.set_change_type(raft::eraftpb::ConfChangeType::AddLearnerNode);
+    node.group.raw.apply_conf_change(&learner).unwrap();
+    node.group.step(GroupInput::Campaign).unwrap();
+    assert_eq!(node.group.role(), Role::Leader);
+    let beat = |node: &mut Node| {
+        node.group.raw.ping();
+        node.perform().map_or(0, |(messages, _)| messages.len())
+    };
+    node.group.propose(vec![1, 10]).unwrap().unwrap();
+    assert_eq!((beat(&mut node), beat(&mut node)), (0, 0));
+    let released = node.sync();
+    assert!(released.iter().any(|message| message.to() == 2 && !message.0.entries.is_empty()), "{released:?}");
+    node.group.propose(vec![1, 11]).unwrap().unwrap();
+    assert!(beat(&mut node) > 0, "later messages do not wait for the disk");
+    node.sync();
+}
