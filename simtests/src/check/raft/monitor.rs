@@ -130,6 +130,9 @@ impl MonitorState {
             let checked = self.history.on_hard_state(node, durable.hard_state);
             self.note(checked);
         }
+        if !is_damaged {
+            self.history.on_restart(node, written.hard_state.term);
+        }
         let mut previous = None;
         for (index, (term, hash)) in written.entries.iter().filter(|_| !is_damaged) {
             let checked = self.history.on_append(node, previous, (*index, *term), *hash);

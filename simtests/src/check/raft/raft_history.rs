@@ -32,6 +32,8 @@ struct Entry {
     before: Option<u64>,
     hash: u64,
     node: u64,
+    /// The log of another node has held it too.
+    is_replicated: bool,
 }
 
 /// A leader's claim that an entry is committed.
@@ -129,15 +131,25 @@ impl RaftHistory {
     /// # Errors
     /// If an entry with the same index and term has different content or a different predecessor.
     pub fn on_append(&mut self, node: u64, before: Option<u64>, (index, term): (u64, u64), hash: u64) -> Checked {
-        let known = self.entries.entry((index, term)).or_insert(Entry { before, hash, node });
+        let known = self.entries.entry((index, term)).or_insert(Entry { before, hash, node, is_replicated: false });
         let differs = before.is_some() && known.before.is_some() && known.before != before;
         if known.hash != hash || differs {
-            let node = known.node;
-            let detail = format!("entry {index} of term {term} is not the same in the logs of nodes {node} and {node}");
+            let first = known.node;
+            let detail = format!("entry {index} of term {term} is not the same in the logs of nodes {first} and {node}");
             return violation("logs-differ", detail);
         }
         known.before = known.before.or(before);
+        known.is_replicated |= known.node != node;
         Ok(())
+    }
+
+    /// A node starts with this term on its disk. A sole voter may have led in a later one that never became durable, and
+    /// may lead in it again: its entries of that term are void, unless another node has held them.
+    pub fn on_restart(&mut self, node: u64, term_on_disk: u64) {
+        let has_led = |term: u64| self.leaders.get(&term).is_some_and(|(leader, _)| *leader == node);
+        self.entries.retain(|(_, term), entry| {
+            *term <= term_on_disk || entry.node != node || entry.is_replicated || !has_led(*term)
+        });
     }
 
     /// A leader counts entries as committed. `holds` says whether a voter's disk has an entry of an index and a term.

@@ -82,6 +82,23 @@ fn entries_of_one_index_and_term_are_one_and_follow_one() {
 }
 
 #[test]
+fn a_lost_term_may_have_other_entries_unless_they_were_replicated() {
+    let written_again = |holders: &[u64], term_on_disk| {
+        let mut history = RaftHistory::default();
+        history.on_leader(1, 2, 4, &|_| None).unwrap();
+        for holder in holders {
+            history.on_append(*holder, Some(1), (5, 2), 55).unwrap();
+        }
+        history.on_restart(1, term_on_disk);
+        history.on_append(1, Some(1), (5, 2), 56)
+    };
+    written_again(&[1], 1).unwrap();
+    assert_eq!(class(written_again(&[1], 2)), "logs-differ");
+    assert_eq!(class(written_again(&[1, 2], 1)), "logs-differ");
+    assert_eq!(class(written_again(&[2], 1)), "logs-differ");
+}
+
+#[test]
 fn only_a_majority_of_disks_commits() {
     let mut history = committed();
     assert_eq!(class(history.on_commit(count(1, 2, 6, 2), &|voter, _, _| voter == 1)), "no-majority");
