@@ -8,6 +8,7 @@ use crate::workload::task::{Part, reads_first};
 use madsim::time::sleep;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
+use tokio::sync::oneshot;
 use vivarium_consensus::Error;
 use vivarium_schema::database::Error as SchemaError;
 use vivarium_schema::database::interactive::{Attempts, Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
@@ -37,7 +38,12 @@ pub(super) struct Block<'a> {
     deadline: Instant,
 }
 
-pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) -> Reply {
+pub(super) async fn run(
+    database: &Database,
+    parts: &[Part],
+    key: Option<&str>,
+    client: &oneshot::Sender<Reply>,
+) -> Reply {
     let (deadline, mut attempts) = (now() + BLOCK_TIME_MAX, Attempts::default());
     loop {
         match attempt(database, (parts, key), &mut attempts, deadline).await {
@@ -48,13 +54,19 @@ pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) 
                 }
                 return Reply { data, errors: Vec::new(), version: Some(version.0) };
             }
-            Err(TransactionError::Consensus(Error::Conflict)) if now() < deadline => {
+            Err(TransactionError::Consensus(Error::Conflict)) if may_retry(client, deadline) => {
                 sometimes("a block conflicts, and runs again");
                 attempts.back_off(database).await;
             }
             Err(abort) => return failed(abort),
         }
     }
+}
+
+/// It is an SQL client that runs a block again after a conflict, so the attempts end when it stops waiting. The attempt
+/// under way may still commit.
+pub(super) fn may_retry(client: &oneshot::Sender<Reply>, deadline: Instant) -> bool {
+    now() < deadline && !client.is_closed()
 }
 
 pub(super) fn failed(abort: TransactionError) -> Reply {

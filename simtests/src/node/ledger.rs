@@ -1,12 +1,13 @@
 //! Runs the blocks of the workload `ledger`, with the calls that the SQL port makes for the same statements.
 
-use super::interactive::{BLOCK_TIME_MAX, Block, failed};
+use super::interactive::{BLOCK_TIME_MAX, Block, failed, may_retry};
 use crate::workload::Reply;
 use crate::workload::ledger::{ERA_NUMBERS, Extra, Task};
 use madsim::time::sleep;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::sync::oneshot;
 use vivarium_consensus::Error;
 use vivarium_schema::database::interactive::{AdvisoryLock, Attempts, LockHolder, Mode, Placeholder};
 use vivarium_schema::{Code, Database, GlobalId, Input, TransactionError};
@@ -20,10 +21,12 @@ const LOCK_PAUSE: Duration = Duration::from_millis(15);
 const FACTORS: [&str; 2] = ["\"2 * stamp\"", "\"3 * stamp\""];
 const AMOUNTS: [&str; 2] = ["amount: Int!", "amount: Decimal!"];
 
-pub(super) async fn run(database: &Database, task: Task) -> Reply {
+pub(super) async fn run(database: &Database, task: Task, client: &oneshot::Sender<Reply>) -> Reply {
     let deadline = now() + BLOCK_TIME_MAX;
     let result = match task {
-        Task::Bill { stamp, payer, with } => bill(database, (stamp, &format!("p{payer}"), with), deadline).await,
+        Task::Bill { stamp, payer, with } => {
+            bill(database, (stamp, &format!("p{payer}"), with), client, deadline).await
+        }
         Task::Lock { lock, is_shared, pause_ms } => {
             let lock = AdvisoryLock { key: lock.cast_signed(), is_pair: false, is_shared };
             take_turns(database, lock, Duration::from_millis(pause_ms), deadline).await
@@ -33,7 +36,12 @@ pub(super) async fn run(database: &Database, task: Task) -> Reply {
     result.map_or_else(failed, |data| Reply { data, errors: Vec::new(), version: None })
 }
 
-async fn bill(database: &Database, step: (u64, &str, Extra), deadline: Instant) -> Result<Json, TransactionError> {
+async fn bill(
+    database: &Database,
+    step: (u64, &str, Extra),
+    client: &oneshot::Sender<Reply>,
+    deadline: Instant,
+) -> Result<Json, TransactionError> {
     let mut attempts = Attempts::default();
     loop {
         let attempt = async {
@@ -47,7 +55,9 @@ async fn bill(database: &Database, step: (u64, &str, Extra), deadline: Instant) 
             Err(TransactionError::Failed(failure)) if failure.code == Code::ReferenceViolation => {
                 return Ok(json!({ "committed": false, "reason": failure.message }));
             }
-            Err(TransactionError::Consensus(Error::Conflict)) if now() < deadline => attempts.back_off(database).await,
+            Err(TransactionError::Consensus(Error::Conflict)) if may_retry(client, deadline) => {
+                attempts.back_off(database).await
+            }
             Err(abort) => return Err(abort),
         }
     }

@@ -243,10 +243,12 @@ async fn respond(databases: Databases, number: u64, workload: Workloads, ask: No
             let _ = answer.send(Box::pin(access::run(&database, &task, *request)).await);
         }
         NodeRequest::Block(parts, key, answer) => {
-            let _ = answer.send(Box::pin(interactive::run(&database, &parts, key.as_deref())).await);
+            let reply = Box::pin(interactive::run(&database, &parts, key.as_deref(), &answer)).await;
+            let _ = answer.send(reply);
         }
         NodeRequest::Ledger(task, answer) => {
-            let _ = answer.send(Box::pin(ledger::run(&database, task)).await);
+            let reply = Box::pin(ledger::run(&database, task, &answer)).await;
+            let _ = answer.send(reply);
         }
         NodeRequest::Notes(task, request, answer) => {
             let _ = answer.send(Box::pin(notes::run(&database, &task, *request)).await);

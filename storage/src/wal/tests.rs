@@ -396,7 +396,15 @@ fn a_repeated_batch_may_purge_its_own_entries() {
     let cases = [
         (vec![entry(1, 2), checkpoint, entry(2, 11)], 10),
         (vec![entry(1, 2), Record::PurgePrefix { index: 2, term: 1 }, entry(2, 3)], 2),
-        (vec![Record::TruncateSuffix { index: 1 }, entry(1, 1), Record::PurgePrefix { index: 1, term: 1 }, entry(2, 2)], 1),
+        (
+            vec![
+                Record::TruncateSuffix { index: 1 },
+                entry(1, 1),
+                Record::PurgePrefix { index: 1, term: 1 },
+                entry(2, 2),
+            ],
+            1,
+        ),
     ];
     for (batch, first) in cases {
         let mut dir = scratch();

@@ -135,7 +135,8 @@ impl RaftHistory {
         let differs = before.is_some() && known.before.is_some() && known.before != before;
         if known.hash != hash || differs {
             let first = known.node;
-            let detail = format!("entry {index} of term {term} is not the same in the logs of nodes {first} and {node}");
+            let detail =
+                format!("entry {index} of term {term} is not the same in the logs of nodes {first} and {node}");
             return violation("logs-differ", detail);
         }
         known.before = known.before.or(before);
