@@ -5,16 +5,21 @@
 use crate::disk_health::DiskHealth;
 use crate::membership::Token;
 use crate::options::NodeOptions;
-use crate::progress::{Progress, Termination};
+use crate::progress::{Progress, RETRY_WHILE_REOPENING, Termination};
 use crate::raft::Role;
 use crate::running_node::{ClusterAccess, NodeStatus, RunningNode};
 use crate::transport::Secret;
 use crate::{Error, Result};
 use std::future::pending;
+use std::pin::pin;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tokio::sync::{Mutex, watch};
-use vivarium_storage::runtime::Task;
+use vivarium_storage::runtime::{self, Task};
 use vivarium_storage::{DataFolder, Identity};
+
+/// How long callers wait for a node whose old store is still being read. A caller may hold such a reader itself.
+const READERS_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Owns the [`RunningNode`], and replaces it on reopening.
 pub(crate) struct NodeLifecycle {
@@ -35,6 +40,8 @@ enum State {
     Open(Arc<RunningNode>),
     /// With the last known status.
     Reopening(Box<NodeStatus>),
+    /// Reopening, but readers have held the old store for longer than [`READERS_WAIT_MAX`].
+    Blocked(Box<NodeStatus>),
     Stopped(Box<NodeStatus>, String),
 }
 
@@ -69,7 +76,7 @@ impl NodeLifecycle {
     pub fn running(&self) -> Result<Arc<RunningNode>> {
         match &*self.state.borrow() {
             State::Open(running) => Ok(running.clone()),
-            State::Reopening(_) => Err(Error::Reopened),
+            State::Reopening(_) | State::Blocked(_) => Err(Error::Reopened),
             State::Stopped(_, reason) => Err(Error::Stopped(reason.clone())),
         }
     }
@@ -81,8 +88,22 @@ impl NodeLifecycle {
     pub async fn wait_running(&self) -> Result<Arc<RunningNode>> {
         let mut states = self.state.subscribe();
         // `self` owns the sender, so waiting cannot fail.
-        let _ = states.wait_for(|state| !matches!(state, State::Reopening(_))).await;
+        let _ = states.wait_for(|state| matches!(state, State::Open(_) | State::Stopped(..))).await;
         self.running()
+    }
+
+    /// As [`NodeLifecycle::wait_running`], for a caller that may hold a transaction, for which the reopening waits.
+    ///
+    /// # Errors
+    /// `Unavailable` while readers block the reopening; `Stopped`.
+    pub async fn wait_unless_blocked(&self) -> Result<Arc<RunningNode>> {
+        let mut states = self.state.subscribe();
+        // `self` owns the sender, so waiting cannot fail.
+        let _ = states.wait_for(|state| !matches!(state, State::Reopening(_))).await;
+        self.running().map_err(|error| match error {
+            Error::Reopened => Error::Unavailable { retry_after: RETRY_WHILE_REOPENING },
+            error => error,
+        })
     }
 
     /// See [`super::Node::token`].
@@ -98,7 +119,7 @@ impl NodeLifecycle {
     pub fn status(&self) -> NodeStatus {
         match &*self.state.borrow() {
             State::Open(running) => running.status(),
-            State::Reopening(status) | State::Stopped(status, _) => {
+            State::Reopening(status) | State::Blocked(status) | State::Stopped(status, _) => {
                 NodeStatus { disk: self.disks().own(), ..(**status).clone() }
             }
         }
@@ -111,7 +132,7 @@ impl NodeLifecycle {
             let state = states.borrow_and_update().clone();
             match state {
                 State::Stopped(_, reason) => return reason,
-                State::Reopening(_) => {}
+                State::Reopening(_) | State::Blocked(_) => {}
                 State::Open(running) => {
                     // This wait is unbounded and must not keep the store open.
                     let progress = running.progress.clone();
@@ -164,7 +185,7 @@ impl NodeLifecycle {
             if let Some(reason) = running.progress.stop_reason() {
                 return Err(Error::Stopped(reason));
             }
-            running.release_storage().await?;
+            self.release(running, status.clone().without_role()).await?;
             let close_requested = self.close_requested();
             RunningNode::open_or_repair(&self.folder, self.identity, &self.options, &self.access, close_requested).await
         };
@@ -184,6 +205,18 @@ impl NodeLifecycle {
                 false
             }
         }
+    }
+
+    /// Waits until the old store has no readers. If that takes long, waiting callers fail and drop their transactions.
+    async fn release(&self, running: Arc<RunningNode>, status: NodeStatus) -> Result<()> {
+        let mut released = pin!(running.release_storage());
+        if let Ok(released) = runtime::timeout(READERS_WAIT_MAX, &mut released).await {
+            return released;
+        }
+        self.state.send_replace(State::Blocked(Box::new(status.clone())));
+        released.await?;
+        self.state.send_replace(State::Reopening(Box::new(status)));
+        Ok(())
     }
 }
 

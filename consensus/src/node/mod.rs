@@ -179,13 +179,19 @@ impl Node {
     /// As [`Node::running`], once the node is not reopening.
     ///
     /// # Errors
-    /// `DeadlineExceeded`, `Stopped`.
+    /// `Unavailable` while readers block the reopening; `DeadlineExceeded`, `Stopped`.
     async fn wait_running(&self, deadline: Instant) -> Result<Arc<RunningNode>> {
         if let Ok(running) = self.running() {
             return Ok(running);
         }
         let left = deadline.saturating_duration_since(runtime::now());
-        runtime::timeout(left, self.handle.lifecycle.wait_running()).await.unwrap_or(Err(Error::DeadlineExceeded))
+        let running = self.handle.lifecycle.wait_unless_blocked();
+        runtime::timeout(left, running).await.unwrap_or(Err(Error::DeadlineExceeded))
+    }
+
+    /// True while the node reopens. It waits for its open transactions, which can no longer read or commit.
+    pub fn is_reopening(&self) -> bool {
+        matches!(self.running(), Err(Error::Reopened))
     }
 
     /// Begins a transaction at the newest version (strong: no older than any commit acknowledged before). Waits while

@@ -273,6 +273,31 @@ async fn a_reopened_node_keeps_serving_and_fails_older_transactions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_it_blocks() {
+    let dir = TempDir::new().unwrap();
+    let options = NodeOptions {
+        dir: dir.path().join("data"),
+        store: StoreOptions::default(),
+        wal: WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() },
+        runtime: Runtime::seeded(1),
+        cluster: None,
+    };
+    let node = Node::open(options).await.unwrap();
+    write(&node, "a", "1").await.unwrap();
+    let outer = node.begin(Consistency::Stale, soon()).await.unwrap();
+    let progress = node.running().unwrap().progress.clone();
+    progress.begin_reopening();
+    progress.wake_driver();
+    let nested = node.begin(Consistency::Strong, runtime::now() + Duration::from_secs(60)).await;
+    assert!(matches!(nested, Err(Error::Unavailable { .. })));
+    assert!(node.is_reopening());
+    drop(outer);
+    node.handle.lifecycle.wait_running().await.unwrap();
+    assert_eq!(read(&node, "a").await.as_deref(), Some(&b"1"[..]));
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_can_be_closed_at_any_point_of_reopening() {
     let dir = TempDir::new().unwrap();
     let options = NodeOptions {
