@@ -44,6 +44,7 @@ impl Session<'_> {
             if runtime::now() >= deadline {
                 return Err(reached(code, setting));
             }
+            self.yield_to_reopening()?;
             self.confirm_if_due()?;
         }
         let message = self.wire.read(deadline);
@@ -110,6 +111,7 @@ impl Session<'_> {
         let options = &context.port.options;
         let deadline = context.deadline().max(began + options.arrival_max.max(options.idle_in_transaction_max));
         loop {
+            self.yield_to_reopening()?;
             self.confirm_if_due()?;
             if self.wire.flush_until(deadline.min(runtime::now() + CONFIRM_INTERVAL))? {
                 break;
@@ -135,6 +137,16 @@ impl Session<'_> {
             return Ok(());
         }
         self.confirm_key().map_err(SessionError::Fatal)
+    }
+
+    /// Ends the session if its snapshot keeps the node from replacing its store: the client may stay silent for longer
+    /// than the node can wait.
+    fn yield_to_reopening(&self) -> Result<(), SessionError> {
+        if !self.transaction.has_snapshot() || !self.context.database.node().is_reopening() {
+            return Ok(());
+        }
+        let error = Error::new(SqlState::SERIALIZATION_FAILURE, "terminating connection due to conflict with recovery");
+        Err(SessionError::Fatal(error.with_detail("The node replaces the store that the open transaction reads.")))
     }
 
     /// The idle deadline, with the SQLSTATE and the setting to report when it passes.

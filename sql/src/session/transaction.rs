@@ -70,6 +70,10 @@ impl Transaction {
         self.block == Block::None && !self.is_snapshot_used && self.schema_change.is_none()
     }
 
+    pub fn has_snapshot(&self) -> bool {
+        self.snapshot.is_some()
+    }
+
     /// Whether its commit may change rows or tables.
     pub fn has_changes(&self) -> bool {
         self.has_written || self.schema_change.is_some()

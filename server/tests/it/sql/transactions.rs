@@ -80,6 +80,30 @@ fn concurrent_transfers_through_three_nodes_keep_their_sum() {
 }
 
 #[test]
+#[ignore = "make long"]
+fn long_an_idle_block_does_not_keep_its_node_from_installing_a_checkpoint() {
+    let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
+    let config = deployment.test_dir.write("config.toml", "[storage]\nsegment_bytes = 8192\nlog_segments_kept = 0\n");
+    deployment.arguments.extend(["--sql-listen", "127.0.0.1:0", "--config", &config].map(str::to_owned));
+    let cluster = Cluster::bootstrap(deployment);
+    let leader = cluster.leader(&[1, 2, 3]);
+    let behind = leader % 3 + 1;
+    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
+    let [mut idle, mut writer] = [behind, leader].map(connect);
+    idle.run("BEGIN; SELECT count(*) FROM notes");
+    cluster.pause(behind);
+    // More than Raft has in flight, so the leader purges entries that it never sent.
+    for _ in 0..1_000 {
+        writer.run("INSERT INTO notes (text) VALUES (repeat('x', 20000))");
+    }
+    cluster.resume(behind);
+    assert_eq!(idle.answer().code(), "40001");
+    cluster.ready(behind);
+    cluster.caught_up(behind, cluster.leader(&[1, 2, 3]));
+    assert_eq!(connect(behind).rows("SELECT count(*) FROM notes"), "1000");
+}
+
+#[test]
 fn statements_outside_a_block_are_retried_and_answered_once() {
     const INCREMENT: &str = "UPDATE accounts SET balance = balance + 1 WHERE id = 1 RETURNING balance";
     let server = SqlServer::start();
