@@ -226,9 +226,6 @@ async fn wait_until_registered(node: &RunningNode, deadline: Instant) -> Result<
         let (member_table, raft_status) = (node.address_book.member_table(), node.raft_status.load());
         let known = |id| member_table.get(id).is_some_and(|row| row.belongs(raft_status.has(id)));
         if known(node.identity.node) && raft_status.leader.is_some_and(known) {
-            if member_table.is_removed(node.identity.node) {
-                sometimes("a node lets another one in and is to go itself");
-            }
             return Ok(());
         }
         if now() + POLL_INTERVAL >= deadline {

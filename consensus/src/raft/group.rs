@@ -390,7 +390,6 @@ impl Group {
         }
         // As in `can_read_index`, for requests from followers.
         if message.get_msg_type() == MessageType::MsgReadIndex && self.role() == Role::Leader && !self.is_voter() {
-            sometimes("a leader without a vote answers no reads");
             return;
         }
         if self.intercept_snapshot(&message) {

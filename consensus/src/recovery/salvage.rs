@@ -12,7 +12,6 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::sometimes;
 use vivarium_storage::wal::{GROUP, Record, Salvage};
 use vivarium_storage::{DataFolder, Error, Store, Wal};
 
@@ -149,7 +148,6 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
     }
     tracing::error!(%damage, "the log is damaged; the store has every acknowledged commit, so the node continues with it");
     install_salvaged_log(folder, options, &salvageable)?;
-    sometimes("a node that decides alone goes on with its store");
     Ok(())
 }
 

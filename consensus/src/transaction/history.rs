@@ -5,7 +5,7 @@ use super::cluster_snapshot::RoutedReader;
 use crate::state_machine::FeatureLevel;
 use crate::{Error, Result};
 use vivarium_storage::engine::{ChangePage, CommitChanges, Retention};
-use vivarium_storage::runtime::{BoxFuture, sometimes};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Space, Version, key};
 
 impl Transaction {
@@ -63,7 +63,6 @@ impl Transaction {
                 return Err(Error::VersionGone { version: after, oldest: self.oldest_version(database, collection) });
             }
             if let Some(lost) = self.snapshot.lost_around(after).map_err(|error| self.read_error(error))? {
-                sometimes("a token names a version that a recovery lost");
                 return Err(Error::VersionLost { version: after, kept: lost.kept });
             }
             if self.recording {

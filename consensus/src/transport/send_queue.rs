@@ -120,9 +120,6 @@ impl SendQueue {
         let mut state = self.locked();
         let bytes = state.message_bytes + message.len() + MESSAGE_EXTRA;
         let full = state.messages.len() >= MESSAGES_MAX || bytes > MESSAGE_BYTES_MAX;
-        if full {
-            sometimes("the queue to a peer was full");
-        }
         if full || message.len() + MESSAGE_EXTRA >= frame::FRAME_BYTES_MAX || state.closed.is_some() {
             state.dropped += 1;
             return;

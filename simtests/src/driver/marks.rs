@@ -10,9 +10,6 @@ use std::collections::BTreeMap;
 /// From this many swarm runs on, the rarest marks are required too.
 const LONG: u64 = 1000;
 
-/// The group of the marks that no run reaches.
-const NEVER_MET: &str = "never_met";
-
 /// The marks that `runs` runs of a profile must reach.
 pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
     let names: &[&str] = match profile {
@@ -56,9 +53,7 @@ pub(super) fn reached(arguments: &Reached) -> Result<bool, String> {
     if let Some(unknown) = arguments.groups.iter().find(|name| !groups.contains_key(*name)) {
         return Err(format!("marks.toml has no group {unknown}"));
     }
-    groups.retain(
-        |name, _| if arguments.groups.is_empty() { name != NEVER_MET } else { arguments.groups.contains(name) },
-    );
+    groups.retain(|name, _| arguments.groups.is_empty() || arguments.groups.contains(name));
     for (group, mark) in groups.iter().flat_map(|(group, marks)| marks.iter().map(move |mark| (group, mark))) {
         let count = runs.get(mark).map_or("never".to_owned(), u64::to_string);
         print_info(&format!("{count:>10}  {group}: {mark}"));

@@ -50,7 +50,6 @@ impl Database {
     /// Bisects a batch to find the rows that violate the schema that is being applied.
     async fn bisect_batch(&self, batch: &BulkBatch, failure: &ApiError) -> Result<BulkWritten, ApiError> {
         if let [row] = batch.rows.as_slice() {
-            sometimes("a row of a bulk write does not fit the next schema");
             let ApiError { code, message, .. } = failure.clone();
             let refusal = BulkRefusal { row: 0, field: String::new(), code, message, missing: None, begun: row.begun };
             return Ok(BulkWritten { refused: vec![refusal], ..BulkWritten::default() });

@@ -118,7 +118,6 @@ impl Sweeper {
             new.take_if(|_| is_idle && !is_partial);
             committer.commit(Action::SetClock { old, new }).await?;
             if let Some(jump) = new.and_then(Clock::jump) {
-                sometimes("a clock jump pauses the deletion of expired data");
                 tracing::warn!(
                     database = database.id().0,
                     jump.from,

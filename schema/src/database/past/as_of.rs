@@ -66,7 +66,6 @@ async fn authorize(
     }
     if version > transaction.version() {
         drop(transaction);
-        sometimes("@asOf names a time after the newest commit");
         match database.node().close_version(version, deadline).await {
             Err(Error::VersionGone { .. }) => {
                 let message =

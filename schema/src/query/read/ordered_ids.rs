@@ -45,7 +45,6 @@ impl Reader<'_> {
         let mut id_scan = OrderedIdScan { ids, left, gave_up: false };
         let (records, mut page) = self.ordered_page(request, index, elements, Some(&mut id_scan)).await?;
         if id_scan.gave_up {
-            sometimes("records that are wanted in order lie too far apart in an index");
             return Ok(None);
         }
         sometimes("records are found in order among the entries of an index");

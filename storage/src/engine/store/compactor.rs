@@ -170,7 +170,6 @@ impl Compactor {
         let (is_merge_due, is_flush_due) = (state.wasted >= merge_steps, state.wasted_in_memtable >= flush_steps);
         let is_merged = is_merge_due && self.keeps_up(tables, table) && self.merge_if_possible(store, table)?;
         if is_flush_due && !is_merged && extent.memtable_bytes + FLUSH_BYTES <= store.room() {
-            sometimes("a memtable is flushed for its dead rows");
             release(store)?;
             flush(store, table)?;
             release(store)?;
