@@ -25,7 +25,8 @@ pub struct CommitOptions {
 }
 
 impl Transaction {
-    /// Commits all writes or none, and returns when they are durable on a majority and applied here.
+    /// Commits all writes or none, and returns when they are durable on a majority and applied here. If this node
+    /// stops or reopens, or the deadline passes, after the leader has answered, it returns before they are applied.
     /// Without writes and without an idempotency key it validates nothing and returns the snapshot's version.
     /// With a key that has an outcome already it writes nothing and returns that outcome.
     /// Waits up to two seconds for a leader that is unknown or whose log has no room.
