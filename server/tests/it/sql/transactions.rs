@@ -86,12 +86,14 @@ fn long_an_idle_block_does_not_keep_its_node_from_installing_a_checkpoint() {
     let config = deployment.test_dir.write("config.toml", "[storage]\nsegment_bytes = 8192\nlog_segments_kept = 0\n");
     deployment.arguments.extend(["--sql-listen", "127.0.0.1:0", "--config", &config].map(str::to_owned));
     let cluster = Cluster::bootstrap(deployment);
-    let leader = cluster.leader(&[1, 2, 3]);
-    let behind = leader % 3 + 1;
-    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
-    let [mut idle, mut writer] = [behind, leader].map(connect);
+    // The founder retains its log for the nodes that have just joined, so another one has to lead.
+    let behind = 1;
+    let addresses = [1, 2, 3].map(|node| cluster.with(node, sql_address));
+    let connect = |node: usize| Client::connect(&addresses[node - 1]).sign_in(&[("user", "someone")], "").unwrap();
+    let mut idle = connect(behind);
     idle.run("BEGIN; SELECT count(*) FROM notes");
     cluster.pause(behind);
+    let mut writer = connect(cluster.leader(&[2, 3]));
     // More than Raft has in flight, so the leader purges entries that it never sent.
     for _ in 0..1_000 {
         writer.run("INSERT INTO notes (text) VALUES (repeat('x', 20000))");
