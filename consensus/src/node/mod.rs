@@ -300,13 +300,13 @@ impl Node {
     /// Free on a single node. In a cluster it costs one round trip, half a second at most, and needs no leader.
     ///
     /// # Errors
-    /// `Reopened` while the node reopens, `Stopped`, `Storage`.
+    /// `Reopened` while the node reopens; `DeadlineExceeded` if its store stays behind a join; `Stopped`, `Storage`.
     pub fn members_below(&self, required: FeatureLevel) -> BoxFuture<'_, Result<Vec<u64>>> {
         Box::pin(async move { membership::members_below(&self.running()?, required).await })
     }
 
     /// Whether the local store records at least the level `required` for every other member. It asks no node, so it
-    /// misses a restart in the last seconds: before writing data, use [`Node::members_below`].
+    /// misses a restart or a join in the last seconds: before writing data, use [`Node::members_below`].
     ///
     /// # Errors
     /// As [`Node::members_below`].

@@ -17,6 +17,8 @@ use vivarium_storage::runtime::{mutant, now, sometimes};
 
 /// How long a connected member may take to respond to a probe. All members are probed concurrently.
 const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
+/// How long a check waits for the local store to apply the admission of a new member.
+const ADMISSION_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long recording a changed level may take. A failed attempt is repeated in the next round.
 const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -30,6 +32,9 @@ pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLeve
         return Ok(Vec::new());
     }
     let probed = join_all(members.iter().map(|member| probe(node, member))).await;
+    if members.iter().any(|member| !is_admitted(node, member)) {
+        node.progress.wait_for_index(node.raft_status.load().committed_index, now() + ADMISSION_TIME_MAX).await?;
+    }
     let (_, recorded) = read_levels(node, &members).await?;
     let level = |(probed, recorded): (Option<FeatureLevel>, FeatureLevel)| match probed {
         Some(level) => level,
@@ -51,7 +56,8 @@ pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLeve
 /// # Errors
 /// Storage errors.
 pub(crate) fn all_members_run(node: &Arc<RunningNode>, required: FeatureLevel) -> Result<bool> {
-    let others = members(node).into_iter().filter(|member| member.node != node.identity.node);
+    let others =
+        members(node).into_iter().filter(|member| member.node != node.identity.node && is_admitted(node, member));
     let keys: Vec<_> = others.map(|member| FeatureLevel::key(member.node)).collect();
     let snapshot = node.store.snapshot();
     for row in snapshot.get_many(Space::Meta, &keys, snapshot.version())? {
@@ -100,6 +106,11 @@ impl FeatureLevelNegotiator {
 
 fn is_alone(node: &RunningNode, members: &[Member]) -> bool {
     members.iter().all(|member| member.node == node.identity.node)
+}
+
+/// False for a member that Raft knows before the local store has applied its admission, which records its level.
+fn is_admitted(node: &RunningNode, member: &Member) -> bool {
+    member.node == node.identity.node || member.address.is_some()
 }
 
 /// The level that a member runs now; `None` if it is unreachable.
