@@ -431,6 +431,13 @@ fn a_repeated_batch_may_purge_its_own_entries() {
 }
 
 #[test]
+#[cfg(all(not(madsim), debug_assertions))]
+fn the_planted_bug_is_detected() {
+    let test = "wal::tests::a_repeated_batch_may_purge_its_own_entries";
+    crate::runtime::mutation_testing::assert_killed("repeated-batch-applied-twice", test);
+}
+
+#[test]
 fn a_seal_that_never_reached_the_disk_is_replaced_by_what_comes_next() {
     // In the second case, the next batch no longer fits into the segment.
     for blocks in [1, 5] {

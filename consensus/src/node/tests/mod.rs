@@ -288,13 +288,20 @@ async fn a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_
     let progress = node.running().unwrap().progress.clone();
     progress.begin_reopening();
     progress.wake_driver();
-    let nested = node.begin(Consistency::Strong, runtime::now() + Duration::from_secs(60)).await;
+    let nested = node.begin(Consistency::Strong, runtime::now() + Duration::from_secs(10)).await;
     assert!(matches!(nested, Err(Error::Unavailable { .. })));
     assert!(node.is_reopening());
     drop(outer);
     node.handle.lifecycle.wait_running().await.unwrap();
     assert_eq!(read(&node, "a").await.as_deref(), Some(&b"1"[..]));
     node.close().await.unwrap();
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_is_detected() {
+    let test = "node::tests::a_caller_that_holds_a_transaction_does_not_wait_for_the_reopening_that_it_blocks";
+    vivarium_storage::runtime::mutation_testing::assert_killed("callers-wait-for-blocked-reopening", test);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
