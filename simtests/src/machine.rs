@@ -489,7 +489,7 @@ impl Machine {
     ///
     /// # Errors
     /// A resource exceeds its limit, or the node does not respond.
-    pub async fn check_resources(&self, handle: &NodeHandle) -> Result<(), Violation> {
+    pub async fn check_resources(&self, handle: &NodeHandle, peers: usize) -> Result<(), Violation> {
         let snapshots = handle.snapshots().await;
         let snapshots = snapshots.ok_or_else(|| Violation::new("liveness", "hangs", "snapshots are not counted"))?;
         let snapshots = snapshots.map_err(|error| Violation::new("recovery", "unreadable", error))?;
@@ -501,7 +501,7 @@ impl Machine {
         let (files, nameless_files, handles) = self.drive.map_or((0, 0, 0), Drive::open_files);
         let resources = ResourceCount { tasks, files, nameless_files, handles, snapshots, queues };
         trace::event(&self.name(), &format!("at rest: {resources:?}"), &[]);
-        muted_checkers::unless_muted(resources::check(&self.name(), &resources)).map(|_| ())
+        muted_checkers::unless_muted(resources::check(&self.name(), peers, &resources)).map(|_| ())
     }
 
     /// Checks that every change below the folder was recorded, and that all are of kinds that the model supports.

@@ -273,7 +273,7 @@ impl SingleNode {
 
     /// Compares the recording with the kernel, then audits after a last power failure and after a clean shutdown.
     async fn final_checks(&mut self, handle: NodeHandle) -> Result<(), Violation> {
-        self.machine.check_resources(&handle).await?;
+        self.machine.check_resources(&handle, 0).await?;
         self.machine.compare_record()?;
         drop(handle);
         let policy = self.machine.draw_policy();

@@ -6,8 +6,11 @@
 use super::Violation;
 use vivarium_consensus::QueueDepths;
 
-/// Tasks of an idle node, including the harness's own: 7 to 18 were measured, with up to five nodes.
-const TASKS_MAX: usize = 40;
+/// Tasks of an idle node apart from its connections: 19 with the harness's own, 3 for each further database, and 30 with
+/// all that a run can draw.
+const TASKS_MAX: usize = 34;
+/// One task for the connection to a peer, and one for the connection from it.
+const TASKS_PER_PEER: usize = 2;
 /// Open but unlinked files, such as compacted tables that a snapshot still reads: none was measured.
 const NAMELESS_FILES_MAX: usize = 2;
 /// Handles of one file: one was measured.
@@ -36,14 +39,14 @@ pub struct ResourceCount {
     pub queues: QueueDepths,
 }
 
-/// Checks that an idle node holds no more resources than it needs.
+/// Checks that an idle node with that many peers holds no more resources than it needs.
 ///
 /// # Errors
 /// The resource that exceeds its limit.
-pub fn check(node: &str, resources: &ResourceCount) -> Result<(), Violation> {
+pub fn check(node: &str, peers: usize, resources: &ResourceCount) -> Result<(), Violation> {
     let QueueDepths { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = resources.queues;
     let limits = [
-        ("tasks", resources.tasks, TASKS_MAX),
+        ("tasks", resources.tasks, TASKS_MAX + TASKS_PER_PEER * peers),
         ("nameless-files", resources.nameless_files, NAMELESS_FILES_MAX),
         ("handles", resources.handles, HANDLES_MAX),
         ("snapshots", resources.snapshots, SNAPSHOTS_MAX),
@@ -77,9 +80,10 @@ mod tests {
             snapshots: 1,
             queues: QueueDepths::default(),
         };
-        assert_eq!(check("n1", &fine), Ok(()));
-        let class = |resources: ResourceCount| check("n1", &resources).unwrap_err().class;
-        assert_eq!(class(ResourceCount { tasks: 500, ..fine }), "tasks");
+        assert_eq!(check("n1", 2, &fine), Ok(()));
+        let class = |resources: ResourceCount| check("n1", 2, &resources).unwrap_err().class;
+        assert_eq!(class(ResourceCount { tasks: 42, ..fine }), "tasks");
+        assert_eq!(check("n1", 6, &ResourceCount { tasks: 42, ..fine }), Ok(()));
         assert_eq!(class(ResourceCount { nameless_files: 9, ..fine }), "nameless-files");
         assert_eq!(class(ResourceCount { handles: 50, ..fine }), "handles");
         assert_eq!(class(ResourceCount { snapshots: 9, ..fine }), "snapshots");

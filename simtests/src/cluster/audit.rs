@@ -46,7 +46,7 @@ impl Cluster {
         self.poll()?;
         for index in self.members.clone() {
             let Some(handle) = self.slots[index].handle().cloned() else { continue };
-            self.slots[index].machine.check_resources(&handle).await?;
+            self.slots[index].machine.check_resources(&handle, self.members.len() - 1).await?;
         }
         Ok(())
     }
