@@ -59,6 +59,12 @@ pub fn load(name: &str) -> Option<&'static Loaded> {
     }))
 }
 
+/// Whether these are the files of one of them.
+pub fn has(files: &[Source]) -> bool {
+    let is_among = |(name, _): &File| files.iter().any(|file| file.name == *name);
+    ALL.iter().any(|entry| entry.files.iter().all(is_among))
+}
+
 /// Replaces the clients of a cluster's plan by the flows of one of them.
 pub fn adopt(plan: Plan, rng: &mut Rng) -> Plan {
     let names = Vec::from_iter(ALL.iter().flat_map(|entry| std::iter::repeat_n(entry.name, entry.weight)));

@@ -55,6 +55,11 @@ pub struct PlannedFlow {
 }
 
 impl ApplicationPlan {
+    /// The schema of its migration.
+    pub fn next_schema(&self) -> Option<&Source> {
+        self.migration.as_ref().map(|migration| &migration.schema)
+    }
+
     /// The numbers of the clients that have a flow.
     pub fn clients(&self) -> BTreeSet<u64> {
         self.flows.iter().map(|flow| flow.client).collect()

@@ -213,6 +213,9 @@ pub struct Finding {
     pub message: String,
     /// The step that it happened at.
     pub step: Option<usize>,
+    /// If that is a subscription, the index of the message among its attempts.
+    #[serde(default)]
+    pub attempt: Option<usize>,
     /// Other steps that take part: the read and the overwritten write of a lost update, the write that a read missed.
     pub related: Vec<usize>,
     /// `--allow` accepts it, so it does not fail the run.
@@ -228,6 +231,38 @@ pub enum Blame {
     Input,
     /// A fault of the database or of the simulator.
     Vivarium,
+}
+
+impl Record {
+    /// When a finding at a step came about: as the step ended, as a message arrived, or with the migration.
+    pub fn moment_of(&self, finding: &Finding) -> Option<u64> {
+        let step = self.steps.get(finding.step?)?;
+        let message = finding.attempt.and_then(|nth| step.attempts.get(nth)).map(|it| it.ended_micros);
+        let migration = self.migration.as_ref().filter(|_| self.is_at_migration(finding));
+        let migrated = migration.map(|it| it.ended_micros.unwrap_or(it.begun_micros).max(step.ended_micros));
+        Some(message.or(migrated).unwrap_or(step.ended_micros))
+    }
+
+    /// True for a finding of `migration` whose step succeeded: it is wrong only by the next schema.
+    pub fn is_at_migration(&self, finding: &Finding) -> bool {
+        let step = finding.step.and_then(|step| self.steps.get(step));
+        finding.checker == "migration" && step.is_some_and(|step| !matches!(step.outcome, Outcome::Refused { .. }))
+    }
+}
+
+impl OperationCounts {
+    /// Counts one run of the step.
+    pub fn add(&mut self, outcome: &Outcome) {
+        match outcome {
+            Outcome::Succeeded { .. } => self.succeeded += 1,
+            Outcome::Skipped => self.skipped += 1,
+            Outcome::Refused { code, message } => {
+                let first = || Refusals { count: 0, message: message.clone() };
+                self.refusals.entry(code.clone()).or_insert_with(first).count += 1;
+            }
+            Outcome::Unknown { .. } => {}
+        }
+    }
 }
 
 impl Outcome {

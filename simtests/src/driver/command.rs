@@ -253,7 +253,7 @@ pub struct Replay {
     /// Print every event.
     #[arg(long, value_parser = ["full"])]
     pub trace: Option<String>,
-    /// Write all calls and their responses to this file, for `check`.
+    /// Write all calls and their responses to this file, for `check`. Not for an application.
     #[arg(long)]
     pub history: Option<PathBuf>,
 }

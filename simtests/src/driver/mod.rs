@@ -32,6 +32,7 @@ If you did, RUSTFLAGS is set, which overrides the flags of that alias. Unset it,
 
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
+    application::remove_old_junit();
     let arguments = Arguments::read();
     if !cfg!(madsim) {
         print_info(WRONG_BUILD);

@@ -2,7 +2,8 @@
 
 use super::command::Minimise;
 use super::process::{self, Outputs};
-use super::{campaign, print_failure, print_info};
+use super::{campaign, print_failure, print_info, program};
+use crate::application::built_in;
 use crate::check::Violation;
 use crate::minimise::{self, Size, Trial};
 use crate::plan::Plan;
@@ -29,15 +30,19 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     let Found { small, runs, .. } = shrink(&plan, &report, violation, limits, &mut |_, _| {});
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
     fs::write(&output, small.print()).map_err(|error| format!("{}: {error}", output.display()))?;
+    let is_of_user = plan.application.as_ref().is_some_and(|application| !built_in::has(&application.files));
+    let trace = if is_of_user { "" } else { " --trace full" };
     print_info(&format!("{} ({}): {runs} runs", violation.checker, violation.class));
     print_info(&format!("  before  {}", Size::of(&plan)));
     print_info(&format!("  after   {}", Size::of(&small)));
     print_info(&format!("  kept    {}", output.display()));
-    print_info(&format!("  repeat  vivarium-sim replay {} --trace full", output.display()));
-    print_info(&format!("  draw    vivarium-sim report {} -o report.html", output.display()));
-    print_info("To keep it as a regression test, before the fix:");
-    print_info(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
-    print_info("  and start the file with a comment that says what it guards");
+    print_info(&format!("  repeat  {} replay {}{trace}", program(), output.display()));
+    print_info(&format!("  draw    {} report {} -o report.html", program(), output.display()));
+    if !is_of_user {
+        print_info("To keep it as a regression test, before the fix:");
+        print_info(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
+        print_info("  and start the file with a comment that says what it guards");
+    }
     if arguments.print {
         print_info(&small.print());
     }

@@ -24,7 +24,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         let named = at_failure.flat_map(|finding| finding.step.iter().chain(&finding.related));
         let involved: BTreeSet<usize> =
             named.filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
-        let until = verdict.step.and_then(|step| record.steps.get(step)).map_or(u64::MAX, |step| step.ended_micros);
+        let until = record.moment_of(verdict).unwrap_or(u64::MAX);
         let earlier = record.steps.iter().filter(|step| step.begun_micros <= until);
         let earlier: BTreeSet<usize> = earlier.map(|step| step.flow).collect();
         // A migration fails at no step, and mostly on any data.

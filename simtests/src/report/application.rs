@@ -82,7 +82,7 @@ impl PageData {
         if let (Verdict::Fail { violation }, Some(shown)) = (verdict, &mut self.violation) {
             let finding = story::finding_of(violation, record);
             let step = finding.and_then(|finding| finding.step);
-            let ended = step.and_then(|step| record.steps.get(step)).map(|step| step.ended_micros);
+            let ended = finding.and_then(|finding| record.moment_of(finding));
             let refused = record.migration.as_ref().filter(|_| violation.checker == "migration");
             let broken = story::verdict_of(violation, record).map(|verdict| verdict.micros);
             shown.at = broken.or(ended).or(refused.and_then(|migration| migration.ended_micros)).unwrap_or(shown.at);

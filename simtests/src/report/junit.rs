@@ -44,6 +44,11 @@ pub fn junit(cases: &[Case], took: Duration) -> String {
     )
 }
 
+/// Whether [`junit`] wrote this text.
+pub fn is_junit(text: &str) -> bool {
+    text.starts_with("<?xml") && text.contains(r#"<testsuite name="vivarium sim" "#)
+}
+
 fn case(case: &Case) -> String {
     let element = |name: &str, text: &str| {
         let lines: Vec<String> = text.lines().map(escaped).collect();

@@ -10,7 +10,7 @@ mod page_data;
 mod story;
 
 pub use describe::{count, fault_kind};
-pub use junit::{Case, CaseEnd, junit};
+pub use junit::{Case, CaseEnd, is_junit, junit};
 pub use page::page;
 pub use page_data::PageData;
 pub use story::{Story, printable};

@@ -68,19 +68,17 @@ impl Story {
     /// Tells why a run ended with this violation.
     pub fn new(violation: &Violation, record: &Record, faults: &[FaultSpan]) -> Story {
         let finding = finding_of(violation, record);
-        let failed_step = finding.and_then(|finding| record.steps.get(finding.step?));
         let stepless = verdict_of(violation, record).and_then(|verdict| stepless_line(verdict, &violation.class));
-        let until = failed_step.map(|step| step.ended_micros).or(stepless.as_ref().map(|line| line.micros));
-        // A step may fail by what it wrote before the migration.
-        let migrated_until = until.filter(|_| violation.checker != "migration").unwrap_or(u64::MAX);
-        let until = until.unwrap_or(u64::MAX);
+        let until = finding.and_then(|finding| record.moment_of(finding));
+        let until = until.or(stepless.as_ref().map(|line| line.micros)).unwrap_or(u64::MAX);
         let (steps, omitted) = choose_steps(record, finding, until);
         let mut lines: Vec<Line> = steps.iter().flat_map(|step| step_lines(record, *step)).collect();
+        lines.extend(finding.and_then(|finding| message_line(record, finding)));
         let is_explained = annotate(&mut lines, record, finding);
         let faults: Vec<&FaultSpan> = faults.iter().filter(|fault| fault.from <= until).collect();
         let omitted_faults = faults.len().saturating_sub(FAULTS_MAX);
         lines.extend(faults.into_iter().skip(omitted_faults).map(fault_line));
-        lines.extend(migration_line(record).filter(|line| line.micros <= migrated_until));
+        lines.extend(migration_line(record, finding).filter(|line| line.micros <= until));
         lines.extend(stepless);
         lines.sort_by_key(|line| line.micros);
         let verdict = verdict_of(violation, record).filter(|_| !is_explained);
@@ -210,6 +208,14 @@ fn step_lines(record: &Record, index: usize) -> Vec<Line> {
     step.attempts.iter().enumerate().filter(is_told).map(line).collect()
 }
 
+/// The line of the message of a subscription that a finding is about.
+fn message_line(record: &Record, finding: &Finding) -> Option<Line> {
+    let (step, nth) = (finding.step?, finding.attempt?);
+    let micros = record.steps.get(step)?.attempts.get(nth)?.ended_micros;
+    let words = format!("message {}", nth + 1);
+    Some(Line { micros, words, attempt: Some((step, nth)), ..step_lines(record, step).pop()? })
+}
+
 fn note(step: &StepRecord, nth: usize) -> String {
     let attempt = &step.attempts[nth];
     let is_repeat = step.attempts[..nth].iter().any(|earlier| earlier.committed.is_some());
@@ -228,7 +234,10 @@ fn note(step: &StepRecord, nth: usize) -> String {
 
 /// Writes each finding at its step. Returns true if another finding is at the step of the verdict.
 fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>) -> bool {
-    let others = || record.findings.iter().filter(|one| Some(*one) != verdict && one.checker != "invariant");
+    let verdict = verdict.filter(|verdict| !record.is_at_migration(verdict));
+    // The story has a line only for the message of its verdict.
+    let at_steps = || record.findings.iter().filter(|one| !record.is_at_migration(one) && one.attempt.is_none());
+    let others = || at_steps().filter(|one| Some(*one) != verdict && one.checker != "invariant");
     let is_explained =
         verdict.is_some_and(|verdict| others().any(|one| one.step.is_some() && one.step == verdict.step));
     for finding in others().chain(verdict.filter(|_| !is_explained)) {
@@ -277,14 +286,17 @@ fn fault_line(fault: &FaultSpan) -> Line {
     }
 }
 
-fn migration_line(record: &Record) -> Option<Line> {
+fn migration_line(record: &Record, verdict: Option<&Finding>) -> Option<Line> {
     let migration = record.migration.as_ref()?;
     let (note, finding) = match (&migration.refusal, migration.ended_micros) {
         (Some(_), _) => (String::new(), "refused".to_owned()),
         (None, None) => (String::new(), "never finished".to_owned()),
         (None, Some(ended)) => {
             let took = ended.saturating_sub(migration.begun_micros).cast_signed();
-            (format!("applied within {}", describe::time(took.max(1))), String::new())
+            let broken =
+                verdict.filter(|it| it.checker == "migration" && (it.step.is_none() || record.is_at_migration(it)));
+            let finding = broken.map(|it| cut(&format!("breaks {}", it.subject))).unwrap_or_default();
+            (format!("applied within {}", describe::time(took.max(1))), finding)
         }
     };
     let (who, what) = ("admin".to_owned(), "migration".to_owned());

@@ -40,6 +40,7 @@ fn finding(checker: &str, subject: &str, message: &str, step: usize) -> Finding 
         location: "w.graphql:3".into(),
         message: message.into(),
         step: Some(step),
+        attempt: None,
         related: Vec::new(),
         is_allowed: false,
     }

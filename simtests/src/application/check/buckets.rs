@@ -1,5 +1,6 @@
 //! The past of queries that read a bucket. Buckets keep no history, so the replay answers these queries as it goes.
 
+use super::entries::READS;
 use super::invariant;
 use super::past::{Answer, Commit};
 use crate::application::file::Operation;
@@ -9,9 +10,6 @@ use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use vivarium_schema::{Database, Request, Session};
-
-/// The root fields that read a bucket.
-const FIELDS: [&str; 2] = ["kv", "kvs"];
 
 /// What the checkers will ask, and the answers so far.
 #[derive(Default)]
@@ -85,7 +83,7 @@ impl Question {
 }
 
 pub(super) fn reads_bucket(operation: &Operation) -> bool {
-    operation.selected.iter().any(|root| FIELDS.contains(&root.field.as_str()))
+    operation.selected.iter().any(|root| READS.contains(&root.field.as_str()))
 }
 
 /// Equal for equal questions.

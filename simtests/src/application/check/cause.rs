@@ -1,10 +1,14 @@
 //! Finds the commit that changed an invariant's verdict between two steps: an expiry, or the migration.
 
 use super::past::{Answer, Past, epoch};
-use crate::application::record::Cause;
+use crate::application::record::{Cause, MigrationRecord};
 use crate::application::run::Log;
 use crate::check::Violation;
+use std::collections::BTreeMap;
 use vivarium_schema::{Request, Session};
+
+/// The most by which a clock of the profile `application` is off.
+const CLOCK_ERROR_MICROS: u64 = 1_000_000;
 
 /// The first version after `before`, up to `after`, of whose answer `has_changed` is true. It is true at `after`.
 pub(super) async fn first_version(
@@ -30,15 +34,25 @@ pub(super) async fn of(
     version: u64,
     (earliest, latest): (u64, u64),
 ) -> Result<(Cause, u64), Violation> {
-    let mut expired = Vec::new();
-    for collection in log.workload.catalog.collections.iter().filter(|collection| collection.ttl.is_some()) {
-        if !past.written(collection, version).await?.is_empty() {
-            expired.push(collection.name.clone());
+    let (expiring, mut expired) = (log.workload.expiring(log.plan.next_schema()), BTreeMap::new());
+    for (collection, _) in &expiring {
+        for id in past.written(collection, version).await? {
+            // A migration rewrites records, and an expiry deletes them.
+            if past.stored(collection, id, version).await?.is_none() {
+                expired.insert(collection.id, collection.name.clone());
+            }
         }
     }
     let micros = version.saturating_sub(epoch()).min(latest).max(earliest);
-    Ok(match log.migration.as_ref().filter(|migration| expired.is_empty() && migration.begun_micros <= latest) {
-        Some(migration) => (Cause::Migration, micros.max(migration.begun_micros)),
-        None => (Cause::Expiry(expired), micros),
+    let is_cause = |migration: &&MigrationRecord| {
+        let is_over = migration.ended_micros.is_some_and(|ended| ended + CLOCK_ERROR_MICROS < micros);
+        expired.is_empty() && migration.begun_micros <= latest && (expiring.is_empty() || !is_over)
+    };
+    Ok(match log.migration.as_ref().filter(is_cause) {
+        Some(migration) => {
+            let ended = migration.ended_micros.unwrap_or(u64::MAX);
+            (Cause::Migration, micros.min(ended).max(earliest).max(migration.begun_micros))
+        }
+        None => (Cause::Expiry(expired.into_values().collect()), micros),
     })
 }

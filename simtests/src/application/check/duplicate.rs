@@ -22,8 +22,8 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
             continue;
         };
         sometimes("a step of an application commits twice");
-        // Buckets have no past. Of their writes, only an increment is not safe to repeat.
-        let increments = log.declared(step).operation.selected.iter().any(|root| root.field == "incrementKv");
+        // Of the writes to a bucket, only an increment is not safe to repeat.
+        let increments = past.entries.increments.contains(&commit.version);
         let in_bucket = increments.then(|| "incremented an entry again".to_owned());
         if let Some(change) = change(past, log, (first, commit.version)).await?.or(in_bucket) {
             let message = format!("it committed twice, and the second commit {change}");

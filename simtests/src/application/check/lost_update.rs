@@ -17,7 +17,9 @@ const REPLACING: [&str; 3] = ["data", "update", "value"];
 /// An exported value, which can be read again at any version.
 struct Source<'a> {
     past: &'a Past<'a>,
-    read: &'a LoggedStep,
+    log: &'a Log,
+    /// The step that exported it.
+    read: usize,
     export: &'a Export,
 }
 
@@ -34,8 +36,8 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
                 continue;
             }
             let export = &log.declared(read).operation.exports[at.export];
-            let source = Source { past, read: &log.steps[read], export };
-            let Some(before) = source.overwritten(log, commit, step).await? else { continue };
+            let source = Source { past, log, read, export };
+            let Some(before) = source.overwritten(commit, step).await? else { continue };
             let message = format!("{} was {before} by then", export.path.join("."));
             let related = [read].into_iter().chain(source.writer(commit.version, &before).await?).collect();
             findings.push(Finding { related, ..log.finding("lost-update", step, message) });
@@ -47,10 +49,11 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
 
 impl Source<'_> {
     /// The value that `commit` replaced, if its flow did not know of it.
-    async fn overwritten(&self, log: &Log, commit: &Commit, step: usize) -> Result<Option<Value>, Violation> {
-        let Some(read_version) = self.read.record.outcome.version() else { return Ok(None) };
+    async fn overwritten(&self, commit: &Commit, step: usize) -> Result<Option<Value>, Violation> {
+        let (log, read) = (self.log, &self.log.steps[self.read].record);
+        let Some(read_version) = read.outcome.version() else { return Ok(None) };
         // The flow knows what it read, and what it wrote itself since.
-        let own = self.past.step_commits().filter(|(_, step)| log.steps[*step].record.flow == self.read.record.flow);
+        let own = self.past.step_commits().filter(|(_, step)| log.steps[*step].record.flow == read.flow);
         let own = own.map(|(own, _)| own.version).filter(|version| *version < commit.version);
         let known_version = own.fold(read_version, u64::max);
         if !self.past.commits.iter().any(|other| known_version < other.version && other.version < commit.version) {
@@ -80,8 +83,7 @@ impl Source<'_> {
     }
 
     async fn at(&self, version: u64) -> Result<Option<Value>, Violation> {
-        let Some(call) = self.read.calls.first() else { return Ok(None) };
-        Ok(match self.past.answer(version, &call.request, &self.read.session).await? {
+        Ok(match self.past.step_answer(self.log, self.read, version).await? {
             Answer::Data(data) => Some(self.export.read(&data)),
             Answer::Refused { .. } | Answer::Unknown => None,
         })

@@ -9,7 +9,7 @@ use crate::check::Violation;
 use std::collections::BTreeSet;
 use vivarium_schema::catalog::{Check, Collection, Field, FieldKind};
 use vivarium_schema::filter::CompiledCheck;
-use vivarium_schema::{Catalog, Request, Session, sdl};
+use vivarium_schema::{Catalog, Request, Session};
 use vivarium_storage::Document;
 
 /// The errors of a request that does not fit the schema.
@@ -54,8 +54,9 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
 /// meets only the records that exist at its moment.
 async fn refused_writes(past: &Past<'_>, log: &Log, before: u64) -> Result<Vec<Finding>, Violation> {
     let catalog = &*log.workload.catalog;
-    let text = log.plan.migration.as_ref().and_then(|migration| log.workload.migration(&migration.schema).ok());
-    let Some(next) = text.and_then(|text| sdl::declare(&text, Some(catalog)).ok()) else { return Ok(Vec::new()) };
+    let Some(next) = log.plan.next_schema().and_then(|next| log.workload.next_catalog(next)) else {
+        return Ok(Vec::new());
+    };
     let commits: Vec<(u64, usize)> = past.step_commits().map(|(commit, step)| (commit.version, step)).collect();
     let (mut findings, mut found) = (Vec::new(), BTreeSet::new());
     for collection in &catalog.collections {

@@ -6,6 +6,7 @@ mod buckets;
 mod cause;
 mod coverage;
 mod duplicate;
+mod entries;
 mod invariant;
 mod lost_update;
 mod migration;

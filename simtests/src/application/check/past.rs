@@ -1,6 +1,7 @@
 //! The past of a run: which requests committed, in which order, and what a query answered at any version.
 
-use super::buckets::BucketReads;
+use super::buckets::{BucketReads, reads_bucket};
+use super::entries::Entries;
 use crate::application::record::Outcome;
 use crate::application::run::{Log, data_of, outcome_of};
 use crate::check::Violation;
@@ -31,6 +32,7 @@ pub(super) struct Past<'d> {
     /// The newest version that is checked.
     pub(super) last_version: u64,
     pub(super) buckets: BucketReads,
+    pub(super) entries: Entries,
 }
 
 /// A request that committed.
@@ -85,7 +87,8 @@ impl<'d> Past<'d> {
             }
         }
         commits.sort_by_key(|commit| commit.version);
-        Ok(Past { database, commits, last_version, buckets: BucketReads::default() })
+        let entries = Entries::new(log, &commits);
+        Ok(Past { database, commits, last_version, buckets: BucketReads::default(), entries })
     }
 
     /// The commits of steps, each with its step.
@@ -110,6 +113,18 @@ impl<'d> Past<'d> {
                 return Err(unreadable(format!("{} at version {version}: {body}", request.query)));
             }
             sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// What the query of a step answers at a version, to see what a commit changed for it. See [`Entries`].
+    pub(super) async fn step_answer(&self, log: &Log, step: usize, version: u64) -> Result<Answer, Violation> {
+        let (logged, operation) = (&log.steps[step], &log.declared(step).operation);
+        let Some(call) = logged.calls.first() else { return Ok(Answer::Unknown) };
+        match self.answer(version, &call.request, &logged.session).await? {
+            Answer::Unknown if reads_bucket(operation) => {
+                self.entries.answer(self, version, (operation, &call.request, &logged.session)).await
+            }
+            answer => Ok(answer),
         }
     }
 

@@ -67,6 +67,7 @@ pub(super) async fn check(past: &mut Past<'_>, log: &Log, dir: &Path) -> Result<
         location: step.map_or(log.workload.sources[0].name.clone(), |step| location(&log.declared(step).operation)),
         message,
         step,
+        attempt: None,
         related: Vec::new(),
         is_allowed: false,
     }))

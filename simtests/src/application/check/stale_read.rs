@@ -18,8 +18,8 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
             let Some(written) = write.record.outcome.version().filter(|written| is_own && *written > version) else {
                 continue;
             };
-            let after = past.answer(written, &call.request, &read.session).await?;
-            let before = past.answer(written - 1, &call.request, &read.session).await?;
+            let after = past.step_answer(log, index, written).await?;
+            let before = past.step_answer(log, index, written - 1).await?;
             if after != before && after != Answer::Data(call.data.clone()) {
                 let message =
                     format!("it misses its client's {}: {} is not {after}", write.record.operation, call.data);

@@ -29,6 +29,7 @@ pub(crate) struct Selected {
     pub(crate) is_list: bool,
     /// The size of its page, if it has one.
     page: Option<(usize, Position)>,
+    pub(crate) arguments: Vec<Argument>,
     pub(crate) below: Vec<Selected>,
 }
 
@@ -196,7 +197,8 @@ impl<'a> Selector<'a> {
         let api = self.api;
         let Ok(definition) = api.type_field(owner, &field.name) else { unreachable!("a valid field is defined") };
         let (key, of) = (field.response_name().as_str(), definition.ty.inner_named_type().as_str());
-        self.arguments.extend(Argument::all(&field.name, &field.arguments, &definition.arguments));
+        let arguments = Argument::all(&field.name, &field.arguments, &definition.arguments);
+        self.arguments.extend(arguments.iter().cloned());
         let at = into.iter().position(|each| each.key == key).unwrap_or(into.len());
         if at == into.len() {
             into.push(Selected {
@@ -206,6 +208,7 @@ impl<'a> Selector<'a> {
                 of: of.to_owned(),
                 is_list: definition.ty.is_list(),
                 page: self.page(field, definition).map(|size| (size, source.position(range(field.location()).start))),
+                arguments,
                 below: Vec::new(),
             });
         }

@@ -33,6 +33,7 @@ use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_schema::Catalog;
+use vivarium_schema::catalog::Collection;
 
 /// The most bytes of all files together. A saved plan embeds them.
 pub const BYTES_MAX: usize = 1 << 20;
@@ -109,6 +110,18 @@ impl Application {
         }
         definitions.catalog(Some(&self.catalog))?;
         Ok(definitions.schema.text)
+    }
+
+    /// The catalog after a migration, if that is valid.
+    pub fn next_catalog(&self, next: &Source) -> Option<Catalog> {
+        Definitions::parse(std::slice::from_ref(next)).ok()?.catalog(Some(&self.catalog)).ok()
+    }
+
+    /// The collections with a `@ttl`, before a migration and after it, each with its lifetime in microseconds.
+    pub fn expiring(&self, next: Option<&Source>) -> Vec<(Collection, u64)> {
+        let next = next.and_then(|next| self.next_catalog(next));
+        let all = self.catalog.collections.iter().chain(next.iter().flat_map(|next| &next.collections));
+        all.filter_map(|each| each.ttl.as_ref().map(|ttl| (each.clone(), ttl.after_micros.unsigned_abs()))).collect()
     }
 
     /// The steps of all flows.

@@ -120,6 +120,37 @@ impl Operation {
         };
         Ok((operation, cutter.used))
     }
+
+    /// The text of a query whose root fields with these names are skipped. Its variables and fragments stay in use.
+    pub fn skipping(&self, names: &[&str]) -> String {
+        fn find(set: &[Selection], names: &[&str], found: &mut Vec<Range<usize>>) {
+            for selection in set {
+                match selection {
+                    Selection::Field(field) if names.contains(&field.name.as_str()) => {
+                        found.push(range(field.location()));
+                    }
+                    Selection::InlineFragment(fragment) => find(&fragment.selection_set, names, found),
+                    _ => {}
+                }
+            }
+        }
+        let (mut text, mut found) = (self.text.clone(), Vec::new());
+        let document = ast::Document::parser().parse_ast(self.text.as_str(), "query").ok();
+        for definition in document.iter().flat_map(|document| &document.definitions) {
+            match definition {
+                ast::Definition::OperationDefinition(query) => find(&query.selection_set, names, &mut found),
+                ast::Definition::FragmentDefinition(fragment) if fragment.type_condition == "Query" => {
+                    find(&fragment.selection_set, names, &mut found);
+                }
+                _ => {}
+            }
+        }
+        for field in found.into_iter().rev() {
+            text.insert_str(field.end, "\n}");
+            text.insert_str(field.start, "... @skip(if: true) { ");
+        }
+        text
+    }
 }
 
 impl Argument {

@@ -7,7 +7,7 @@ use super::subscriber::Subscriber;
 use super::{LoggedStep, Run, Sender};
 use crate::application::file::{Retry, Step, Variables};
 use crate::application::planner::flow_named;
-use crate::application::record::{Outcome, StepKind, StepRecord};
+use crate::application::record::{Finding, Outcome, StepKind, StepRecord};
 use crate::client::{self, Shared};
 use crate::client_network::{CallFate, Delivery};
 use crate::client_policy::ATTEMPTS_MAX;
@@ -131,7 +131,7 @@ impl Flow<'_> {
             let exports = operation.exports.iter().map(|export| (export.name.clone(), export.read(&body["data"])));
             record.exports = exports.collect();
             drop(log);
-            run.expect(logged, &body["data"], scope);
+            run.expect(logged, (operation.kind == OperationKind::Subscription).then_some(0), &body["data"], scope);
         }
         goes_on.then_some(())
     }
@@ -236,11 +236,11 @@ impl Flow<'_> {
 }
 
 impl Run {
-    /// Checks the `expect` of a step against an answer.
-    pub(super) fn expect(&self, step: usize, data: &Value, scope: &Variables) {
+    /// Checks the `expect` of a step against an answer, or against the message that is this attempt.
+    pub(super) fn expect(&self, step: usize, attempt: Option<usize>, data: &Value, scope: &Variables) {
         let mut log = self.log();
         if let Some(Err(message)) = log.declared(step).expect.as_ref().map(|expect| expect.check(data, scope)) {
-            let finding = log.finding("expect", step, message);
+            let finding = Finding { attempt, ..log.finding("expect", step, message) };
             log.findings.push(finding);
         }
     }

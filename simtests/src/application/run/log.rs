@@ -166,18 +166,7 @@ impl Log {
         let (name, flow) = (operation.name.clone(), flow.name.clone());
         let mut counts = OperationCounts { name, flow, location: location(operation), ..OperationCounts::default() };
         for step in self.steps.iter().filter(|step| step.place == place) {
-            match &step.record.outcome {
-                Outcome::Succeeded { .. } => counts.succeeded += 1,
-                Outcome::Skipped => counts.skipped += 1,
-                Outcome::Refused { code, message } => {
-                    let refusals = counts.refusals.entry(code.clone()).or_default();
-                    refusals.count += 1;
-                    if refusals.count == 1 {
-                        refusals.message = message.clone();
-                    }
-                }
-                Outcome::Unknown { .. } => {}
-            }
+            counts.add(&step.record.outcome);
         }
         counts
     }
@@ -195,7 +184,16 @@ impl Finding {
     /// A finding about an operation, at no step.
     pub(in crate::application) fn about(checker: &str, operation: &Operation, message: String) -> Finding {
         let (checker, subject, location) = (checker.to_owned(), operation.name.clone(), location(operation));
-        Finding { checker, subject, location, message, step: None, related: Vec::new(), is_allowed: false }
+        Finding {
+            checker,
+            subject,
+            location,
+            message,
+            step: None,
+            attempt: None,
+            related: Vec::new(),
+            is_allowed: false,
+        }
     }
 }
 

@@ -45,6 +45,7 @@ impl Run {
             location: format!("{}:1", migration.schema.name),
             message,
             step: None,
+            attempt: None,
             related: Vec::new(),
             is_allowed: false,
         });

@@ -110,8 +110,7 @@ impl Run {
     /// Lets the records of the last step expire. Otherwise the invariants would see that only in a run that a fault
     /// has prolonged, and the fault would be blamed.
     pub async fn await_expiry(&self) {
-        let ttls = self.workload.catalog.collections.iter().filter_map(|collection| collection.ttl.as_ref());
-        let lives = ttls.map(|ttl| ttl.after_micros.unsigned_abs());
+        let lives = self.workload.expiring(self.plan.next_schema()).into_iter().map(|(_, micros)| micros);
         let longest = lives.filter(|micros| *micros <= AWAITED_TTL_S_MAX * 1_000_000).max();
         let Some(life) = longest.filter(|_| !self.workload.invariants.is_empty()) else { return };
         let began = self.log().began_micros;

@@ -94,7 +94,7 @@ impl Subscriber {
         if let Some((Outcome::Succeeded { .. }, body)) = unchecked {
             let declared = self.run.log().steps[self.step].place;
             self.run.workload.flows[declared.0].steps[declared.1].operation.export(&body["data"], &mut self.scope);
-            self.run.expect(self.step, &body["data"], &self.scope);
+            self.run.expect(self.step, Some(attempt.1), &body["data"], &self.scope);
         }
     }
 }

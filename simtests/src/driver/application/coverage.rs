@@ -1,9 +1,11 @@
 //! What all seeds together exercised. A step that never succeeded, or an invariant that saw no data, proves nothing.
 
+use crate::application::AWAITED_TTL_S_MAX;
+use crate::application::file::{Application, Source};
 use crate::application::record::{InvariantRecord, OperationCounts, Record};
 use crate::report::{count, printable};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// `--allow coverage:` with this name accepts a workload that changes no data. No operation can have it.
 pub const READ_ONLY: &str = "read-only";
@@ -119,12 +121,29 @@ impl Coverage {
 
 /// Says that a step never succeeded, and why; `otherwise` is the reason if its counts have none.
 pub fn never_succeeded(step: &OperationCounts, otherwise: &str) -> String {
-    let why = match commonest_refusal(step) {
-        Some(refusal) => format!("refused {}, mostly with {refusal}", count(refused(step), "time")),
-        None if step.skipped > 0 => "its `if` was always false".to_owned(),
-        None => exhaustion(step).unwrap_or_else(|| otherwise.to_owned()),
-    };
+    let why = refusal_words(step).unwrap_or_else(|| otherwise.to_owned());
     printable(&format!("{} ({}) never succeeded: {why}", step.name, step.location))
+}
+
+/// Why a step did not succeed, if its counts tell.
+pub fn refusal_words(step: &OperationCounts) -> Option<String> {
+    match commonest_refusal(step) {
+        Some(refusal) => Some(format!("refused {}, mostly with {refusal}", count(refused(step), "time"))),
+        None if step.skipped > 0 => Some("its `if` was always false".to_owned()),
+        None => exhaustion(step),
+    }
+}
+
+/// A note for each collection whose `@ttl`, before the migration or after it, outlasts a run of this length.
+pub fn lasting_records(workload: &Application, next: Option<&Source>, time_s: u64) -> BTreeSet<String> {
+    let lives = workload.expiring(next).into_iter().map(|(collection, micros)| (collection.name, micros / 1_000_000));
+    let note = |(name, seconds): (String, u64)| {
+        format!(
+            "note: the @ttl of {name} is {seconds} s, so no record with a current time expires within a run. \
+             To test its expiry, shorten it to a few seconds."
+        )
+    };
+    lives.filter(|(_, seconds)| *seconds > time_s.max(AWAITED_TTL_S_MAX)).map(note).collect()
 }
 
 fn gap(words: &str, name: &str) -> String {

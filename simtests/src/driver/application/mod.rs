@@ -4,12 +4,13 @@
 
 mod coverage;
 mod failure;
+mod migrated;
 mod options;
 mod output;
 mod replay;
 mod search;
 
-pub use options::{ApplicationOptions, Init, output_path};
+pub use options::{ApplicationOptions, Init, output_path, remove_old_junit};
 
 use super::command::{Replay, Run};
 use super::print_info;

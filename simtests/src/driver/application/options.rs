@@ -2,8 +2,10 @@
 
 use super::{Exit, Stop};
 use crate::application::file::{BYTES_MAX, Source};
+use crate::report::is_junit;
 use clap::Args;
 use serde::Deserialize;
+use std::ffi::OsString;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
@@ -80,6 +82,20 @@ pub fn output_path(text: &str) -> Result<PathBuf, String> {
             Err("this option would write to it; put the option after the files".into())
         }
         _ => Ok(path),
+    }
+}
+
+/// Removes the report of an earlier run from the place that `--junit` names, so that a command which ends without one
+/// leaves no old verdict. The arguments may be bad usage, so they are not parsed, and any other file is left alone.
+pub fn remove_old_junit() {
+    let arguments: Vec<OsString> = std::env::args_os().collect();
+    let apart = arguments.windows(2).filter(|pair| pair[0] == "--junit").map(|pair| Path::new(&pair[1]));
+    let joined = arguments.iter().filter_map(|each| each.to_str()?.strip_prefix("--junit=")).map(Path::new);
+    for path in apart.chain(joined).filter_map(|path| path.canonicalize().ok()).filter(|path| path.is_file()) {
+        if std::fs::read_to_string(&path).is_ok_and(|text| is_junit(&text)) {
+            // Writing the new report says why the place cannot be changed.
+            let _ = std::fs::remove_file(&path).or_else(|_| std::fs::write(&path, ""));
+        }
     }
 }
 

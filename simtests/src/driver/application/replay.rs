@@ -2,15 +2,18 @@
 
 use super::coverage;
 use super::failure;
+use super::migrated::{self, Migrated};
 use super::options;
 use super::output::Output;
 use super::{Exit, Stop};
-use crate::application::Application;
 use crate::application::file::Source;
+use crate::application::{Application, ApplicationPlan, Loaded};
+use crate::driver::campaign::REPLAY_LIMIT;
 use crate::driver::command::Replay;
 use crate::driver::html_report;
 use crate::driver::process::Outputs;
 use crate::plan::Plan;
+use crate::report::printable;
 use crate::verdict::Verdict;
 use std::path::Path;
 
@@ -24,8 +27,12 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
         }
         None => arguments.source.plan().map_err(Stop::usage)?,
     };
-    let plan = corrected(plan, arguments)?;
-    let outputs = Outputs { trace: arguments.trace.is_some(), history: arguments.history.clone(), timeline: None };
+    if arguments.history.is_some() {
+        let instead = "`--trace full` prints the steps of an application, and `report` draws them";
+        return Err(Stop::usage(format!("--history records only Vivarium's own workloads: {instead}")));
+    }
+    let (plan, loaded) = corrected(plan, arguments, output)?;
+    let outputs = Outputs { trace: arguments.trace.is_some(), history: None, timeline: None };
     let (report, page_data) = html_report::record(&plan, "", outputs);
     let contents = failure::contents(&plan);
     if report.verdict == Verdict::Pass {
@@ -38,6 +45,17 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
                 coverage::never_succeeded(step, "its flow ended before it, or no answer came")
             ));
         }
+        let next = plan.application.as_ref().and_then(ApplicationPlan::next_schema);
+        coverage::lasting_records(loaded.workload(), next, plan.time_s).iter().for_each(|note| output.say(note));
+        let mut migrated = Migrated::default();
+        report.application.iter().for_each(|record| migrated.add(plan.seed, record));
+        let allow = plan.application.as_ref().map(|it| it.allow.as_slice()).unwrap_or_default();
+        let judgement = migrated.judge(allow, &mut |_| migrated::without_migration(plan.clone(), REPLAY_LIMIT));
+        judgement.notes.iter().for_each(|note| output.say(&format!("note: {note}")));
+        if !judgement.failures.is_empty() {
+            judgement.failures.iter().for_each(|step| output.say(&format!("FAIL {step}")));
+            return Ok(Exit::Found);
+        }
         output.say(&format!("PASS with {contents}, trace {}. That is one schedule: `run` tries others.", report.trace));
         return Ok(Exit::Held);
     }
@@ -49,7 +67,7 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
     Ok(failure::exit(&violation))
 }
 
-fn corrected(mut plan: Plan, arguments: &Replay) -> Result<Plan, Stop> {
+fn corrected(mut plan: Plan, arguments: &Replay, output: &Output) -> Result<(Plan, Loaded), Stop> {
     let Some(planned) = &mut plan.application else {
         return Err(Stop::usage("this plan is not of an application, so it takes no files"));
     };
@@ -57,25 +75,32 @@ fn corrected(mut plan: Plan, arguments: &Replay) -> Result<Plan, Stop> {
         let migration = planned.migration.as_mut().ok_or_else(|| Stop::usage("this plan has no migration"))?;
         migration.schema = options::read(path)?;
     }
-    let application = Application {
-        files: replaced(&planned.files, options::read_defining(&arguments.files)?),
-        migration: planned.migration.as_ref().map(|migration| migration.schema.clone()),
-        nodes: None,
-        allow: Vec::new(),
-    };
-    application.load().and_then(|loaded| loaded.replace_files(plan)).map_err(Stop::usage)
+    let (files, note) = replaced(&planned.files, options::read_defining(&arguments.files)?);
+    note.iter().for_each(|note| output.say(&printable(note)));
+    let application = Application { files, migration: planned.next_schema().cloned(), nodes: None, allow: Vec::new() };
+    let loaded = application.load().map_err(Stop::usage)?;
+    Ok((loaded.replace_files(plan).map_err(Stop::usage)?, loaded))
 }
 
-/// Each given file replaces the saved one with its name, in whatever folder. If one has none, they replace all.
-fn replaced(saved: &[Source], given: Vec<Source>) -> Vec<Source> {
+/// Each given file replaces the saved one with its name, in whatever folder. If one has none, they replace all,
+/// and a note says so.
+fn replaced(saved: &[Source], given: Vec<Source>) -> (Vec<Source>, Option<String>) {
     let mut files = saved.to_vec();
     for source in &given {
         let is_same = |other: &Source| Path::new(&other.name).file_name() == Path::new(&source.name).file_name();
         let places: Vec<usize> = (0..saved.len()).filter(|place| is_same(&saved[*place])).collect();
         match places[..] {
             [place] => files[place] = source.clone(),
-            _ => return given,
+            _ => {
+                let names = saved.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
+                let note = format!(
+                    "note: the plan's files are {names}. {} does not have the name of exactly one of them, so the \
+                     given files replace them all.",
+                    source.name
+                );
+                return (given, Some(note));
+            }
         }
     }
-    files
+    (files, None)
 }

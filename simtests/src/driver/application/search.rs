@@ -1,12 +1,13 @@
 //! `run FILES`: checks the files on a calm node, runs seeds until one fails, and judges what they exercised.
 
-use super::coverage::{Coverage, READ_ONLY};
+use super::coverage::{Coverage, READ_ONLY, lasting_records};
 use super::failure::{self, Failure, Handling, Told};
+use super::migrated::{self, Migrated};
 use super::options::{ApplicationOptions, Input};
 use super::output::Output;
 use super::{Exit, Stop};
 use crate::application::record::{APPLICATION_CHECKERS, Blame};
-use crate::application::{AWAITED_TTL_S_MAX, Application, Loaded, TIME_S_MAX};
+use crate::application::{Application, Loaded, TIME_S_MAX};
 use crate::driver::command::Run;
 use crate::driver::process::{self, Outputs};
 use crate::driver::{campaign, interrupt, program};
@@ -25,6 +26,7 @@ pub(super) struct Search<'a> {
     began: Instant,
     passed: u64,
     virtual_ms: u64,
+    migrated: Migrated,
 }
 
 /// How the seeds ended.
@@ -33,12 +35,14 @@ struct Results {
     told: Vec<Told>,
     /// What was never exercised; unknown if a seed failed.
     gaps: Option<Vec<String>>,
+    /// The steps that the migration keeps from succeeding.
+    stopped: Vec<String>,
 }
 
 impl<'a> Search<'a> {
     /// A search that has not begun.
     pub fn new(run: &'a Run, options: &'a ApplicationOptions, output: &'a mut Output) -> Search<'a> {
-        Search { run, options, output, began: Instant::now(), passed: 0, virtual_ms: 0 }
+        Search { run, options, output, began: Instant::now(), passed: 0, virtual_ms: 0, migrated: Migrated::default() }
     }
 
     /// The number of seeds that have passed.
@@ -52,7 +56,7 @@ impl<'a> Search<'a> {
         let Input { files, migrate } = self.options.input()?;
         let (has_migration, file_count) = (migrate.is_some(), files.len());
         let allow = self.options.allow.iter().filter(|allowed| !allowed.starts_with("coverage:")).cloned().collect();
-        let application = Application { files, migration: migrate, nodes: self.options.nodes, allow };
+        let application = Application { files, migration: migrate.clone(), nodes: self.options.nodes, allow };
         let loaded = application.load().map_err(Stop::usage)?;
         self.output.progress("running @setup and the invariants on a calm node");
         let plan = loaded.calm_plan();
@@ -63,11 +67,17 @@ impl<'a> Search<'a> {
             let excused = self.excused(&coverage)?;
             let is_generated = plan.application.as_ref().is_some_and(|planned| planned.files.len() > file_count);
             self.announce(&coverage, is_generated);
-            self.note_lasting_records(&loaded);
+            for note in lasting_records(loaded.workload(), migrate.as_ref(), self.run.scenario.time) {
+                self.output.say(&note);
+            }
             let failures = self.run_seeds(&loaded, &mut coverage);
-            results.gaps = failures.is_empty().then(|| self.judge(&coverage, &excused));
+            if failures.is_empty() {
+                results.stopped = self.stopped_steps(&loaded);
+                results.gaps = Some(self.judge(&coverage, &excused, &results.stopped));
+            }
             results.told = self.tell(failures)?;
-            if is_generated && results.gaps.as_ref().is_none_or(|gaps| !gaps.is_empty()) {
+            if is_generated && results.gaps.as_ref().is_none_or(|gaps| !gaps.is_empty() || !results.stopped.is_empty())
+            {
                 self.output
                     .say(&format!("generated.graphql is no file: `{} init` prints it from the schema.", program()));
             }
@@ -80,7 +90,8 @@ impl<'a> Search<'a> {
             let xml = report::junit(&cases, self.began.elapsed());
             std::fs::write(path, xml).map_err(|error| Stop::write(path, &error))?;
         }
-        let covered = if results.gaps.is_some_and(|gaps| gaps.is_empty()) { Exit::Held } else { Exit::Found };
+        let is_covered = results.gaps.is_some_and(|gaps| gaps.is_empty()) && results.stopped.is_empty();
+        let covered = if is_covered { Exit::Held } else { Exit::Found };
         let exit = results.told.iter().map(|told| failure::exit(&told.violation)).max().unwrap_or(covered);
         results.told.into_iter().find_map(|told| told.unsaved).map_or(Ok(exit), Err)
     }
@@ -124,20 +135,6 @@ impl<'a> Search<'a> {
         }));
     }
 
-    /// Names the collections whose `@ttl` outlasts a run.
-    fn note_lasting_records(&self, loaded: &Loaded) {
-        for collection in &loaded.workload().catalog.collections {
-            let seconds = collection.ttl.as_ref().map_or(0, |ttl| ttl.after_micros.unsigned_abs() / 1_000_000);
-            if seconds > self.run.scenario.time.max(AWAITED_TTL_S_MAX) {
-                self.output.say(&format!(
-                    "note: the @ttl of {} is {seconds} s, so no record with a current time expires within a run. \
-                     To test its expiry, shorten it to a few seconds.",
-                    collection.name
-                ));
-            }
-        }
-    }
-
     /// Returns the lowest seed that failed; with `--keep-going`, the lowest of each checker and subject.
     fn run_seeds(&mut self, loaded: &Loaded, coverage: &mut Coverage) -> Vec<Failure> {
         let (run, began) = (self.run, self.began);
@@ -151,7 +148,10 @@ impl<'a> Search<'a> {
         process::run_all(plans, run.jobs, Duration::from_secs(run.limit_s), |plan, report| {
             self.count(&report, total);
             if report.verdict == Verdict::Pass {
-                report.application.iter().for_each(|record| coverage.add(record));
+                if let Some(record) = &report.application {
+                    coverage.add(record);
+                    self.migrated.add(plan.seed, record);
+                }
                 return true;
             }
             let violation = failure::violation(&report);
@@ -180,13 +180,25 @@ impl<'a> Search<'a> {
         ));
     }
 
+    /// The steps that the migration keeps from succeeding.
+    fn stopped_steps(&self, loaded: &Loaded) -> Vec<String> {
+        let options = self.run.scenario.options(&self.run.mutant, 0);
+        let judgement = self.migrated.judge(&self.options.allow, &mut |seed| {
+            migrated::without_migration(loaded.draw(seed, &options), Duration::from_secs(self.run.limit_s))
+        });
+        judgement.notes.iter().for_each(|note| self.output.say(&format!("note: {note}")));
+        judgement.failures
+    }
+
     /// Prints what the seeds exercised, and returns what they did not.
-    fn judge(&mut self, coverage: &Coverage, excused: &[String]) -> Vec<String> {
+    fn judge(&mut self, coverage: &Coverage, excused: &[String], stopped: &[String]) -> Vec<String> {
         let mut gaps = coverage.gaps(excused);
         gaps.extend(self.run.too_few(self.passed));
         self.output.say(&coverage.table());
-        self.output.event(&json!({ "event": "coverage", "steps": coverage.json(), "gaps": gaps }));
-        if gaps.is_empty() {
+        let all = [stopped, gaps.as_slice()].concat();
+        self.output.event(&json!({ "event": "coverage", "steps": coverage.json(), "gaps": all }));
+        stopped.iter().for_each(|step| self.output.say(&format!("FAIL {step}")));
+        if all.is_empty() {
             let (seeds, took) = (count(self.passed, "seed"), self.began.elapsed().as_secs());
             self.output.say(&format!("PASS {seeds}, {} virtual s in {took} s", self.virtual_ms / 1000));
         }
@@ -222,6 +234,9 @@ fn cases(coverage: &Coverage, results: &Results) -> Vec<Case> {
     }
     for name in APPLICATION_CHECKERS.into_iter().filter(|name| *name != "invariant") {
         cases.push(case("checker", name, &|told| told.violation.checker == name, CaseEnd::Failure));
+    }
+    if let Some(migration) = cases.iter_mut().rfind(|case| case.name == "migration" && !results.stopped.is_empty()) {
+        migration.end = CaseEnd::Failure(results.stopped.join("\n"));
     }
     cases.push(case("checker", "vivarium", &|told| failure::exit(&told.violation) == Exit::Vivarium, CaseEnd::Error));
     let end = match &results.gaps {
