@@ -97,6 +97,33 @@ sed -i s/PT5S/PT15M/ hold.graphql
 exits 0 run hold.graphql "${calm[@]}" --allow coverage:read-only
 says '^note: the @ttl of Hold is 900 s'
 
+# With a @ttl there is no replay, and the checkers still see buckets.
+head -n 1 hold.graphql > ttl.graphql
+cat > kv.graphql << 'END'
+mutation Fill @setup { putKv(bucket: "b", key: "k", value: 0) { existed } }
+query Get @step(flow: "n") { kv(bucket: "b", key: "k") { value @export(as: "v") version @export(as: "at") } holds { totalCount } }
+mutation Put($v: JSON!, $at: CommitVersion!) @step(flow: "n") { putKv(bucket: "b", key: "k", value: $v, ifVersion: $at) { existed } }
+mutation Add { incrementKv(bucket: "b", key: "k", by: 5) { existed } }
+END
+few=(--seeds 2 --time 5s --nodes 1 --profile cluster-calm --jobs 1 --minimise-s 0)
+exits 0 run ttl.graphql kv.graphql "${few[@]}" --junit sim.xml
+exits 2 run ttl.graphql --junit sim.xml --unknown
+[ ! -e sim.xml ] || fail "an old report stayed"
+sed -i 's/, ifVersion: .at//' kv.graphql
+exits 1 run ttl.graphql kv.graphql "${few[@]}" --failures kv
+says '^FAIL lost-update:Put '
+exits 2 replay kv/*.toml --history calls
+exits 2 replay kv/*.toml wide.graphql
+says "the plan's files are ttl.graphql, kv.graphql"
+
+# A new rule refuses a step that stays valid.
+slot() { echo "type Slot @collection @access(to: [CREATE, READ], role: \"clerk\", where: { n: { lte: $1 } }) { id: ID! n: Int! }"; }
+slot 9 > open.graphql && slot 1 > shut.graphql
+echo 'mutation Take @step(as: "clerk") { createSlot(data: { n: 5 }) { commit { version } } }' > take.graphql
+exits 1 run open.graphql take.graphql --migrate shut.graphql "${few[@]}" --junit sim.xml
+says '^FAIL migration:Take .*FORBIDDEN'
+junit migration
+
 exits 0 init payment/schema.graphql
 says '^mutation '
 exits 0 run payment/schema.graphql --seeds 3 --time 5s --nodes 1 --profile cluster-calm
