@@ -29,6 +29,7 @@ pub(crate) struct Selected {
     pub(crate) is_list: bool,
     /// The size of its page, if it has one.
     page: Option<(usize, Position)>,
+    #[cfg_attr(not(madsim), expect(dead_code, reason = "only the checkers of a simulation read it"))]
     pub(crate) arguments: Vec<Argument>,
     pub(crate) below: Vec<Selected>,
 }
