@@ -49,7 +49,7 @@ pub use options::{
 pub use raft::{Follower, Role};
 #[cfg(madsim)]
 pub use raft_loop::KEEPS_ALL_VERSIONS;
-pub use raft_loop::{HISTORY, QueueDepths, VOTERS_MAX};
+pub use raft_loop::{HISTORY, LogEnd, QueueDepths, VOTERS_MAX};
 pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;
 pub use running_node::{NodeStatus, Shortfall};

@@ -6,13 +6,15 @@ use super::Node;
 use crate::log_holds::LogHolder;
 use crate::membership::LoggedCommit;
 use crate::raft::{self, Payload};
+use crate::raft_loop::LogEnd;
+use crate::rpc::{Request, Response};
 use crate::running_node::RunningNode;
 use crate::state_machine::command::{Command, Commit};
 use crate::state_machine::{Decision, FeatureLevel, idempotency};
 use crate::{Error, Result};
 use bytes::Bytes;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sometimes};
 use vivarium_storage::wal::GROUP;
 use vivarium_storage::{Error as StorageError, Snapshot, Space, Wal};
 
@@ -51,6 +53,20 @@ impl Node {
         let index = running.log_holds.get(holder).unwrap_or_else(|| running.progress.applied());
         running.log_holds.set(holder, index);
         Ok(())
+    }
+
+    /// Asks the leader where its log ends, and writes nothing. `None` if it runs a release that does not tell.
+    ///
+    /// # Errors
+    /// `Unavailable`, `DeadlineExceeded`, `Reopened`, `Stopped`.
+    pub fn log_end(&self, deadline: Instant) -> BoxFuture<'_, Result<Option<LogEnd>>> {
+        Box::pin(async move {
+            match self.running()?.leader.call_leader(&Request::LogEnd, deadline).await {
+                Ok(Response::LogEnd(end)) => Ok(Some(end)),
+                Ok(_) | Err(Error::Refused(_)) => Ok(None),
+                Err(error) => Err(error),
+            }
+        })
     }
 
     /// The next commits between `after` and `snapshot`, reduced to the writes that `keep` accepts. Moves the hold to

@@ -13,6 +13,12 @@ impl Message {
         self.0.to
     }
 
+    /// True for a leader's message with entries or the commit index.
+    #[cfg(test)]
+    pub fn is_append(&self) -> bool {
+        self.0.get_msg_type() == MessageType::MsgAppend
+    }
+
     /// True if the message depends on durable state: votes, vote requests and append acknowledgements. Heartbeat
     /// responses and rejections do not.
     pub(super) fn requires_sync(&self) -> bool {

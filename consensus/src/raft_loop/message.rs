@@ -1,6 +1,7 @@
 //! The driver's message channel. Client requests are bounded and refused on overflow. Internal notifications are
 //! bounded by the work in flight; they are never dropped and never block the log's thread.
 
+use super::log_end::LogEnd;
 use super::proposal::Proposal;
 use crate::progress::RETRY_WHEN_FULL;
 use crate::raft::{Message, SnapshotRequired};
@@ -29,6 +30,8 @@ pub(crate) enum DriverMessage {
     ReadIndex(oneshot::Sender<Result<u64>>),
     /// Ensure that no future commit gets this version or a lower one.
     CloseVersion(Version, oneshot::Sender<Result<()>>),
+    /// Report the end of the leader's log.
+    LogEnd(oneshot::Sender<Result<LogEnd>>),
     /// Transfer leadership to this voter.
     Transfer(u64, oneshot::Sender<Result<()>>),
     /// A Raft message. Its connection bounds how many are in flight.
@@ -55,6 +58,7 @@ impl DriverMessage {
             DriverMessage::Commit(_)
                 | DriverMessage::ReadIndex(_)
                 | DriverMessage::CloseVersion(..)
+                | DriverMessage::LogEnd(_)
                 | DriverMessage::Transfer(..)
         )
     }

@@ -6,6 +6,7 @@
 mod applier;
 mod divergence;
 mod leader_state;
+mod log_end;
 mod message;
 mod message_sink;
 mod proposal;
@@ -19,6 +20,7 @@ pub(crate) use applier::{Applier, ApplierConfig};
 pub use leader_state::HISTORY;
 #[cfg(madsim)]
 pub use leader_state::KEEPS_ALL_VERSIONS;
+pub use log_end::LogEnd;
 pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};
@@ -170,6 +172,11 @@ impl Driver {
                 Ok(())
             }
             DriverMessage::CloseVersion(version, reader) => self.replica(GROUP).close_version(version, reader),
+            DriverMessage::LogEnd(caller) => {
+                // The receiver may be dropped.
+                let _ = caller.send(self.replica(GROUP).log_end());
+                Ok(())
+            }
             DriverMessage::Transfer(to, caller) => self.replica(GROUP).transfer(to, caller),
             DriverMessage::Message(group, message) => self.replica(group).receive(message),
             DriverMessage::SnapshotFetched(group, required, fetched) => {

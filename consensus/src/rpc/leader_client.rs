@@ -137,7 +137,7 @@ impl LeaderClient {
         })
     }
 
-    async fn await_driver<T>(&self, answer: oneshot::Receiver<Result<T>>, deadline: Instant) -> Result<T> {
+    pub(super) async fn await_driver<T>(&self, answer: oneshot::Receiver<Result<T>>, deadline: Instant) -> Result<T> {
         match with_deadline(deadline, answer).await {
             Some(Ok(answer)) => answer,
             Some(Err(_)) => Err(self.progress.stop_error()),

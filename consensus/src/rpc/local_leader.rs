@@ -26,6 +26,11 @@ impl LeaderClient {
     pub async fn execute_locally(&self, request: &Request, deadline: Instant) -> Result<Response> {
         match request {
             Request::CloseVersion(version) => self.close_version(*version, deadline).await?,
+            Request::LogEnd => {
+                let (answer, end) = oneshot::channel();
+                self.submit(DriverMessage::LogEnd(answer))?;
+                return self.await_driver(end, deadline).await.map(Response::LogEnd);
+            }
             Request::Remove(id) => self.check_removal(*id)?,
             Request::Transfer(to) => self.transfer(*to, deadline).await?,
             Request::Commit { .. }

@@ -5,6 +5,7 @@
 use crate::conflict_check::{AccessMode, ContendedRange, ReadSet};
 use crate::disk_health::DiskState;
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
+use crate::raft_loop::LogEnd;
 use crate::state_machine::{EncodedCommit, FeatureLevel};
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
@@ -51,6 +52,8 @@ pub(crate) enum Request {
     Disk(DiskState),
     /// Report the epoch, and whether this node was removed.
     Standing(u64),
+    /// Report the end of the log and the time (leader only).
+    LogEnd,
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -87,6 +90,7 @@ pub(crate) enum Response {
     FeatureLevel(u8),
     /// Microseconds since 1970.
     Clock(u64),
+    LogEnd(LogEnd),
 }
 
 /// The wire form of an [`Error`].
@@ -125,6 +129,7 @@ enum RequestKind {
     Shards,
     Disk(DiskState),
     Standing(u64),
+    LogEnd,
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -164,6 +169,7 @@ impl Request {
             }
             Request::FeatureLevel => (RequestKind::FeatureLevel, &[]),
             Request::Disk(state) => (RequestKind::Disk(*state), &[]),
+            Request::LogEnd => (RequestKind::LogEnd, &[]),
             Request::Clock => (RequestKind::Clock, &[]),
             Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
             Request::Standing(node) => (RequestKind::Standing(*node), &[]),
@@ -196,6 +202,7 @@ impl Request {
         let request = match head.kind {
             RequestKind::FeatureLevel => Request::FeatureLevel,
             RequestKind::Disk(state) => Request::Disk(state),
+            RequestKind::LogEnd => Request::LogEnd,
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
@@ -347,6 +354,8 @@ mod tests {
         let disk = DiskState { is_log_stalled: true, is_store_stalled: false, space: crate::DiskSpace::Exhausted };
         assert_eq!(Request::Disk(disk).encode(Duration::ZERO), [1, 0, 13, 1, 0, 2]);
         assert_eq!(Request::Standing(3).encode(Duration::ZERO), [1, 0, 14, 3]);
+        assert_eq!(Request::LogEnd.encode(Duration::ZERO), [1, 0, 15]);
+        assert_eq!(Response::LogEnd(LogEnd { index: 5, term: 2, micros: 300 }).encode(), [1, 8, 5, 2, 0xAC, 2]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);
         assert_eq!(Response::Done.encode(), [1, 0]);

@@ -21,7 +21,7 @@ pub struct FrameHeader {
     pub after: u64,
     /// The last entry.
     pub end: Position,
-    /// Every commit that was acknowledged by this time is in this frame or an earlier one.
+    /// Every commit with a version up to this time is in this frame or an earlier one.
     pub through: Version,
     /// Whether the server had further entries.
     pub has_more: bool,

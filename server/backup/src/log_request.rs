@@ -1,17 +1,23 @@
 //! A continuous backup's request for the commits after its position, and the server's answer.
+//!
+//! Invariant: a frame claims no time at or after the version of a commit that is still in flight.
 
 use super::frame::{self, Frame, FrameHeader};
 use super::{BackupRefusal, snapshot};
 use serde::Deserialize;
 use std::time::Duration;
-use vivarium_consensus::{LogHolder, Node};
+use vivarium_consensus::{LogEnd, LogHolder, Node};
 use vivarium_schema::database::backup_filter;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::offload;
+use vivarium_storage::runtime::{self, offload};
 use vivarium_storage::{DatabaseId, Version};
 
 /// An estimate for reading and compressing a page, which keeps that work off the request threads.
 const READ_TIME: Duration = Duration::from_millis(10);
+/// How long a frame waits for the leader's time. Without it, the frame reaches only to its last commit.
+const LOG_END_TIME_MAX: Duration = Duration::from_secs(1);
+/// How long a database is idle before a leader of an earlier release is asked for an empty commit.
+const IDLE_MICROS_MAX: u64 = 5_000_000;
 
 /// The query string of `/admin/backup/log`.
 #[derive(Deserialize)]
@@ -41,7 +47,7 @@ impl LogRequest {
     }
 
     /// The next commits of the database `only`, or else of all; and the time up to which the backup has stored every
-    /// commit, as this request shows.
+    /// acknowledged commit, as this request shows.
     ///
     /// # Errors
     /// [`BackupRefusal`].
@@ -50,6 +56,10 @@ impl LogRequest {
             return Err(BackupRefusal::OtherSource);
         }
         let asked_at = Version(node.runtime().now_micros());
+        let log_end = log_end(node, asked_at).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "a frame of a continuous backup reaches only to its last commit");
+            None
+        });
         let (snapshot, node) = (snapshot(node).await?, node.clone());
         let after = Position { index: self.index, term: self.term, version: Version(self.version) };
         let holder = LogHolder { database: only, id: self.holder };
@@ -59,12 +69,69 @@ impl LogRequest {
                 let page = node.read_log(&snapshot, holder, after, backup_filter(only)).await?.inspect_err(|gap| {
                     tracing::warn!(index = after.index, %gap, "a continuous backup has a gap");
                 })?;
-                let through = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
+                let acknowledged = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
+                let through = log_end.map_or(page.end.version, |end| end.complete_through(page.end)).min(acknowledged);
                 let header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
-                let covered = page.commits.first().map_or(through, |missing| missing.version()).min(asked_at);
+                let covered = page.commits.first().map_or(acknowledged, |missing| missing.version()).min(asked_at);
                 Ok((Frame { header, body: frame::pack(&page.commits) }, covered))
             }),
         )
         .await
+    }
+}
+
+/// The end of the leader's log. A leader of an earlier release does not tell it; there an occasional empty commit
+/// advances the backup of an idle database.
+async fn log_end(node: &Node, now: Version) -> vivarium_consensus::Result<Option<LogEnd>> {
+    let deadline = runtime::now() + LOG_END_TIME_MAX;
+    let end = node.log_end(deadline).await?;
+    if end.is_none() {
+        node.close_version(Version(now.0.saturating_sub(IDLE_MICROS_MAX)), deadline).await?;
+    }
+    Ok(end)
+}
+
+#[cfg(all(test, not(madsim)))]
+mod tests {
+    use super::*;
+    use vivarium_consensus::{CommitOptions, Consistency, NodeOptions};
+    use vivarium_storage::runtime::Runtime;
+    use vivarium_storage::{Space, StoreOptions, WalOptions};
+
+    async fn next_frame(node: &Node, Position { index, term, version }: Position) -> FrameHeader {
+        let cluster = node.status().cluster;
+        let request = LogRequest { cluster, database: None, holder: 1, index, term, version: version.0 };
+        request.answer(node, None).await.unwrap().0.header
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn frames_claim_no_commit_that_they_lack_and_advance_while_idle() {
+        let dir = tempfile::TempDir::new().unwrap();
+        let (store, wal) = (StoreOptions::default(), WalOptions::default());
+        let options =
+            NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(1), cluster: None };
+        let node = Node::open(options).await.unwrap();
+        let mut last = next_frame(&node, snapshot(&node).await.unwrap().position()).await;
+        for _ in 0..100 {
+            let deadline = runtime::now() + Duration::from_secs(20);
+            let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
+            transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+            let commit = tokio::task::JoinSet::from_iter([transaction.commit(CommitOptions::default(), deadline)]);
+            let (before, mut claimed) = (last.end.version, last.through);
+            while last.end.version == before && runtime::now() < deadline {
+                claimed = claimed.max(last.through);
+                last = next_frame(&node, last.end).await;
+            }
+            let version = commit.join_all().await.remove(0).unwrap().version;
+            assert!(claimed < version, "a frame reaches {claimed} without the commit {version}");
+        }
+        node.runtime().skew(10_000_000);
+        // The leader may have a watermark in flight.
+        let (wanted, deadline) = (last.through.0 + 9_000_000, runtime::now() + Duration::from_secs(20));
+        while next_frame(&node, last.end).await.through.0 < wanted {
+            assert!(runtime::now() < deadline, "an idle backup does not advance");
+        }
+        assert_eq!(snapshot(&node).await.unwrap().version(), last.end.version, "it needs no commit");
+        node.close().await.unwrap();
     }
 }

@@ -1,5 +1,6 @@
 //! Three complete nodes in one process: replicated commits, leader changes and reopening.
 
+mod log_end;
 mod state_transfer;
 mod test_network;
 

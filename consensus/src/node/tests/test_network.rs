@@ -14,6 +14,7 @@ pub(crate) struct TestNetwork(Arc<Mutex<Topology>>);
 struct Topology {
     nodes: BTreeMap<u64, Weak<NodeLifecycle>>,
     cut_off: BTreeSet<u64>,
+    drops_appends: bool,
 }
 
 impl TestNetwork {
@@ -27,8 +28,15 @@ impl TestNetwork {
         Arc::new(Sink { network: self.clone(), from })
     }
 
+    /// Keeps commits in flight, while the leader stays and serves strong reads.
+    pub fn drop_appends(&self) {
+        self.0.lock().unwrap().drops_appends = true;
+    }
+
     pub fn heal(&self) {
-        self.0.lock().unwrap().cut_off.clear();
+        let mut topology = self.0.lock().unwrap();
+        topology.cut_off.clear();
+        topology.drops_appends = false;
     }
     /// The node `to`, when `from` can reach it.
     pub fn lifecycle(&self, from: u64, to: u64) -> Option<Arc<NodeLifecycle>> {
@@ -45,6 +53,9 @@ struct Sink {
 
 impl MessageSink for Sink {
     fn send(&self, group: GroupId, message: Message) {
+        if message.is_append() && self.network.0.lock().unwrap().drops_appends {
+            return;
+        }
         if let Some(Ok(running)) = self.network.lifecycle(self.from, message.to()).map(|lifecycle| lifecycle.running())
         {
             running.notify(DriverMessage::Message(group, message));

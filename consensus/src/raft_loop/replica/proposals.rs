@@ -4,6 +4,7 @@ use super::{Replica, StepResult, fatal};
 use crate::conflict_check::{AccessMode, Conflict, ReadSet};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::EntryId;
+use crate::raft_loop::LogEnd;
 use crate::raft_loop::proposal::{CommitRejection, CommitRequest, CommitResponder, Proposal};
 use crate::state_machine::{EncodedCommit, command};
 use crate::{Error, Result};
@@ -79,6 +80,21 @@ impl Replica {
         // The receiver may be dropped.
         let _ = reader.send(answer);
         Ok(())
+    }
+
+    /// The end of the log at this moment.
+    ///
+    /// # Errors
+    /// `Unavailable` unless this node leads.
+    pub fn log_end(&self) -> Result<LogEnd> {
+        if self.leader_state.is_none() {
+            return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
+        }
+        Ok(LogEnd {
+            index: self.group.last_index(),
+            term: self.group.term(),
+            micros: self.context.runtime.now_micros(),
+        })
     }
 
     pub(super) fn propose_watermark(&mut self) -> StepResult {
