@@ -3,6 +3,7 @@
 //! A transaction commits only if nothing that it read was written after its snapshot, which makes commits serializable.
 //! The check is `find_conflict` in `window.rs`; `raft_loop/replica/proposals.rs` calls it before it proposes a commit.
 
+mod evicted;
 mod read_set;
 mod retry_queue;
 mod window;

@@ -1,7 +1,9 @@
 //! The conflict window: which keys were written recently, by which commit, applied or not.
 //!
-//! Invariant: it holds every write after its floor. A transaction whose snapshot is below the floor is rejected.
+//! Invariant: it holds every write after its floor, exactly or in a summary. A transaction whose snapshot is below the
+//! floor is rejected.
 
+use super::evicted::EvictedWrites;
 use super::read_set::ReadSet;
 use super::retry_queue::ContendedRange;
 use super::write_log::{Geometry, WriteLog};
@@ -29,6 +31,9 @@ pub(crate) struct Conflict {
 /// The keys that recent commits wrote.
 pub(crate) struct ConflictWindow {
     floor: Version,
+    /// The last commit whose writes are only in `evicted`.
+    evicted_through: Version,
+    evicted: EvictedWrites,
     writes: WriteLog,
     commits: VecDeque<Commit>,
     bytes: usize,
@@ -46,7 +51,15 @@ impl ConflictWindow {
     /// An empty window of a leader whose log ends with `floor`.
     pub fn new(floor: Version) -> ConflictWindow {
         let writes = WriteLog::new(floor.0, Geometry::DEFAULT);
-        ConflictWindow { floor, writes, commits: VecDeque::new(), bytes: 0, bytes_max: WINDOW_BYTES_MAX }
+        ConflictWindow {
+            floor,
+            evicted_through: floor,
+            evicted: EvictedWrites::default(),
+            writes,
+            commits: VecDeque::new(),
+            bytes: 0,
+            bytes_max: WINDOW_BYTES_MAX,
+        }
     }
 
     /// Finds a read that was overwritten after `snapshot`; `None` guarantees that there is none. The read set must be
@@ -54,6 +67,12 @@ impl ConflictWindow {
     pub fn find_conflict(&self, snapshot: Version, read_set: &ReadSet) -> Option<Conflict> {
         if snapshot < self.floor {
             return Some(Conflict { version: self.floor, contended: None });
+        }
+        if snapshot < self.evicted_through
+            && let Some(version) =
+                read_set.by_space().find_map(|(space, reads)| self.evicted.find(space, reads, snapshot))
+        {
+            return Some(Conflict { version, contended: None });
         }
         let since = self.commits.get(self.commits.partition_point(|commit| commit.version <= snapshot))?.first_write;
         read_set.by_space().find_map(|(space, reads)| {
@@ -64,7 +83,7 @@ impl ConflictWindow {
 
     /// Records a commit. Versions must ascend.
     pub fn add(&mut self, version: Version, keys: Vec<(Space, Key)>) {
-        let newest = self.commits.back().map_or(self.floor, |commit| commit.version);
+        let newest = self.commits.back().map_or(self.evicted_through, |commit| commit.version);
         assert!(version > newest, "commit {version} follows {newest}");
         let bytes = COMMIT_BYTES + keys.iter().map(|(_, key)| key.len() + KEY_OVERHEAD_BYTES).sum::<usize>();
         self.commits.push_back(Commit { version, first_write: self.writes.end(), bytes });
@@ -78,10 +97,15 @@ impl ConflictWindow {
     fn evict(&mut self, now: Version) {
         let is_aged = |commit: &Commit| commit.version.0.saturating_add(WINDOW_MICROS) < now.0;
         while let Some(oldest) = self.commits.pop_front_if(|oldest| is_aged(oldest) || self.bytes > self.bytes_max) {
-            self.floor = oldest.version;
+            if is_aged(&oldest) {
+                self.floor = oldest.version;
+            }
+            self.evicted_through = oldest.version;
             self.bytes -= oldest.bytes;
         }
-        self.writes.truncate_before(self.commits.front().map_or(self.writes.end(), |oldest| oldest.first_write));
+        let kept = self.commits.front().map_or(self.writes.end(), |oldest| oldest.first_write);
+        self.writes.before(kept).for_each(|(version, space, key)| self.evicted.add(version, space, key));
+        self.writes.truncate_before(kept);
     }
 }
 
@@ -164,13 +188,14 @@ mod tests {
         }
 
         #[test]
-        fn a_small_window_refuses_more_and_never_admits_a_conflict(case in case(), bytes_max in 0usize..3000) {
+        fn a_small_window_never_admits_a_conflict(case in case(), bytes_max in 0usize..3000) {
             let window = filled(&case, ConflictWindow { bytes_max, ..ConflictWindow::new(Version(0)) });
             prop_assert!(window.bytes <= bytes_max);
             prop_assert!(window.writes.len() * KEY_OVERHEAD_BYTES <= window.bytes);
             let admits = window.admits(Version(case.snapshot), &read_set(&case));
             prop_assert!(!(admits && conflicts(&case)));
-            prop_assert_eq!(admits, Version(case.snapshot) >= window.floor && !conflicts(&case));
+            // Each of these short keys is a prefix of its own, so the summary is exact.
+            prop_assert_eq!(admits, !conflicts(&case));
         }
     }
 
@@ -203,7 +228,7 @@ mod tests {
             let mut window = ConflictWindow { writes, bytes_max: 8_000, ..ConflictWindow::new(Version(0)) };
             let mut all: Vec<(Version, (Space, Key))> = Vec::new();
             for version in (1..=500).map(Version) {
-                let snapshot = Version(version.0.saturating_sub(1 + runtime.random() % 24)).max(window.floor);
+                let snapshot = Version(version.0.saturating_sub(1 + runtime.random() % 24)).max(window.evicted_through);
                 let read_set = random_reads(&runtime);
                 let since = &all[all.partition_point(|(version, _)| *version <= snapshot)..];
                 let mut expected = since.iter().filter(|(_, (space, key))| read_set.covers(*space, key));
@@ -220,7 +245,7 @@ mod tests {
                 all.extend(keys.iter().map(|key| (version, key.clone())));
                 window.add(version, keys);
             }
-            assert!(window.floor > Version(400), "the window has evicted");
+            assert!(window.evicted_through > Version(400), "the window has evicted");
         }
         assert!((1_000..5_000).contains(&conflicts), "{conflicts} of 6,000 commits conflict");
     }
@@ -232,6 +257,26 @@ mod tests {
             let test = "conflict_check::window::tests::the_window_agrees_with_a_list_of_all_writes";
             vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
         }
+        let test = "conflict_check::window::tests::an_evicted_load_refuses_only_the_readers_of_what_it_wrote";
+        vivarium_storage::runtime::mutation_testing::assert_killed("window-keeps-first-evicted-version", test);
+    }
+
+    #[test]
+    fn an_evicted_load_refuses_only_the_readers_of_what_it_wrote() {
+        let entry = |index: u8, rest: &[u8]| -> Key { [&[0, 0, 0, 1, 0, 0, 0, index], rest].concat().into() };
+        let mut window = ConflictWindow { bytes_max: 1_000, ..ConflictWindow::new(Version(0)) };
+        for number in 1..100 {
+            window.add(Version(number.into()), vec![(Space::Index, entry(5, &[number]))]);
+        }
+        assert!(window.evicted_through > Version(50));
+        let admits = |space, index| {
+            let (mut by_key, mut by_range) = (ReadSet::default(), ReadSet::default());
+            by_key.key(space, &entry(index, &[20]));
+            by_range.range(space, KeyRange::prefix(&entry(index, &[])));
+            [by_key, by_range].map(|read_set| window.admits(Version(10), &read_set))
+        };
+        assert_eq!(admits(Space::Index, 5), [false; 2]);
+        assert_eq!([admits(Space::Index, 4), admits(Space::Index, 6), admits(Space::Document, 5)], [[true; 2]; 3]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 //! A search goes from the newest write back to its snapshot, so its cost depends on the writes since then and not on the
 //! size of the log. Dropping the oldest writes touches no chain. Hashes only select candidates: every result is exact.
 
-use super::read_set::SpaceReads;
+use super::read_set::{SPACES_IN_ORDER, SpaceReads, space_index};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -93,6 +93,11 @@ impl WriteLog {
         // A planted bug: a write hides the earlier ones of its chain.
         let previous = if mutant("window-write-hides-earlier-ones") { 0 } else { previous };
         self.writes.push_back(Write { prefix: Prefix::of(space, &key), key, version, previous });
+    }
+
+    /// The writes before `sequence`, oldest first.
+    pub fn before(&self, sequence: Sequence) -> impl Iterator<Item = (Version, Space, &Key)> {
+        self.writes.range(..self.offset(sequence)).map(|write| (write.version, write.prefix.space(), &write.key))
     }
 
     /// Discards the writes before `sequence`.
@@ -198,8 +203,12 @@ impl WriteLog {
 impl Prefix {
     fn of(space: Space, key: &[u8]) -> Prefix {
         let (mut bytes, length) = ([0; 16], key.len().min(15));
-        bytes[0] = space as u8;
+        bytes[0] = space_index(space) as u8;
         bytes[1..=length].copy_from_slice(&key[..length]);
         Prefix(u128::from_be_bytes(bytes))
+    }
+
+    fn space(self) -> Space {
+        SPACES_IN_ORDER[usize::from(self.0.to_be_bytes()[0])]
     }
 }
