@@ -5,6 +5,7 @@
 //! process.
 
 use super::coalesce::coalesce;
+use super::confirmation::Confirmation;
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
 use super::liveness::Liveness;
 use super::log::RaftStorage;
@@ -106,6 +107,7 @@ pub(crate) struct Group {
     /// A snapshot notice from the leader that the driver has not yet taken.
     pub(super) required: Option<SnapshotRequired>,
     pub(super) liveness: Liveness,
+    pub(super) confirmation: Confirmation,
     /// Ticks since each lagging follower was sent a snapshot notice.
     pub(super) snapshot_wait_ticks: BTreeMap<u64, u32>,
     failure: Option<GroupFailed>,
@@ -169,6 +171,7 @@ impl Group {
             unsaved,
             required: None,
             liveness: Liveness::default(),
+            confirmation: Confirmation::default(),
             snapshot_wait_ticks: BTreeMap::new(),
             failure: None,
         };
@@ -184,6 +187,7 @@ impl Group {
         self.catch_panic(|group| match event {
             GroupInput::Tick => {
                 group.liveness.tick();
+                group.confirmation = Confirmation::default();
                 group.tick();
                 group.retry_snapshots();
                 Vec::new()
@@ -194,7 +198,11 @@ impl Group {
             }
             GroupInput::Message(message) => {
                 group.liveness.record_message(message.0.from);
-                group.receive(message);
+                group.record_confirmation(&message.0);
+                match message.0.get_msg_type() {
+                    MessageType::MsgReadIndex => group.queue_read(|group| group.receive(message)),
+                    _ => group.receive(message),
+                }
                 Vec::new()
             }
             GroupInput::Persisted(number) => group.persisted(number),
@@ -205,7 +213,7 @@ impl Group {
                 Vec::new()
             }
             GroupInput::ReadIndex(number) => {
-                group.raw.read_index(group.read_context(number));
+                group.queue_read(|group| group.raw.read_index(group.read_context(number)));
                 Vec::new()
             }
             GroupInput::Transfer(to) => {
@@ -246,6 +254,7 @@ impl Group {
     pub fn ready(&mut self) -> Result<Option<Ready>, GroupFailed> {
         self.catch_panic(|group| {
             assert!(group.taken.is_none(), "only one Ready is taken at a time");
+            group.confirm_reads();
             if !group.raw.has_ready() {
                 return None;
             }

@@ -2,6 +2,7 @@
 
 mod backpressure;
 mod coalesce;
+mod confirmation;
 mod divergence;
 mod election;
 mod entry;

@@ -25,6 +25,8 @@ pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};
 pub(crate) use proposal::{CommitRejection, CommitReply, CommitRequest, Proposal, commit_channel};
+#[cfg(test)]
+pub(crate) use read_index::PendingReads;
 pub use reconfiguration::VOTERS_MAX;
 pub(crate) use status::RaftStatus;
 

@@ -1,11 +1,13 @@
 //! Batches linearizable reads: one read index round serves all readers that arrived since the previous one.
+//!
+//! Invariant: no reader is answered by a round that began before it arrived.
 
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
-use crate::raft::{Group, GroupFailed, GroupInput};
+use crate::raft::{Group, GroupFailed, GroupInput, Role};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use tokio::sync::oneshot;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{mutant, sometimes};
 
 type Reader = oneshot::Sender<Result<u64>>;
 
@@ -19,7 +21,7 @@ const LEADER_TICKS_MAX: u64 = 40;
 
 /// The readers of one group.
 #[derive(Default)]
-pub(super) struct PendingReads {
+pub(crate) struct PendingReads {
     waiting: Vec<WaitingRead>,
     rounds: BTreeMap<u64, Round>,
     next_round: u64,
@@ -71,6 +73,9 @@ impl PendingReads {
 
     /// Starts a round for all waiting readers if a leader can serve it. True if one was started.
     ///
+    /// A follower first waits for the answer to its last round, but only until the next tick, since it may be lost. A
+    /// leader does not: its group batches these rounds with those of the other nodes.
+    ///
     /// # Errors
     /// [`GroupFailed`].
     pub fn begin_round(&mut self, group: &mut Group) -> std::result::Result<bool, GroupFailed> {
@@ -81,6 +86,16 @@ impl PendingReads {
             // A sole voter is about to lead; others may be without a leader for long.
             if !group.is_sole_voter() {
                 self.reject_expired();
+            }
+            return Ok(false);
+        }
+        if group.role() != Role::Leader
+            && let Some(round) = self.rounds.values_mut().next_back().filter(|round| round.began == self.ticks)
+        {
+            sometimes("a reader waits for the round in flight");
+            // A planted bug: readers join a round that began before them.
+            if mutant("reader-joins-begun-round") {
+                round.readers.append(&mut self.waiting);
             }
             return Ok(false);
         }
@@ -96,9 +111,10 @@ impl PendingReads {
         Ok(true)
     }
 
-    /// Completes a round with its read index.
+    /// Completes a round with its read index, and the earlier ones, whose readers arrived before it too.
     pub fn answer(&mut self, number: u64, index: u64) {
-        for waiting in self.rounds.remove(&number).into_iter().flat_map(|round| round.readers) {
+        let later = self.rounds.split_off(&(number + 1));
+        for waiting in std::mem::replace(&mut self.rounds, later).into_values().flat_map(|round| round.readers) {
             // The receiver may be dropped.
             let _ = waiting.reader.send(Ok(index));
         }
