@@ -161,7 +161,21 @@ fuzz: nextest ## MINUTES=10: random input for the parsers of imports, backups an
 budgets: ## In a new clone: the time from an edit to its test, and the CPU time of a release build
 	@./.ci/budgets
 
-bench: ## What keys, documents, commits, folds and reads cost in process; reads need CHINOOK=folder
+# Benchmarks: docs/internals/performance.md has their options
+
+bench: ## Beside PostgreSQL, PostGraphile and etcd; writes the performance page. SMOKE=1 only tries it
+	$(if $(BINARY),,cargo build --locked --profile dist)
+	@server/benches/run.sh "$(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/dist/vivarium)" \
+		$(if $(PARTS),--parts $(PARTS)) $(if $(CHINOOK),--chinook "$(CHINOOK)") $(if $(SMOKE),--smoke) \
+		$(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
+
+bench-large: ## The same for growth to ten million records, and for data ten times the cache
+	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth cache)"
+
+instructions: binary ## Count the instructions of six requests, and fail if they have risen. RECORD=1 accepts them
+	PYTHONPATH=server/benches python3 -B -m suite.instructions $(VIVARIUM_BINARY) $(if $(RECORD),--record)
+
+bench-micro: ## What keys, documents, commits, folds and reads cost in process; reads need CHINOOK=folder
 	cargo test --release -p vivarium-storage --lib -- --ignored --nocapture costs
 	cargo test --release -p vivarium-consensus --lib --test nodes -- --ignored --nocapture cost
 	cargo run --release -p vivarium-schema --example aggregate_rates

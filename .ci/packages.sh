@@ -1,0 +1,18 @@
+# Installs missing programs from Debian's packages, for check and the benchmark.
+# shellcheck shell=bash
+
+has() { if [[ $1 == /* ]]; then [ -e "$1" ]; else command -v "$1" > /dev/null; fi; }
+
+obtain() { # obtain COMMAND-OR-PATH PACKAGE: as root, installs the Debian package of what is missing
+    has "$1" && return
+    if [ "$(id -u)" = 0 ] && has apt-get; then
+        [ -n "${apt_updated:-}" ] || apt-get update -qq
+        apt_updated=1
+        apt-get install -y -qq "$2" > /dev/null
+    fi
+    has "$1"
+}
+
+need() { # need COMMAND-OR-PATH PACKAGE
+    obtain "$@" || { echo "$1 is missing: install $2" >&2; exit 1; }
+}

@@ -1,0 +1,107 @@
+"""Counts the instructions of some requests to a debug build with callgrind, and compares them with the recorded counts.
+
+The server's clock is slowed, so that the load of the machine does not decide what it does. The remaining timers only
+add instructions: each case is counted in several batches, and the least count stands.
+"""
+
+import argparse
+import json
+import re
+import signal
+import sys
+import tempfile
+from contextlib import ExitStack
+from itertools import count
+from pathlib import Path
+
+from . import chinook
+from .answers import body, connect, exchange
+from .process import CORES, Failure, output
+from .vivarium import Node
+
+RECORD = Path(__file__).with_suffix(".json")
+TOLERANCE = 0.05
+WARM_UP_BATCHES = 2
+SCAN = "{tracks(where:{bytes:{gt:5000000}}){aggregate{count milliseconds{sum}}}}"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="make instructions", description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--record", action="store_true", help="rewrite the recorded counts")
+    arguments = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with ExitStack() as cleanup:
+        node = _start(cleanup, arguments.binary.resolve())
+        counts = {name: _least_count(node, batches) for name, batches in _cases().items()}
+    if arguments.record:
+        RECORD.write_text(json.dumps(counts, indent=2) + "\n")
+    recorded = json.loads(RECORD.read_text())
+    changes = {name: counts[name] / recorded[name] - 1 for name in counts}
+    for name, change in changes.items():
+        print(f"{name:8}{counts[name]:14,} instructions, recorded {recorded[name]:14,} {change:+8.1%}")
+    if fallen := [name for name, change in changes.items() if change < -TOLERANCE]:
+        print(f"fewer instructions for {', '.join(fallen)}: keep the gain with `make instructions RECORD=1`")
+    if risen := [name for name, change in changes.items() if change > TOLERANCE]:
+        sys.exit(f"over {TOLERANCE:.0%} more for {', '.join(risen)}; if intended, run `make instructions RECORD=1`")
+
+
+def _cases() -> dict[str, list[list[str]]]:
+    """Batches of requests. Reading the counter wakes the server, which would weigh on a single short request."""
+
+    def query(name: str, value: int) -> list[str]:
+        return chinook.bodies(chinook.QUERIES[name].vivarium, [value])
+
+    keys = count(chinook.TRACKS + 1)
+    return {
+        "q1": [query("q1", 2) * 20] * 5,
+        "q2": [query("q2", 2) * 8] * 5,
+        "q3": [query("q3", 1) * 8] * 5,
+        "q4": [query("q4", 100)] * 4,
+        "scan": [[body(SCAN)]] * 4,
+        "insert": [[chinook.create_track(seed=0, key=next(keys)) for _ in range(8)] for _ in range(5)],
+    }
+
+
+def _start(cleanup: ExitStack, binary: Path) -> Node:
+    """Imports at full speed, and restarts under callgrind."""
+    folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="vivarium-instructions-")))
+    node = Node(cleanup, binary, folder, chinook.SCHEMA)
+    node.command("import", *chinook.generate(folder))
+    node.shut_down()
+    output("cc", "-O2", "-shared", "-fPIC", "-o", folder / "slow_clock.so", Path(__file__).with_name("slow_clock.c"))
+    node.settings["LD_PRELOAD"] = str(folder / "slow_clock.so")
+    # With one core, the server has the same threads on every machine.
+    one_core = ["taskset", "--cpu-list", str(CORES[-1])]
+    options = ["--instr-atstart=no", "--callgrind-out-file=counts", f"--vgdb-prefix={folder}/vgdb"]
+    node.start([*one_core, "valgrind", "--tool=callgrind", *options])
+    _control(node, "instrumentation", "on")
+    return node
+
+
+def _least_count(node: Node, batches: list[list[str]]) -> int:
+    counts, before = [], 0
+    with connect(node) as connection:
+        for batch in batches:
+            for request in batch:
+                exchange(connection, request)
+            after = _total(node)
+            counts.append((after - before) // len(batch))
+            before = after
+    return min(counts[WARM_UP_BATCHES:])
+
+
+def _total(node: Node) -> int:
+    """The instructions of all threads so far."""
+    status = _control(node, "status", "internal")
+    if total := sum(map(int, re.findall(r"^events-\d+: (\d+)", status, re.MULTILINE))):
+        return total
+    raise Failure(f"callgrind has counted nothing: {status[:500]}")
+
+
+def _control(node: Node, *command: str) -> str:
+    return output("vgdb", f"--vgdb-prefix={node.folder}/vgdb", f"--pid={node.pid}", *command)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,66 @@
+"""The parts of `make bench-large`: `growth` up to ten million records, and `cache`, with ten times more data than fits."""
+
+import random
+from collections.abc import Mapping
+
+from . import chinook, scans
+from .answers import rows
+from .chinook import QUERIES, bodies
+from .load import NUMBER, Http
+from .process import Failure, on_one_core
+from .reads import CONNECTIONS
+from .run import NEW, SMOKE, Run, Unit
+from .shop import SCANS, Shop
+from .vivarium import Node
+
+# In multiples of Chinook: about 10^4 tracks, and 10^5 to 10^7.
+BASE_SCALE, SCALES, SMOKE_SCALES = 3, [29, 286, 2855], [4]
+BASE = f"{BASE_SCALE * chinook.TRACKS:,} tracks"
+GROWTH_MAX = 1.3
+HOT_KEYS = 800
+SALES = 3_000_000
+
+
+def growth(run: Run) -> None:
+    base = Node(run.cleanup, run.builds[NEW], run.folder(), chinook.SCHEMA)
+    base.fill(chinook.generate(run.folder(), BASE_SCALE))
+    for scale in SMOKE_SCALES if run.size == SMOKE else SCALES:
+        nodes, files = run.nodes(chinook.SCHEMA), chinook.generate(run.folder(), scale)
+        for node in nodes.values():
+            node.fill(files)
+        loads = {BASE: _loads(base, BASE_SCALE)} | {side: _loads(node, scale) for side, node in nodes.items()}
+        with on_one_core([base, *nodes.values()]):
+            for case in loads[BASE]:
+                slices = run.measure({side: cases[case] for side, cases in loads.items()}, stretch=4)
+                run.report(f"{case}, {scale * chinook.TRACKS:,} tracks", Unit.CPU_US, slices, {BASE: 1 / GROWTH_MAX})
+        for node in nodes.values():
+            node.stop()
+
+
+def beyond_the_cache(run: Run) -> None:
+    shop = Shop(run, 20_000 if run.size == SMOKE else SALES)
+    megabytes = shop.shut_down()
+    shop.report_size("on disk: tables and indexes", megabytes)
+    cache = min(megabytes.values()) / 10
+    run.notes.append(f"Each side has {cache:.1f} MB of cache for {shop.sales:,} sales.")
+    for server in shop.servers.values():
+        server.set_cache(cache)
+    shop.start()
+    with on_one_core(list(shop.servers.values())):
+        scans.by_key(shop, shop.sales, target=None)
+        for scan in SCANS:
+            scans.repeated(shop, scan, target=None)
+        scans.join(shop, target=None)
+    scans.peak_memory(shop)
+
+
+def _loads(node: Node, scale: int) -> Mapping[str, Http]:
+    loads = {}
+    for name, keys in (("q1", scale * chinook.TRACKS), ("q2", scale * chinook.ARTISTS)):
+        selection = QUERIES[name].vivarium
+        hot = bodies(selection, random.Random(0).sample(range(1, keys + 1), HOT_KEYS))
+        if not all(rows(node, request) for request in hot):
+            raise Failure(f"{name} misses an imported record")
+        loads[f"{name}, {HOT_KEYS} keys"] = Http([node], hot, CONNECTIONS)
+        loads[f"{name}, any key"] = Http([node], bodies(selection, [NUMBER]), CONNECTIONS, random_max=keys)
+    return {**loads, "q3": Http([node], bodies(QUERIES["q3"].vivarium, QUERIES["q3"].values), CONNECTIONS)}

@@ -1,0 +1,209 @@
+"""Starts server processes, confines them, and reads their CPU time and memory. Figures include descendants."""
+
+import os
+import random
+import re
+import signal
+import socket
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+CORES = sorted(os.sched_getaffinity(0))
+WAIT_SECONDS_MAX = 120
+# Below the ephemeral range, so that no client takes the port of a server that restarts.
+PORTS = iter(random.sample(range(20_000, 32_000), 1000))
+
+
+class Failure(Exception):
+    """A server or an answer is not as the benchmark needs it."""
+
+
+class Server:
+    """A process that runs in a folder and logs there."""
+
+    process: subprocess.Popen[bytes] | None = None
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.port = folder, free_port()
+        folder.mkdir(parents=True, exist_ok=True)
+
+    @property
+    def pid(self) -> int:
+        assert self.process, "the server has been started"
+        return self.process.pid
+
+    def spawn(self, command: Sequence[object], environment: Mapping[str, str], user: str | None = None) -> None:
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("VIVARIUM_", "ETCD_"))}
+        with (self.folder / "log").open("a") as log:
+            self.process = subprocess.Popen(
+                list(map(str, command)),
+                cwd=self.folder,
+                env={**inherited, **environment},
+                user=user,
+                stdout=log,
+                stderr=log,
+            )
+
+    def wait_until(self, condition: Callable[[], object], seconds_max: float = WAIT_SECONDS_MAX) -> None:
+        deadline = time.monotonic() + seconds_max
+        reason = "the condition does not hold"
+        while self.process and self.process.poll() is None and time.monotonic() < deadline:
+            try:
+                if condition():
+                    return
+            except (OSError, Failure) as error:
+                reason = str(error)
+            time.sleep(0.05)
+        raise Failure(f"{self.folder.name} is not ready: {reason}\n{(self.folder / 'log').read_text()[-2000:]}")
+
+    def wait_until_idle(self, seconds_max: float = WAIT_SECONDS_MAX) -> None:
+        """Keeps the work that follows a start or an import out of the next measurement."""
+
+        def is_idle() -> bool:
+            before = cpu_seconds([self])
+            time.sleep(0.1)
+            return cpu_seconds([self]) - before < 0.005
+
+        self.wait_until(is_idle, seconds_max)
+
+    def stop(self, how: signal.Signals = signal.SIGKILL) -> None:
+        if self.process:
+            self.process.send_signal(how)
+            self.process.wait(WAIT_SECONDS_MAX)
+
+
+def free_port() -> int:
+    for port in PORTS:
+        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            return port
+    raise Failure("no free port")
+
+
+def output(*command: object, stdin: str = "", seconds_max: float = WAIT_SECONDS_MAX) -> str:
+    words = list(map(str, command))
+    result = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=seconds_max, check=False)
+    if result.returncode:
+        raise Failure(f"{' '.join(words[:2])}: {(result.stdout + result.stderr)[-2000:]}")
+    return result.stdout.strip()
+
+
+def cpu_seconds(servers: Sequence[Server]) -> float:
+    """Includes threads and children that have ended."""
+    total = 0.0
+    for pid in _processes(servers):
+        with suppress(OSError):  # It has just ended.
+            children_ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]
+            total += _cpu_clock(pid) + sum(map(int, children_ticks)) / os.sysconf("SC_CLK_TCK")
+    return total
+
+
+def idle_seconds() -> float:
+    """The mean time for which a core has had nothing to run."""
+    fields = {line.split()[0]: line.split() for line in Path("/proc/stat").read_text().splitlines()}
+    ticks = sum(int(idle) for core in CORES for idle in fields[f"cpu{core}"][4:6])
+    return ticks / os.sysconf("SC_CLK_TCK") / len(CORES)
+
+
+def peak_megabytes(server: Server, action: Callable[[], object]) -> float:
+    """Samples the proportional set size, which counts PostgreSQL's shared buffers once."""
+    samples = []
+
+    def sample() -> None:
+        with suppress(OSError):  # A process has just ended.
+            text = "".join(Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in _processes([server]))
+            samples.append(sum(map(int, re.findall(r"\nPss:\s+(\d+)", text))) * 1024 / 1e6)
+
+    with _every(0.05, sample):
+        action()
+    sample()
+    return max(samples)
+
+
+def disk_megabytes(folder: Path) -> float:
+    """Allocated blocks: the holes of sparse files do not count."""
+    return sum(file.stat().st_blocks for file in folder.rglob("*")) * 512 / 1e6
+
+
+@contextmanager
+def on_one_core(servers: Sequence[Server]) -> Iterator[None]:
+    """Gives the servers the last core, and the clients that start meanwhile the first."""
+
+    def pin(server_cores: list[int], client_cores: list[int]) -> None:
+        os.sched_setaffinity(0, client_cores)
+        for thread in (thread for pid in _processes(servers) for thread in _threads(pid)):
+            with suppress(ProcessLookupError):
+                os.sched_setaffinity(thread, server_cores)
+
+    pin(CORES[-1:], CORES[:1])
+    try:
+        yield
+    finally:
+        pin(CORES, CORES)
+
+
+@contextmanager
+def rationed(servers: Sequence[Server], share: float) -> Iterator[None]:
+    """Stops each server while it has used more than its share of a core, as if it had a slow machine of its own."""
+    saved_seconds_max = 0.02
+    allowed = {server.pid: _cpu_clock(server.pid) for server in servers}
+    stopped = dict.fromkeys(allowed, False)
+    last = time.monotonic()
+
+    def ration() -> None:
+        nonlocal last
+        passed = time.monotonic() - last
+        last += passed
+        for pid, earlier in allowed.items():
+            used = _cpu_clock(pid)
+            allowed[pid] = min(earlier + share * passed, used + saved_seconds_max)
+            if stopped[pid] != (used > allowed[pid]):
+                stopped[pid] = not stopped[pid]
+                os.kill(pid, signal.SIGSTOP if stopped[pid] else signal.SIGCONT)
+
+    try:
+        with _every(0.004, ration):
+            yield
+    finally:
+        for pid in allowed:
+            os.kill(pid, signal.SIGCONT)
+
+
+@contextmanager
+def _every(seconds: float, action: Callable[[], None]) -> Iterator[None]:
+    done = threading.Event()
+
+    def repeat() -> None:
+        while not done.wait(seconds):
+            action()
+
+    with ThreadPoolExecutor(1) as pool:
+        repeating = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            done.set()
+            repeating.result()
+
+
+def _cpu_clock(pid: int) -> float:
+    # The id that clock_getcpuclockid(3) returns; Python does not offer that call.
+    return time.clock_gettime((~pid << 3) | 2)
+
+
+def _threads(pid: int) -> list[int]:
+    with suppress(OSError):  # It has just ended.
+        return list(map(int, os.listdir(f"/proc/{pid}/task")))
+    return []
+
+
+def _processes(servers: Sequence[Server]) -> Iterator[int]:
+    pending = [server.pid for server in servers]
+    while pending:
+        yield (pid := pending.pop())
+        with suppress(OSError):  # It has just ended.
+            pending += map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
