@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares a node of many records with one of 10,000: keyed reads, restarts, and short requests beside the largest reads.
+"""Compares a node of many records with one of 10,000: restarts, and short requests beside the largest reads.
 
 With --cluster, checks instead that the largest reads at the leader of three nodes cause no election.
 """
@@ -136,15 +136,6 @@ def measure_restarts(node: Node) -> None:
         print(f"{node.rows:,} records, start to first read after {how.name}: {took / 1000:.2f} s", flush=True)
 
 
-def measure_keyed_reads(nodes: list[Node]) -> None:
-    times: dict[int, list[float]] = {node.rows: [] for node in nodes}
-    for _ in range(20):
-        for node in nodes:
-            times[node.rows] += [milliseconds(node.read_by_key) for _ in range(1000)]
-    for rows, each in times.items():
-        print(f"{rows:,} records, keyed read: {summary(each)}", flush=True)
-
-
 def measure_beside_largest_reads(node: Node, seconds: int) -> None:
     end = time.monotonic() + seconds
 
@@ -175,7 +166,6 @@ def measure_growth(binary: str, folder: Path, rows: int, cleanup: ExitStack) -> 
         node.fill()
         measure_restarts(node)
         nodes.append(node)
-    measure_keyed_reads(nodes)
     measure_beside_largest_reads(nodes[0], seconds=20)
 
 

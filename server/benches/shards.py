@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what shards cost and save: reads by id, bytes on each node, large transactions, and a copy beside a writer. Linux only.
+"""Measures what shards cost and save: latencies, bytes on each node, large transactions, and a copy beside a writer. Linux only.
 
 All nodes share this machine, so capacity is given as the CPU time of the busiest one. The clusters are measured in turns.
 """
@@ -24,7 +24,6 @@ from live import Server, graphql, http
 SCHEMA = "type Post @collection { id: ID! number: Int! @unique kind: Int! @index text: String! }"
 CREATE = "mutation($data: [PostCreate!]!) { createPosts(data: $data) { posts { id } } }"
 READ = "query($id: ID!) { post(by: { id: $id }) { number text } }"
-LIST = "query($kind: Int!) { posts(where: { kind: { eq: $kind } }, first: 20) { nodes { number text } } }"
 ROUNDS, KINDS = 5, 100
 NUMBERS = count()
 
@@ -109,16 +108,11 @@ def compare(binary: str, cleanup: ExitStack) -> None:
         for cluster, own in zip(clusters, samples):
             print(f"  {cluster.name}: {' '.join(f'{each:.3g}' for each in statistics.quantiles(own))}", flush=True)
 
-    def page() -> bytes:
-        return graphql(LIST, kind=random.randrange(KINDS))
-
     def commit_latency(posts: int, text_bytes: int) -> None:
         what = f"commit of {posts} records of {text_bytes} bytes, ms"
         in_turns(what, lambda cluster: cluster.latencies(lambda: create(posts, text_bytes), 60))
 
     in_turns("store of a node, MB", lambda cluster: [cluster.store_mb()])
-    in_turns("CPU of the busiest node per read by id, µs", lambda cluster: [cluster.node_micros(cluster.read, 2000)])
-    in_turns("CPU of the busiest node per page of 20, µs", lambda cluster: [cluster.node_micros(page, 200)])
     in_turns("read by id, ms", lambda cluster: cluster.latencies(cluster.read, 600))
     commit_latency(1, 100)
     commit_latency(10, 100)

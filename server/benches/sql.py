@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
-"""Measures SQL beside a PostgreSQL of its own, the import from it, and REST beside GraphQL. Linux only.
+"""Measures the import from a PostgreSQL of its own, following it, and REST beside GraphQL. Linux only.
 
-Needs PostgreSQL's programs in POSTGRES_BIN. The two databases are measured in turns.
+Needs PostgreSQL's programs in POSTGRES_BIN.
 """
 
 import argparse
 import os
 import random
-import re
 import shutil
 import statistics
 import subprocess
@@ -29,7 +28,6 @@ INSERT INTO customers SELECT n, md5(n::text), 'C' || n % 40 FROM generate_series
 INSERT INTO orders SELECT n, 1 + n * 7919 % {CUSTOMERS}, n % 50000 / 100.0, md5(n::text) FROM generate_series(1, {ORDERS}) n;
 ANALYZE;
 """
-BY_KEY = f"\\set n random(1, {ORDERS})\nSELECT total, note FROM orders WHERE id = :n;"
 REPORT = "SELECT country, count(*), sum(total) FROM orders JOIN customers c ON c.id = customer_id GROUP BY 1 ORDER BY 1"
 
 
@@ -82,11 +80,6 @@ def in_turns(what: str, measures: dict[str, Callable[[], float]]) -> None:
     )
 
 
-def selects_per_second(url: str) -> float:
-    command = [str(PROGRAMS / "pgbench"), "-n", "-M", "prepared", "-c", "8", "-T", "2", "-f", "-", url]
-    return float(re.findall(r"tps = ([\d.]+)", subprocess.check_output(command, input=BY_KEY, text=True))[0])
-
-
 def follow_delay(source: str, copy: str) -> float:
     note = f"{random.getrandbits(64):x}"
     psql(source, f"UPDATE orders SET note = '{note}' WHERE id = 1")
@@ -134,17 +127,6 @@ def main() -> None:
         took = seconds(lambda: subprocess.run(command, cwd=folder, check=True, capture_output=True))
         print(f"rows imported per second: {(CUSTOMERS + ORDERS) / took:.0f}", flush=True)
         assert psql(vivarium, REPORT) == psql(postgres, REPORT)
-        in_turns(
-            "selects by key per second",
-            {"Vivarium": lambda: selects_per_second(vivarium), "PostgreSQL": lambda: selects_per_second(postgres)},
-        )
-        in_turns(
-            "join and groups, s",
-            {
-                "Vivarium": lambda: seconds(lambda: psql(vivarium, REPORT)),
-                "PostgreSQL": lambda: seconds(lambda: psql(postgres, REPORT)),
-            },
-        )
         compare_rest(Server(pid, port, cleanup))
 
         _, _, copy, command = importer("followed", "--follow")
