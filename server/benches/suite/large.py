@@ -14,21 +14,25 @@ from .shop import SCANS, Shop
 from .vivarium import Node
 
 # In multiples of Chinook: about 10^4 tracks, and 10^5 to 10^7.
-BASE_SCALE, SCALES, SMOKE_SCALES = 3, [29, 286, 2855], [4]
+BASE_SCALE, SCALES, SMOKE_SCALES = 3, [29, 286, 2855], [1]
 BASE = f"{BASE_SCALE * chinook.TRACKS:,} tracks"
 GROWTH_MAX = 1.3
 HOT_KEYS = 800
 SALES = 3_000_000
+# A tenth of a smoke run's data would not hold the pages that PostgreSQL pins.
+CACHE_MEGABYTES_MIN = 2
 
 
 def growth(run: Run) -> None:
+    hot_keys = HOT_KEYS // run.size.divisor
     base = Node(run.cleanup, run.builds[NEW], run.folder(), chinook.SCHEMA)
     base.fill(chinook.generate(run.folder(), BASE_SCALE))
     for scale in SMOKE_SCALES if run.size == SMOKE else SCALES:
         nodes, files = run.nodes(chinook.SCHEMA), chinook.generate(run.folder(), scale)
         for node in nodes.values():
             node.fill(files)
-        loads = {BASE: _loads(base, BASE_SCALE)} | {side: _loads(node, scale) for side, node in nodes.items()}
+        loads = {BASE: _loads(base, BASE_SCALE, hot_keys)}
+        loads |= {side: _loads(node, scale, hot_keys) for side, node in nodes.items()}
         with on_one_core([base, *nodes.values()]):
             for case in loads[BASE]:
                 slices = run.measure({side: cases[case] for side, cases in loads.items()}, stretch=4)
@@ -38,13 +42,16 @@ def growth(run: Run) -> None:
 
 
 def beyond_the_cache(run: Run) -> None:
-    shop = Shop(run, 20_000 if run.size == SMOKE else SALES)
+    shop = Shop(run, 10_000 if run.size == SMOKE else SALES)
     megabytes = shop.shut_down()
     shop.report_size("on disk: tables and indexes", megabytes)
-    cache = min(megabytes.values()) / 10
+    cache = max(min(megabytes.values()) / 10, CACHE_MEGABYTES_MIN)
     run.notes.append(f"Each side has {cache:.1f} MB of cache for {shop.sales:,} sales.")
     for server in shop.servers.values():
         server.set_cache(cache)
+    for node in shop.nodes.values():
+        # On a slow machine the join comes close to the default limit.
+        node.settings["VIVARIUM_LIMITS_TIMEOUT_MS"] = "100000"
     shop.start()
     with on_one_core(list(shop.servers.values())):
         scans.by_key(shop, shop.sales, target=None)
@@ -54,13 +61,13 @@ def beyond_the_cache(run: Run) -> None:
     scans.peak_memory(shop)
 
 
-def _loads(node: Node, scale: int) -> Mapping[str, Http]:
+def _loads(node: Node, scale: int, hot_keys: int) -> Mapping[str, Http]:
     loads = {}
     for name, keys in (("q1", scale * chinook.TRACKS), ("q2", scale * chinook.ARTISTS)):
         selection = QUERIES[name].vivarium
-        hot = bodies(selection, random.Random(0).sample(range(1, keys + 1), HOT_KEYS))
+        hot = bodies(selection, random.Random(0).sample(range(1, keys + 1), hot_keys))
         if not all(rows(node, request) for request in hot):
             raise Failure(f"{name} misses an imported record")
-        loads[f"{name}, {HOT_KEYS} keys"] = Http([node], hot, CONNECTIONS)
+        loads[f"{name}, {hot_keys} keys"] = Http([node], hot, CONNECTIONS)
         loads[f"{name}, any key"] = Http([node], bodies(selection, [NUMBER]), CONNECTIONS, random_max=keys)
     return {**loads, "q3": Http([node], bodies(QUERIES["q3"].vivarium, QUERIES["q3"].values), CONNECTIONS)}

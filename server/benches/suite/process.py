@@ -114,9 +114,11 @@ def peak_megabytes(server: Server, action: Callable[[], object]) -> float:
     samples = []
 
     def sample() -> None:
-        with suppress(OSError):  # A process has just ended.
-            text = "".join(Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in _processes([server]))
-            samples.append(sum(map(int, re.findall(r"\nPss:\s+(\d+)", text))) * 1024 / 1e6)
+        text = ""
+        for pid in _processes([server]):
+            with suppress(OSError):  # It has just ended.
+                text += Path(f"/proc/{pid}/smaps_rollup").read_text()
+        samples.append(sum(map(int, re.findall(r"\nPss:\s+(\d+)", text))) * 1024 / 1e6)
 
     with _every(0.05, sample):
         action()

@@ -59,7 +59,7 @@ def join(shop: Shop, target: float | None) -> None:
 
 def by_key(shop: Shop, keys: int, target: float | None) -> None:
     script = f"\\set n random(1, {keys})\n{BY_KEY.format(':n')}"
-    load = partial(Sql, script=script, connections=8, warm_up_requests=3 * min(keys, HOT_KEYS))
+    load = partial(Sql, script=script, connections=8, warm_up_requests=3 * HOT_KEYS // shop.run.size.divisor)
     slices = shop.run.measure({side: load(server) for side, server in shop.servers.items()})
     shop.compare_sql(";".join(BY_KEY.format(key) for key in range(1, keys, keys // 100)))
     shop.run.report(f"SQL by key, among {keys:,}", Unit.CPU_US, slices, {POSTGRES: target})
@@ -105,6 +105,7 @@ def _many_rows(shop: Shop, verb: str) -> None:
         server, first = shop.servers[side], next(firsts[side])
         with session(server.url) as execute:
             execute(BY_KEY.format(1))  # A new session of PostgreSQL first reads its catalog.
+            server.wait_until_idle()
             text = statement.format(first=first, last=first + size - 1, buyers=shop.buyers)
             return once(server, partial(execute, text))
 
