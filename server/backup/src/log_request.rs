@@ -91,7 +91,8 @@ async fn log_end(node: &Node, now: Version) -> vivarium_consensus::Result<Option
     Ok(end)
 }
 
-#[cfg(all(test, not(madsim)))]
+#[cfg(test)]
+#[cfg(not(madsim))]
 mod tests {
     use super::*;
     use vivarium_consensus::{CommitOptions, Consistency, NodeOptions};
