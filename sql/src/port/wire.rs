@@ -24,6 +24,8 @@ const TLS_HANDSHAKE: u8 = 22;
 const SYNC: [u8; 5] = [b'S', 0, 0, 0, 4];
 /// The deadline of reads that do not wait.
 const PROBE_MAX: Duration = Duration::from_secs(1);
+/// How late a timeout may end. The kernel rounds it up to its tick anyway.
+const LATENESS_MAX: Duration = Duration::from_millis(2);
 
 /// Why processing a message failed.
 #[derive(Debug)]
@@ -44,7 +46,14 @@ impl From<Error> for SessionError {
 
 /// A client's socket. Its reads and writes fail at a deadline, however many of them TLS needs.
 #[derive(Clone)]
-pub struct Socket(Arc<(TcpStream, Mutex<Instant>)>);
+pub struct Socket(Arc<(TcpStream, Mutex<Timeouts>)>);
+
+/// The deadline, and the timeouts that the socket has now.
+struct Timeouts {
+    deadline: Instant,
+    read: Duration,
+    write: Duration,
+}
 
 /// Tells whether a client has left. Does not wait.
 pub type Departure = Arc<dyn Fn() -> bool + Send + Sync>;
@@ -76,7 +85,8 @@ struct Link {
 
 impl Socket {
     pub(super) fn new(stream: TcpStream) -> Socket {
-        Socket(Arc::new((stream, Mutex::new(runtime::now()))))
+        let timeouts = Timeouts { deadline: runtime::now(), read: Duration::MAX, write: Duration::MAX };
+        Socket(Arc::new((stream, Mutex::new(timeouts))))
     }
 
     /// Makes all reads, including one in progress, return end of stream.
@@ -86,30 +96,44 @@ impl Socket {
     }
 
     fn set_deadline(&self, deadline: Instant) {
-        *lock(&self.0.1) = deadline;
+        lock(&self.0.1).deadline = deadline;
     }
 
     fn peek(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.0.set_read_timeout(self.time_left()?)?;
+        self.arm(|timeouts| &mut timeouts.read, TcpStream::set_read_timeout)?;
         self.0.0.peek(buffer)
     }
 
-    fn time_left(&self) -> io::Result<Option<Duration>> {
-        let left = lock(&self.0.1).saturating_duration_since(runtime::now());
-        if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(Some(left)) }
+    /// Makes a timeout end at the deadline. That takes a system call, unless it is about as long as the last one.
+    fn arm(
+        &self,
+        timeout: fn(&mut Timeouts) -> &mut Duration,
+        set: fn(&TcpStream, Option<Duration>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut timeouts = lock(&self.0.1);
+        let left = timeouts.deadline.saturating_duration_since(runtime::now());
+        if left.is_zero() {
+            return Err(ErrorKind::TimedOut.into());
+        }
+        let (armed, wanted) = (timeout(&mut timeouts), left + LATENESS_MAX / 2);
+        if !(left..=left + LATENESS_MAX).contains(armed) {
+            set(&self.0.0, Some(wanted))?;
+            *armed = wanted;
+        }
+        Ok(())
     }
 }
 
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.0.set_read_timeout(self.time_left()?)?;
+        self.arm(|timeouts| &mut timeouts.read, TcpStream::set_read_timeout)?;
         (&self.0.0).read(buffer)
     }
 }
 
 impl Write for Socket {
     fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
-        self.0.0.set_write_timeout(self.time_left()?)?;
+        self.arm(|timeouts| &mut timeouts.write, TcpStream::set_write_timeout)?;
         (&self.0.0).write(buffer)
     }
 
