@@ -11,7 +11,7 @@ use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Snapshot, Space, key}
 
 /// The most entries that one probe counts: about a tenth of a millisecond.
 const PROBE_ENTRIES_MAX: usize = 512;
-/// An access with more ranges is not probed: the default estimate is as good.
+/// Of an access with more ranges, only a sample is probed.
 const RANGES_MAX: usize = 16;
 /// The probe budget of one operation, in entries.
 const ENTRIES_MAX: usize = 4_096;
@@ -51,6 +51,13 @@ impl<'n> Statistics<'n> {
     /// The number of entries in the ranges; `None` if probing is over budget or fails.
     pub(crate) fn entries(&self, ranges: &[KeyRange]) -> Option<EntryCount> {
         self.count(Space::Index, ranges)
+    }
+
+    /// The entries in more ranges than can be probed, estimated from a sample; `None` unless those are short.
+    pub(crate) fn sampled_entries(&self, ranges: &[KeyRange]) -> Option<f64> {
+        let sample = Vec::from_iter(ranges.iter().step_by(ranges.len().div_ceil(RANGES_MAX).max(1)).cloned());
+        let EntryCount::Exactly(entries) = self.entries(&sample)? else { return None };
+        Some((entries as f64 / sample.len().max(1) as f64).max(1.0) * ranges.len() as f64)
     }
 
     /// The cached size of a collection, or else that of all collections together.

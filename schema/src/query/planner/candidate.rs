@@ -159,7 +159,10 @@ impl<'a> PathEnumerator<'a> {
             match self.planner.statistics.entries(&ranges) {
                 Some(EntryCount::Exactly(entries)) => candidate.rows = entries as f64,
                 Some(EntryCount::MoreThan(entries)) => candidate.rows = candidate.rows.max(2.0 * entries as f64),
-                None => continue,
+                None => match self.planner.statistics.sampled_entries(&ranges) {
+                    Some(entries) => candidate.rows = candidate.rows.min(entries),
+                    None => continue,
+                },
             }
             self.sizes.push((candidate.used.clone(), candidate.rows));
         }

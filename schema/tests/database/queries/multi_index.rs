@@ -328,3 +328,17 @@ fn a_concurrent_create_is_not_a_phantom() {
         }
     });
 }
+
+#[test]
+fn a_long_list_of_rare_values_uses_its_index() {
+    run(async {
+        let server = open(60, Limits::default()).await;
+        let (kinds, tags) = (json!(Vec::from_iter(6..206)), json!(Vec::from_iter((5..205).map(|n| format!("u{n}")))));
+        for (filter, found) in [(format!("kind: {{ in: {kinds} }}"), 6), (format!("tags: {{ hasAny: {tags} }}"), 10)] {
+            let query = format!("{{ tasks(where: {{ {filter} }}, first: 1000) {{ nodes {{ number }} }} }}");
+            let plan = server.explain(&query, json!({})).await;
+            assert!(!plan.contains("scan of all"), "{plan}");
+            assert_eq!(numbers(&server.data(&query, json!({})).await["tasks"]).len(), found);
+        }
+    });
+}
