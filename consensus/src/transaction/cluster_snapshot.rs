@@ -7,7 +7,7 @@ use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard, ShardSet};
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Snapshot, Space, Version};
 
 /// Link tombstones have the database 0.
@@ -97,15 +97,23 @@ impl<'a> RoutedReader<'a> {
     /// As [`Snapshot::get_many`].
     pub fn get_many(self, space: Space, keys: &'a [Key]) -> BoxFuture<'a, Result<Vec<Option<Cell>>>> {
         Box::pin(async move {
-            let (mut cells, mut sharded) = (vec![None; keys.len()], Vec::new());
+            let (mut cells, mut sharded, uses_caches) = (vec![None; keys.len()], Vec::new(), self.uses_caches());
             for (nth, key) in keys.iter().enumerate() {
-                match Shard::of_key(space, key) {
-                    Some(_) => sharded.push((nth, key.clone())),
-                    None => cells[nth] = self.snapshot.get_many(space, &keys[nth..=nth], self.at)?.pop().flatten(),
+                if Shard::of_key(space, key).is_none() {
+                    cells[nth] = self.snapshot.get_many(space, &keys[nth..=nth], self.at)?.pop().flatten();
+                } else if uses_caches && let Some(cell) = self.snapshot.cached_cell(space, key, self.at) {
+                    cells[nth] = Some(cell);
+                } else {
+                    sharded.push((nth, key.clone()));
                 }
             }
+            if sharded.is_empty() {
+                return Ok(cells);
+            }
             for Row { nth, cell, .. } in self.rows(ShardRead::Get { space, keys: sharded }).await? {
-                *cells.get_mut(nth).ok_or_else(malformed)? = Some(cell);
+                let key = keys.get(nth).ok_or_else(malformed)?;
+                let is_local = self.snapshot.holdings().holds(space, key);
+                cells[nth] = Some(if is_local { cell } else { self.snapshot.cache_cell(space, key, cell, self.at) });
             }
             Ok(cells)
         })
@@ -113,8 +121,28 @@ impl<'a> RoutedReader<'a> {
 
     /// As [`Snapshot::scan_many`].
     pub fn scan_many(self, space: Space, scans: &'a [Scan]) -> BoxFuture<'a, Result<Vec<Rows>>> {
+        Box::pin(async move {
+            if !self.uses_caches() {
+                return self.scan_replicas(space, scans).await;
+            }
+            let cached = self.snapshot.cached_scans(space, scans, self.at);
+            let read = self.scan_replicas(space, &cached.missing()).await?;
+            Ok(cached.complete(read))
+        })
+    }
+
+    async fn scan_replicas(self, space: Space, scans: &[Scan]) -> Result<Vec<Rows>> {
+        if scans.is_empty() {
+            return Ok(Vec::new());
+        }
         let numbered = scans.iter().cloned().enumerate().collect();
-        Box::pin(self.merge_scans(space, scans, ShardRead::Scan { space, scans: numbered, values: ScanValues::Whole }))
+        let read = ShardRead::Scan { space, scans: numbered, values: ScanValues::Whole };
+        Box::pin(self.merge_scans(space, scans, read)).await
+    }
+
+    /// The caches have the rows of all shards, so a read that skips some must neither use nor fill them.
+    pub fn uses_caches(self) -> bool {
+        self.skipped.is_empty() && !buggify_setting("buggify: rows of other shards are not cached")
     }
 
     /// As [`Snapshot::visit_keys`].

@@ -11,6 +11,7 @@ mod metadata;
 mod read_budget;
 mod savepoint;
 mod scan;
+mod segments;
 mod shard_map;
 mod tombstone;
 mod two_phase;
@@ -255,12 +256,8 @@ impl Transaction {
 
     async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         let mut cells = Vec::new();
-        // A batch costs replicas one round trip, whatever its size.
-        for keys in keys.chunks(if self.routed(space).is_some() { usize::MAX } else { KEYS_AT_ONCE }) {
-            let found = match self.routed(space) {
-                Some(reader) => reader.get_many(space, keys).await.map_err(|error| self.routed_error(error))?,
-                None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?,
-            };
+        for keys in keys.chunks(self.keys_at_once(space)) {
+            let found = self.get_piece(space, keys).await?;
             // Usually there is only one chunk.
             if cells.is_empty() {
                 cells = found
@@ -271,6 +268,18 @@ impl Transaction {
         }
         self.hide_dead_links(space, keys, &mut cells);
         Ok(cells)
+    }
+
+    /// A batch costs replicas one round trip, whatever its size.
+    fn keys_at_once(&self, space: Space) -> usize {
+        if self.routed(space).is_some() { usize::MAX } else { KEYS_AT_ONCE }
+    }
+
+    async fn get_piece(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+        match self.routed(space) {
+            Some(reader) => reader.get_many(space, keys).await.map_err(|error| self.routed_error(error)),
+            None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error)),
+        }
     }
 
     fn hide_dead_links(&self, space: Space, keys: &[Key], cells: &mut [Option<Cell>]) {

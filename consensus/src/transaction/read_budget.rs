@@ -82,6 +82,10 @@ impl ReadBudget {
         self.remote_wait_micros.get_or_init(Arc::default).fetch_add(time.as_micros() as u64, Ordering::Relaxed);
     }
 
+    pub fn rows_max(&self) -> u64 {
+        self.limit.map_or(u64::MAX, |limit| limit.rows_max)
+    }
+
     pub fn rows(&self) -> u64 {
         self.rows
     }

@@ -5,7 +5,7 @@ use super::cluster_snapshot::{RoutedReader, Rows};
 use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, StartedRead, VISITED_AT_ONCE};
 use super::tombstone::{self, Tombstones};
 use crate::{Error, Result};
-use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::engine::{Bytes, Scan, ScanRows};
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, DatabaseId, KeyRange, Space, Version};
@@ -277,16 +277,18 @@ impl Transaction {
         if scan.limit == 0 || scan.range.is_empty() {
             return Ok(Vec::new());
         }
-        let widened = self.writes.widened(space, scan);
-        let stored = match self.routed(space) {
-            Some(reader) => {
-                let found = reader.scan_many(space, std::slice::from_ref(&widened)).await;
-                Box::new(found.map_err(|error| self.routed_error(error))?.into_iter().flatten().map(Ok))
-            }
-            None => self.snapshot.scan(space, &widened, self.version).map_err(|error| self.read_error(error))?,
-        };
+        let stored = self.stored_rows(space, &self.writes.widened(space, scan)).await?;
         let rows: vivarium_storage::Result<Vec<_>> = self.writes.merge(space, scan, stored).take(scan.limit).collect();
         rows.map_err(|error| self.read_error(error))
+    }
+
+    /// The rows of a scan without own writes. Those of the local store are read lazily.
+    pub(super) async fn stored_rows(&self, space: Space, scan: &Scan) -> Result<ScanRows<'_>> {
+        let Some(reader) = self.routed(space) else {
+            return self.snapshot.scan(space, scan, self.version).map_err(|error| self.read_error(error));
+        };
+        let found = reader.scan_many(space, std::slice::from_ref(scan)).await;
+        Ok(Box::new(found.map_err(|error| self.routed_error(error))?.into_iter().flatten().map(Ok)))
     }
 }
 

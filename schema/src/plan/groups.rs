@@ -64,7 +64,7 @@ impl GroupBinder<'_> {
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
         let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.field(key.field)?.kind);
         let reordered = keys.iter().map(reordered).collect();
-        Ok((keys, Grouping { having, order, reordered, first, offset }))
+        Ok((keys, Grouping { having, order, reordered, first, offset, is_paged: true }))
     }
 
     /// An argument whose variables all have values; `None` if it is absent or null.

@@ -32,8 +32,14 @@ impl Aggregate {
         let keys =
             fields.iter().map(|field| field.key_form().map(|_| GroupKey::of(field, None))).collect::<Option<_>>()?;
         let reordered = vec![None; fields.len()];
-        let groups = Some(Grouping { having: None, order: Vec::new(), reordered, first: limit, offset: 0 });
+        let groups =
+            Some(Grouping { having: None, order: Vec::new(), reordered, first: limit, offset: 0, is_paged: true });
         Some(Aggregate { aggregations: Vec::new(), keys, groups })
+    }
+
+    /// Returns all groups as they were met, and fails if there are more than the limit.
+    pub(crate) fn unpaged(self) -> Aggregate {
+        Aggregate { groups: self.groups.map(|groups| Grouping { is_paged: false, ..groups }), ..self }
     }
 
     /// Adds statistics of a field and returns their position in each row. `None` if the field's type does not have them.
@@ -118,6 +124,8 @@ pub(crate) struct Grouping {
     pub(crate) reordered: Vec<Option<super::order::ReorderedEnum>>,
     pub(crate) first: usize,
     pub(crate) offset: usize,
+    /// If not, all groups are returned in the order in which they were met, and more than `first` are an error.
+    pub(crate) is_paged: bool,
 }
 
 /// One sort key of groups. Ties are broken by the group keys.

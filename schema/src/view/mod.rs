@@ -5,6 +5,7 @@
 //! One call is one batch, however many keys it has. Records and relatives obey the caller's policy. Index entries and counts do not: the
 //! planner uses those alone only where the index proves the rule.
 
+mod columns;
 mod expiry;
 mod filter_match;
 mod gate;
@@ -30,6 +31,7 @@ use crate::{Input, PathItem, TransactionError};
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
 
+pub(crate) use columns::{ColumnBatch, ColumnScan};
 pub(crate) use horizon::{CLOCK, Expiring, Horizons};
 pub(crate) use index::{IndexRef, relation_prefix};
 pub(crate) use past::Fork;

@@ -37,6 +37,11 @@ impl Record {
         &self.cell.value
     }
 
+    /// A record whose document has yet to be fetched.
+    pub(super) fn without_document(id: DocumentId) -> Record {
+        Record { id, cell: Cell { version: Version::default(), value: Bytes::default() } }
+    }
+
     /// Frees the document and keeps the id, by which it can be fetched again.
     pub(crate) fn discard_document(&mut self) {
         self.cell.value = Bytes::default();

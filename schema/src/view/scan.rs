@@ -140,6 +140,12 @@ impl RangeScan {
         Ok(self.skip(view, usize::MAX).await? as u64)
     }
 
+    /// Whether it has yet to read the rest of a collection, in the order of the ids.
+    pub(crate) fn reads_collection_to_its_end(&self, view: &View<'_>) -> bool {
+        let is_forward = matches!(self.source, ScanSource::Collection(_)) && !self.reverse;
+        is_forward && !self.ended && self.range.end == self.source.range(view.database).end
+    }
+
     pub(crate) fn has_ended(&self) -> bool {
         self.ended
     }
@@ -171,7 +177,7 @@ impl RowBatch {
     }
 
     /// The id of each row's record.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = Result<DocumentId, TransactionError>> {
+    pub(crate) fn ids(&self) -> impl DoubleEndedIterator<Item = Result<DocumentId, TransactionError>> {
         self.rows.iter().map(|(key, cell)| self.source.id(key, cell))
     }
 

@@ -36,7 +36,9 @@ impl Server {
     pub async fn open(name: &'static str, schema: &str, seed: u64, gather_max: usize) -> Server {
         let dir = tempfile::tempdir().unwrap();
         let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
-        let store = StoreOptions { workers: 0, ..StoreOptions::default() };
+        // Segments of 4,096 or 16 rows. The two databases of a round differ in this bit.
+        let cache_bytes = if seed.is_multiple_of(2) { 64 << 20 } else { 256 << 10 };
+        let store = StoreOptions { workers: 0, cache_bytes, ..StoreOptions::default() };
         let runtime = Runtime::frozen_at(NOW_MICROS, seed);
         let options = NodeOptions { dir: dir.path().join("data"), store, wal, runtime, cluster: None };
         let node = Node::open(options).await.unwrap();

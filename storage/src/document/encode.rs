@@ -26,7 +26,7 @@ pub(super) fn fields(record: &[(FieldId, Value)], depth: usize, out: &mut Vec<u8
     Ok(u16::try_from(count).expect("the highest field id is never assigned"))
 }
 
-fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+pub(super) fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     match value {
         Value::Null => out.push(TAG_NULL),
         Value::Bool(bool) => out.push(if *bool { TAG_TRUE } else { TAG_FALSE }),

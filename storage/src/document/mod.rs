@@ -4,7 +4,9 @@
 //! are validated once, on opening; later reads trust them.
 
 mod check;
+mod column;
 mod encode;
+mod segment;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -13,6 +15,8 @@ use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
 use view::Table;
 
+pub use column::Column;
+pub use segment::{IdRange, Segment, SegmentBuilder};
 pub use view::{ListRef, MapRef, RecordRef};
 
 /// The maximum document size. Offsets have 24 bits.

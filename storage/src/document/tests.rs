@@ -281,3 +281,48 @@ fn document_costs() {
     }
     println!("write: {:.1} ns", sample::nanoseconds(|| written(&fields)));
 }
+
+fn segment_of(values: &[Value]) -> Segment {
+    let mut builder = SegmentBuilder::new(IdRange { start: DocumentId::MIN, end: None }, &[FieldId(1)], usize::MAX);
+    for (nth, value) in (0..).zip(values) {
+        builder.push(DocumentId([nth; 16]), Document::trusted(&written(&[(1, value.clone())].into())));
+    }
+    builder.finish()
+}
+
+fn column_values() -> impl Strategy<Value = Vec<Value>> {
+    fn of(value: impl Strategy<Value = Value> + 'static) -> BoxedStrategy<Vec<Value>> {
+        prop::collection::vec(prop_oneof![1 => Just(Value::Null), 5 => value], 0..20).boxed()
+    }
+    prop_oneof![
+        of(sample::value()),
+        of(sample::number()),
+        of(sample::int().prop_map(Value::Int)),
+        of((i64::MAX - 3..=i64::MAX).prop_map(Value::Duration)),
+        of(any::<i32>().prop_map(Value::Date)),
+        of(sample::float().prop_map(Value::Float)),
+        of((-999..999_i64).prop_map(|cents| Value::Decimal(Decimal::new(cents, 2)))),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn a_column_and_its_copy_give_back_the_stored_values_in_their_order(values in column_values()) {
+        let segment = segment_of(&values).patched(std::iter::empty());
+        let column = segment.column(FieldId(1));
+        prop_assert_eq!(column.codes().len(), values.len());
+        for (code, value) in column.codes().iter().zip(&values) {
+            let stored = sample::view(&sample::stored(value)).to_value();
+            prop_assert_eq!(sample::stored(&column.value(*code).to_value()), sample::stored(&stored));
+            for other in column.codes().iter().filter(|other| column.is_sorted() && *other < code) {
+                prop_assert!(column.value(*other).compare(&column.value(*code)).is_le());
+            }
+        }
+    }
+}
+
+#[test]
+fn long_values_end_a_segment_before_the_first_that_it_lacks() {
+    let segment = segment_of(&vec![Value::String("x".repeat(1 << 20)); 4]);
+    assert_eq!((segment.ids().len(), segment.range().end), (2, Some(DocumentId([2; 16]))));
+}

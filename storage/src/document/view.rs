@@ -34,6 +34,12 @@ impl<'a> Table<'a> {
         self.position(field).map_or(ValueRef::Null, |position| self.value(position))
     }
 
+    /// The bytes of a field's value; none if it is null.
+    #[inline]
+    pub(super) fn encoded(&self, field: FieldId) -> &'a [u8] {
+        self.position(field).map_or(&[], |position| self.bytes(position))
+    }
+
     pub(super) fn iter(self) -> impl Iterator<Item = (FieldId, ValueRef<'a>)> + use<'a> {
         (0..self.rows.len()).map(move |position| (self.id(position), self.value(position)))
     }
@@ -63,8 +69,13 @@ impl<'a> Table<'a> {
 
     #[inline]
     fn value(&self, position: usize) -> ValueRef<'a> {
+        value(self.bytes(position))
+    }
+
+    #[inline]
+    fn bytes(&self, position: usize) -> &'a [u8] {
         let start = if position == 0 { 0 } else { end(&self.rows[position - 1]) };
-        value(&self.values[start..end(&self.rows[position])])
+        &self.values[start..end(&self.rows[position])]
     }
 }
 
@@ -80,7 +91,7 @@ pub(super) fn end(row: &[u8; ROW_BYTES]) -> usize {
 
 /// Decodes a value that spans all of `bytes`.
 #[inline]
-fn value(bytes: &[u8]) -> ValueRef<'_> {
+pub(super) fn value(bytes: &[u8]) -> ValueRef<'_> {
     let (tag, body) = bytes.split_first().expect(CHECKED);
     match *tag {
         TAG_NULL => ValueRef::Null,

@@ -34,6 +34,7 @@ use crate::{DatabaseId, Key, KeyRange, Version};
 use fjall::Table;
 use serde::{Deserialize, Serialize};
 
+pub use cache::{CachedScans, SegmentCache, SegmentLookup};
 pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};
@@ -130,7 +131,7 @@ pub struct Apply<'a> {
 pub struct StoreOptions {
     /// Threads for flush and compaction; 0 leaves both to [`Store::maintain`], as simulation does.
     pub workers: usize,
-    /// Bytes of documents, unique index entries and blocks kept in memory.
+    /// Bytes of documents, index entries, columns and blocks kept in memory.
     pub cache_bytes: u64,
     /// Bytes a memtable may hold before it is flushed.
     pub memtable_bytes: u64,

@@ -17,6 +17,15 @@ impl Snapshot {
     /// # Errors
     /// As [`Snapshot::get_many`].
     pub fn scan_many(&self, space: Space, scans: &[Scan], at: Version) -> Result<Vec<Vec<(Bytes, Cell)>>> {
+        if space != Space::Index || !self.holdings.is_complete() {
+            return self.scan_tables(space, scans, at);
+        }
+        let cached = self.cached_scans(space, scans, at);
+        let read = self.scan_tables(space, &cached.missing(), at)?;
+        Ok(cached.complete(read))
+    }
+
+    fn scan_tables(&self, space: Space, scans: &[Scan], at: Version) -> Result<Vec<Vec<(Bytes, Cell)>>> {
         // The store's internal rows precede those of the meta space.
         let newest = space != Space::Meta && (at >= self.version() || space.history().is_none());
         let order = if newest && scans.len() > 1 { disjoint(scans) } else { None };

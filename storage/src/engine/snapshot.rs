@@ -1,6 +1,6 @@
 //! A view of the store at one position, including all retained earlier versions.
 
-use super::cache::CellCache;
+use super::cache::Caches;
 use super::cell::{Cell, history_key, past_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::earlier::{HistoryRows, Merged};
@@ -12,7 +12,7 @@ use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
 use super::shards::{Holdings, PairHistory, Shard};
 use super::{META_INTERNAL_END, Position, Scan, Space};
 use crate::runtime::sometimes;
-use crate::{CollectionId, DatabaseId, Document, DocumentId, Error, Key, KeyRange, Result, Version};
+use crate::{CollectionId, DatabaseId, Document, Error, Key, KeyRange, Result, Version};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -20,9 +20,7 @@ use tokio::sync::watch;
 /// The state shared by snapshots and the applier.
 pub(super) struct Engine {
     pub tables: Tables,
-    pub documents: CellCache,
-    /// Index entries whose value is a document id.
-    pub unique_entries: CellCache,
+    pub caches: Caches,
     pub base_counts: BaseCounts,
     pub pair_history: PairHistory,
     pub scan_samples: ScanSamples,
@@ -43,8 +41,6 @@ pub struct Snapshot {
     pub(super) count_deltas: CountDeltas,
     pub(super) holdings: Arc<Holdings>,
     pub(super) gaps: Gaps,
-    /// The number of the apply that published it.
-    pub(super) apply: u64,
 }
 
 impl Snapshot {
@@ -196,11 +192,18 @@ impl Snapshot {
     }
     pub(super) fn get(&self, space: Space, key: &[u8], at: Version) -> Result<Option<Cell>> {
         self.check(space, key, at)?;
-        let newest = match space {
-            Space::Document => self.newest_document(key, at)?,
-            Space::Index => self.newest_entry(key, at)?,
-            Space::Meta | Space::KeyValue => self.newest(space.newest(), key)?,
-        };
+        // The tables lack the rows of other shards, or have outdated ones.
+        let is_held = self.holdings.holds(space, key);
+        if is_held && let Some(cell) = self.cached_cell(space, key, at) {
+            return Ok(Some(cell));
+        }
+        let mut newest = self.newest(space.newest(), key)?;
+        if let (Some(cell), Space::Document) = (&newest, space) {
+            Document::open(&cell.value)?;
+        }
+        if is_held {
+            newest = newest.map(|cell| self.cache_cell(space, key, cell, self.version()));
+        }
         match (newest, space.history()) {
             (Some(cell), Some(_)) if cell.version <= at => Ok(Some(cell)),
             (_, Some(_)) if at < self.version() => self.earlier(space, key, at),
@@ -210,29 +213,11 @@ impl Snapshot {
     fn newest(&self, table: Table, key: &[u8]) -> Result<Option<Cell>> {
         self.engine.tables.get(&self.view, table, key)?.map(|row| Cell::decode(&row)).transpose()
     }
-    fn newest_document(&self, key: &[u8], at: Version) -> Result<Option<Cell>> {
-        // Ignore a cached cell of a later version: this snapshot's cell is in the tables.
-        if let Some(cell) = self.engine.documents.get(key).filter(|cell| cell.version <= at) {
-            return Ok(Some(cell));
-        }
-        let Some(cell) = self.newest(Table::Document, key)? else { return Ok(None) };
-        Document::open(&cell.value)?;
-        Ok(Some(self.engine.documents.add(key, &cell, self.apply)))
-    }
-    fn newest_entry(&self, key: &[u8], at: Version) -> Result<Option<Cell>> {
-        let cache = &self.engine.unique_entries;
-        if let Some(cell) = cache.get(key).filter(|cell| cell.version <= at) {
-            return Ok(Some(cell));
-        }
-        Ok(match self.newest(Table::Index, key)? {
-            Some(cell) if cell.value.len() == size_of::<DocumentId>() => Some(cache.add(key, &cell, self.apply)),
-            other => other,
-        })
-    }
     /// The newest cell, for an apply that overwrites it. Does not fill the cache, since no client read it.
     pub(super) fn newest_for_apply(&self, space: Space, key: &[u8]) -> Result<Option<Cell>> {
-        let cached = if space == Space::Document { self.engine.documents.peek(key) } else { None };
-        match cached {
+        let cached = (space == Space::Document && self.holdings.holds(space, key))
+            .then(|| self.engine.caches.documents.peek(key));
+        match cached.flatten() {
             Some(cell) => Ok(Some(cell)),
             None => self.newest(space.newest(), key),
         }

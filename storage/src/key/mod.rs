@@ -9,6 +9,7 @@ mod tuple;
 
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 use std::fmt;
 
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
@@ -59,8 +60,28 @@ impl Version {
 }
 
 /// The identity of a document: a UUIDv7 in big-endian bytes.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DocumentId(pub [u8; 16]);
+
+impl DocumentId {
+    /// No id is less.
+    pub const MIN: DocumentId = DocumentId([0; 16]);
+}
+
+/// The order of the bytes, without a call of `memcmp`.
+impl Ord for DocumentId {
+    #[inline]
+    fn cmp(&self, other: &DocumentId) -> Ordering {
+        u128::from_be_bytes(self.0).cmp(&u128::from_be_bytes(other.0))
+    }
+}
+
+impl PartialOrd for DocumentId {
+    #[inline]
+    fn partial_cmp(&self, other: &DocumentId) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl fmt::Debug for DocumentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -3,6 +3,7 @@
 //! Logic is three-valued, as in SQL: a comparison with null is unknown, and only true matches.
 
 mod case_fold;
+mod columns;
 mod combine;
 mod comparison;
 mod compile;

@@ -100,7 +100,7 @@ pub enum Predicate {
 pub enum ListTest {
     /// Every one of these is an element.
     HasAll(Vec<Value>),
-    /// One of these is an element.
+    /// One of these, which ascend, is an element.
     HasAny(Vec<Value>),
     /// Every element is one of these, ascending.
     ContainedIn(Vec<Value>),
@@ -184,6 +184,8 @@ pub enum Scope<'a> {
         id: Option<DocumentId>,
     },
     Embedded(RecordRef<'a>),
+    /// The value of the only field that a predicate reads.
+    Field(ValueRef<'a>),
     /// An absent embedded value: all its fields are null.
     Absent,
 }
@@ -202,6 +204,7 @@ impl<'a> Scope<'a> {
         match self {
             Scope::Document { document, .. } => document.field(field),
             Scope::Embedded(record) => record.field(field),
+            Scope::Field(value) => *value,
             Scope::Absent => ValueRef::Null,
         }
     }
@@ -209,7 +212,7 @@ impl<'a> Scope<'a> {
     pub fn id(&self) -> Option<DocumentId> {
         match self {
             Scope::Document { id, .. } => *id,
-            Scope::Embedded(_) | Scope::Absent => None,
+            Scope::Embedded(_) | Scope::Field(_) | Scope::Absent => None,
         }
     }
     /// The scope of an embedded value.
@@ -337,7 +340,9 @@ impl ListTest {
         let has = |wanted: &Value| list.iter().any(|element| wanted.compare_ref(&element).is_eq());
         match self {
             ListTest::HasAll(wanted) => Truth::of(wanted.iter().all(has)),
-            ListTest::HasAny(wanted) => Truth::of(wanted.iter().any(has)),
+            ListTest::HasAny(wanted) => {
+                Truth::of(list.iter().any(|element| super::comparison::contains(wanted, &element)))
+            }
             ListTest::ContainedIn(allowed) => {
                 Truth::of(list.iter().all(|element| super::comparison::contains(allowed, &element)))
             }

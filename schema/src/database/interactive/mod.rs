@@ -3,6 +3,7 @@
 //! Invariant: each read goes through the query core and the caller's view, and each write through the writer, as in a
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
+mod aggregate;
 mod deferred;
 mod earlier;
 mod locks;
@@ -16,6 +17,7 @@ pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
 pub use crate::migrate::Violation;
 pub use crate::sequence::SequenceState;
+pub use aggregate::{Grouped, GroupedQuery};
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use locks::{AdvisoryLock, LockHolder, LockOwner};
 pub use scan::{Query, Scan, SortKey};

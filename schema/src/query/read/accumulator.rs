@@ -30,8 +30,10 @@ pub(super) struct AggregateBudget {
 }
 
 impl AggregateBudget {
-    pub(super) fn new() -> AggregateBudget {
-        AggregateBudget { distinct: DISTINCT_MAX, groups: GROUPS_MAX, group_bytes: GROUP_BYTES_MAX }
+    /// The budget for so many groups, or else for the most.
+    pub(super) fn new(groups_max: Option<usize>) -> AggregateBudget {
+        let groups = groups_max.map_or(GROUPS_MAX, |groups| groups.min(GROUPS_MAX));
+        AggregateBudget { distinct: DISTINCT_MAX, groups, group_bytes: GROUP_BYTES_MAX * groups / GROUPS_MAX }
     }
 
     fn take_distinct(&mut self) -> Result<(), TransactionError> {
@@ -189,6 +191,22 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Adds a value that is not null to the distinct count and the extremes. `encoded` is a buffer.
+    pub(super) fn rank(
+        &mut self,
+        plan: &FieldAggregate,
+        value: ValueRef<'_>,
+        encoded: &mut Vec<u8>,
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
+        encoded.clear();
+        key::encode(value, Direction::Ascending, encoded);
+        if plan.wants.extremes {
+            self.compare(encoded);
+        }
+        self.count_distinct(encoded, budget)
+    }
+
     /// Compares a value by its encoding, which is not null.
     pub(super) fn compare(&mut self, encoded: &[u8]) {
         match &mut self.extremes {
@@ -208,7 +226,7 @@ impl Accumulator {
     pub(super) fn add_encoded(&mut self, mut encoded: &[u8], direction: Direction) -> Result<(), TransactionError> {
         match (&mut self.sum, key::short_number(encoded, direction)) {
             (Sum::Whole(sum), Some((whole, 0))) => *sum += i128::from(whole),
-            (Sum::Decimal(sum), Some((mantissa, scale))) => sum.add_short(mantissa, scale),
+            (Sum::Decimal(sum), Some((mantissa, scale))) => sum.add_scaled(mantissa.into(), scale),
             _ => {
                 let value = key::decode(&mut encoded, direction)?;
                 self.add(&value.scalar().expect("what is added up is a scalar"));
@@ -218,6 +236,7 @@ impl Accumulator {
     }
 
     /// Adds a value that is not null.
+    #[inline]
     pub(super) fn add(&mut self, value: &ValueRef<'_>) {
         match (&mut self.sum, value) {
             (Sum::Unused, _) => {}
@@ -226,6 +245,16 @@ impl Accumulator {
             (Sum::Decimal(sum), ValueRef::Int(value)) => sum.add(Decimal::from(*value)),
             (Sum::Float(sum), value) => sum.add(float(value)),
             (sum, value) => unreachable!("{value:?} is nothing to add to {sum:?}"),
+        }
+    }
+
+    /// Adds `mantissa / 10^scale`, a sum of integers or decimals.
+    pub(super) fn add_scaled(&mut self, mantissa: i128, scale: u32) {
+        match (&mut self.sum, scale) {
+            (Sum::Unused, _) => {}
+            (Sum::Whole(sum), 0) => *sum += mantissa,
+            (Sum::Decimal(sum), _) => sum.add_scaled(mantissa, scale),
+            (sum, _) => unreachable!("a number of scale {scale} is nothing to add to {sum:?}"),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Feeds a select's aggregators: from a covering index, or else from the records.
+//! Feeds a select's aggregators: from a covering index, from columns, or else from the records.
 
 use super::accumulator::AggregateBudget;
 use super::groups::Aggregator;
@@ -41,11 +41,14 @@ impl Reader<'_> {
         let width = distinct.as_ref().map_or(1, Vec::len);
         let mut aggregators: Vec<Vec<Aggregator<'_>>> =
             plans.iter().map(|plan| (0..width).map(|_| Aggregator::new(plan)).collect()).collect();
-        let mut budget = AggregateBudget::new();
+        let unpaged = plans.iter().filter_map(|plan| plan.groups.as_ref()).find(|groups| !groups.is_paged);
+        let mut budget = AggregateBudget::new(unpaged.map(|groups| groups.first));
         for (plan, aggregators) in plans.iter().zip(&mut aggregators) {
             if plan.columns.is_some() {
                 let began = self.start_step();
-                self.aggregate_entries(&plan.access_path, distinct.as_deref(), aggregators, &mut budget).await?;
+                if parents.is_some() || !Box::pin(self.bypass_index(&mut aggregators[0], &mut budget)).await? {
+                    self.aggregate_entries(&plan.access_path, distinct.as_deref(), aggregators, &mut budget).await?;
+                }
                 self.record_step(&plan.access_path, 0, began);
             }
         }
@@ -71,6 +74,47 @@ impl Reader<'_> {
             Ok(AggregateRows { of: of.clone(), aggregated })
         };
         aggregators.into_iter().map(finish).collect()
+    }
+
+    /// Replaces a pass over a whole covering index with the kept count or with columns. False if neither serves.
+    async fn bypass_index(
+        &mut self,
+        aggregator: &mut Aggregator<'_>,
+        budget: &mut AggregateBudget,
+    ) -> Result<bool, TransactionError> {
+        let AggregatePlan { access_path, columns, aggregations, keys, groups } = aggregator.bound;
+        if !matches!(&access_path.access, Access::Index { elements, .. } if elements.is_empty()) {
+            return Ok(false);
+        }
+        let fields = fields_to_read(keys, aggregations);
+        if fields.is_empty() && groups.is_none() {
+            aggregator.groups[0].count = self.view.count(access_path.collection).await?;
+            self.record_step(access_path, aggregator.groups[0].count as usize, None);
+            return Ok(true);
+        }
+        // The aggregator relies on the index's order to count distinct values, and on its direction for extremes.
+        let needs_index = aggregations.iter().any(|each| each.wants.distinct)
+            || columns.iter().flatten().any(|column| column.descending);
+        Ok(!needs_index
+            && self.view.prefers_columns(access_path.collection)
+            && self.aggregate_columns((access_path, &fields), &mut [aggregator], budget).await?)
+    }
+
+    /// Feeds the matching rows of a whole collection to aggregators. False if it has no columns for them.
+    async fn aggregate_columns(
+        &mut self,
+        (access_path, fields): (&AccessPath, &[FieldId]),
+        aggregators: &mut [&mut Aggregator<'_>],
+        budget: &mut AggregateBudget,
+    ) -> Result<bool, TransactionError> {
+        let scan = self.view.column_scan(access_path.collection, access_path.residual.as_ref(), fields).await?;
+        let Some(mut scan) = scan else { return Ok(false) };
+        sometimes("columns are added up");
+        while let Some(batch) = scan.next(&mut self.view).await? {
+            self.record_step(access_path, batch.scanned, None);
+            aggregators.iter_mut().try_for_each(|aggregator| aggregator.columns(&batch, budget))?;
+        }
+        Ok(true)
     }
 
     /// Aggregates the entries of a covering index.
@@ -206,6 +250,10 @@ impl Reader<'_> {
             return Ok(());
         }
         if let Access::Documents { .. } = access_path.access {
+            let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
+            if Box::pin(self.aggregate_columns((access_path, fields), &mut uncovered, budget)).await? {
+                return Ok(());
+            }
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             loop {
                 let rows = stream.next(&mut self.view, BATCH).await?;

@@ -36,8 +36,8 @@ impl DecimalSum {
     }
 
     /// Adds `mantissa / 10^scale`, of at most 28 places.
-    pub(super) fn add_short(&mut self, mantissa: i64, scale: u32) {
-        self.mantissas[scale as usize] += i128::from(mantissa);
+    pub(super) fn add_scaled(&mut self, mantissa: i128, scale: u32) {
+        self.mantissas[scale as usize] += mantissa;
     }
 
     /// The exact sum without trailing zeros; `None` if it has more digits than a Decimal.

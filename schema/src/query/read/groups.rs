@@ -9,7 +9,7 @@ use crate::query::order::ReorderedEnum;
 use crate::query::planner::access_path::Access;
 use crate::query::planner::aggregate::{AggregatePlan, Column};
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::ops::Range;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -75,27 +75,27 @@ impl GroupValues for AggregateRow {
 
 /// The running state of one aggregate.
 pub(super) struct Aggregator<'b> {
-    bound: &'b AggregatePlan,
-    groups: Vec<Group>,
+    pub(super) bound: &'b AggregatePlan,
+    pub(super) groups: Vec<Group>,
     /// The groups by their keys.
-    places: BTreeMap<Box<[u8]>, usize>,
+    places: HashMap<Box<[u8]>, usize>,
     /// The group that the last record belonged to.
     last: usize,
     /// The encoded group key of the current record.
     key: Vec<u8>,
     /// For each key, the range and the encoding of the most recent time bucket.
     buckets: Vec<Option<(Range<i64>, Vec<u8>)>>,
-    encoded: Vec<u8>,
+    pub(super) encoded: Vec<u8>,
     sorted: Vec<bool>,
     /// Which column of the covering index each key is.
     key_columns: Vec<usize>,
     ends: Vec<usize>,
 }
 
-struct Group {
+pub(super) struct Group {
     key: Box<[u8]>,
-    count: u64,
-    accumulators: Vec<Accumulator>,
+    pub(super) count: u64,
+    pub(super) accumulators: Vec<Accumulator>,
 }
 
 impl<'b> Aggregator<'b> {
@@ -111,7 +111,7 @@ impl<'b> Aggregator<'b> {
         let mut aggregate = Aggregator {
             bound,
             groups: Vec::new(),
-            places: BTreeMap::new(),
+            places: HashMap::new(),
             last: 0,
             key: Vec::new(),
             buckets,
@@ -138,7 +138,7 @@ impl<'b> Aggregator<'b> {
         Group { key: self.key.as_slice().into(), count: 0, accumulators }
     }
 
-    /// Counts the current record in its group and returns the group's position.
+    /// The position of the current key's group, which is added if it is new.
     fn assign_group(&mut self, budget: &mut AggregateBudget) -> Result<usize, TransactionError> {
         if self.bound.groups.is_some() && self.groups.get(self.last).is_none_or(|group| *group.key != *self.key) {
             // Planted bug: a group whose key recurs after another group's is started again.
@@ -152,8 +152,20 @@ impl<'b> Aggregator<'b> {
                 }
             };
         }
-        self.groups[self.last].count += 1;
         Ok(self.last)
+    }
+
+    /// The position of the group whose keys have these values.
+    pub(super) fn place_of<'v>(
+        &mut self,
+        values: impl Iterator<Item = ValueRef<'v>>,
+        budget: &mut AggregateBudget,
+    ) -> Result<usize, TransactionError> {
+        self.key.clear();
+        for (at, (key, value)) in self.bound.keys.iter().zip(values).enumerate() {
+            self.push_key(at, key, value);
+        }
+        self.assign_group(budget)
     }
 
     /// Adds a record.
@@ -163,11 +175,8 @@ impl<'b> Aggregator<'b> {
         budget: &mut AggregateBudget,
     ) -> Result<(), TransactionError> {
         let bound = self.bound;
-        self.key.clear();
-        for (at, key) in bound.keys.iter().enumerate() {
-            self.push_key(at, key, document.field(key.field));
-        }
-        let place = self.assign_group(budget)?;
+        let place = self.place_of(bound.keys.iter().map(|key| document.field(key.field)), budget)?;
+        self.groups[place].count += 1;
         for (plan, accumulator) in bound.aggregations.iter().zip(&mut self.groups[place].accumulators) {
             let Some(field) = plan.field_to_read() else { continue };
             let value = document.field(field);
@@ -179,12 +188,7 @@ impl<'b> Aggregator<'b> {
                 accumulator.add(&value);
             }
             if plan.wants.distinct || plan.wants.extremes {
-                self.encoded.clear();
-                key::encode(value, Direction::Ascending, &mut self.encoded);
-                accumulator.count_distinct(&self.encoded, budget)?;
-            }
-            if plan.wants.extremes {
-                accumulator.compare(&self.encoded);
+                accumulator.rank(plan, value, &mut self.encoded, budget)?;
             }
         }
         Ok(())
@@ -217,6 +221,7 @@ impl<'b> Aggregator<'b> {
             }
         }
         let place = self.assign_group(budget)?;
+        self.groups[place].count += 1;
         for (at, column) in columns.iter().enumerate() {
             let (Some(aggregation), found) = (column.aggregation, element(at)) else { continue };
             let (plan, accumulator) =
@@ -280,8 +285,8 @@ impl<'b> Aggregator<'b> {
             }
         }
         Ok(match &bound.groups {
-            Some(groups) => page(groups, rows),
-            None => rows,
+            Some(groups) if groups.is_paged => page(groups, rows),
+            _ => rows,
         })
     }
 }

@@ -51,7 +51,7 @@ impl MemoryBudget {
 }
 
 /// Bytes of records. A document that several of them share counts once.
-fn bytes_of(records: &[Record]) -> usize {
+pub(super) fn bytes_of(records: &[Record]) -> usize {
     let own = size_of_val(records);
     let documents: usize = records.iter().map(|record| record.bytes().len()).sum();
     if documents < SHARED_MIN {

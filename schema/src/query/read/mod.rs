@@ -4,6 +4,8 @@ pub(crate) mod accumulator;
 mod aggregate;
 pub(crate) mod analysis;
 pub(crate) mod batches;
+mod column_groups;
+mod column_page;
 mod cursor_seek;
 mod exact_sum;
 pub(crate) mod groups;

@@ -1,6 +1,7 @@
 //! The page of a select: streamed from an ordered access path, or sorted from an unordered one.
 
 use super::index_ids::CandidateIds;
+use super::memory::bytes_of;
 use super::merge::{input_outputs, input_window, merge};
 use super::ordered_ids::OrderedIdScan;
 use super::ordered_range::OrderedRange;
@@ -211,7 +212,7 @@ impl Reader<'_> {
             let records = rows.records(&mut self.view).await?;
             return Ok(SliceRecords { records, skipped, more });
         };
-        let (mut records, mut skipped) = (Vec::new(), 0);
+        let (mut records, mut skipped, mut scanned) = (Vec::new(), 0, 0);
         let mut batch = if access_path.leaves_only_read_rule() {
             (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
         } else {
@@ -228,9 +229,10 @@ impl Reader<'_> {
         loop {
             let rows = stream.next(&mut self.view, batch).await?;
             self.record_step(access_path, rows.len(), None);
-            if rows.is_empty() {
+            let Some(last) = rows.ids().next_back().transpose()? else {
                 return Ok(SliceRecords { records, skipped, more: false });
-            }
+            };
+            scanned += rows.len();
             let mut found = rows.records(&mut self.view).await?;
             if mutant("filtered-batch-loses-last-row") && found.len() == batch {
                 found.pop();
@@ -244,6 +246,13 @@ impl Reader<'_> {
             }
             if skipped == offset && records.len() == count && !more_wanted {
                 return Ok(SliceRecords { records, skipped, more: false });
+            }
+            if stream.reads_collection_to_its_end(&self.view)
+                && self.is_selective(records.len(), scanned)
+                && let Some(scan) = self.view.column_scan(access_path.collection, Some(filter), &[]).await?
+            {
+                let found = SliceRecords { records, skipped, more: false };
+                return Box::pin(self.finish_slice(scan.after(last), access_path, slice, found)).await;
             }
             batch = (batch * 2).min(BATCH);
         }
@@ -271,18 +280,8 @@ impl Reader<'_> {
         let access_path = &list.access_path;
         let mut top_k = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
-            let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
-            loop {
-                let rows = stream.next(&mut self.view, BATCH).await?;
-                self.record_step(access_path, rows.len(), None);
-                if rows.is_empty() {
-                    break;
-                }
-                let found = rows.records(&mut self.view).await?;
-                let records = self.matching(access_path.residual.as_ref(), found).await?;
-                let keys = self.sort_keys(&list.order, &records).await?;
-                top_k.add(records, keys);
-                self.memory.check(top_k.bytes())?;
+            if !Box::pin(self.sort_columns(list, &mut top_k)).await? {
+                self.sort_records(list, &mut top_k).await?;
             }
         } else {
             let request = PageRequest { order: &list.order, window: &list.window, outputs };
@@ -322,7 +321,25 @@ impl Reader<'_> {
         Ok((self.with_documents(access_path.collection, records).await?, page))
     }
 
-    /// Fetches the documents again if the top-k sort discarded them.
+    /// Offers all matching records of a collection to `top_k`.
+    async fn sort_records(&mut self, list: &SelectPlan, top_k: &mut TopK<'_>) -> Result<(), TransactionError> {
+        let access_path = &list.access_path;
+        let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
+        loop {
+            let rows = stream.next(&mut self.view, BATCH).await?;
+            self.record_step(access_path, rows.len(), None);
+            if rows.is_empty() {
+                return Ok(());
+            }
+            let found = rows.records(&mut self.view).await?;
+            let records = self.matching(access_path.residual.as_ref(), found).await?;
+            let keys = self.sort_keys(&list.order, &records).await?;
+            top_k.add(records, keys);
+            self.memory.check(top_k.bytes())?;
+        }
+    }
+
+    /// Fetches the documents if the top-k sort has not kept them.
     pub(super) async fn with_documents(
         &mut self,
         collection: CollectionId,
@@ -331,8 +348,15 @@ impl Reader<'_> {
         if records.iter().all(|record| !record.bytes().is_empty()) {
             return Ok(records);
         }
-        let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        require_all(self.view.records(collection, &ids).await?)
+        let (mut fetched, mut bytes) = (Vec::with_capacity(records.len()), 0);
+        for records in records.chunks(BATCH) {
+            self.memory.check(bytes)?;
+            let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
+            let found = require_all(self.view.records(collection, &ids).await?)?;
+            bytes += bytes_of(&found);
+            fetched.extend(found);
+        }
+        Ok(fetched)
     }
 }
 

@@ -4,6 +4,7 @@ use super::selection::Page;
 use super::sort::SortKeys;
 use crate::query::planner::SelectPlan;
 use crate::view::Record;
+use vivarium_storage::runtime::mutant;
 
 /// Extra records that are buffered before the buffer is pruned.
 const SLACK: usize = 64;
@@ -72,6 +73,17 @@ impl<'a> TopK<'a> {
         // Pruning takes linear time, so wait until it drops half of the buffer.
         if self.kept.len() > self.most() {
             self.select(wanted);
+        }
+    }
+
+    /// Whether all records whose sort key begins with `prefix` lie between the cursors, and cannot be on the page.
+    pub(super) fn excludes(&self, prefix: &[u8]) -> bool {
+        let (Some(threshold), window) = (&self.threshold, &self.list.window) else { return false };
+        let threshold = &threshold[..prefix.len().min(threshold.len())];
+        match window.backward {
+            _ if prefix == threshold => mutant("column-sort-drops-ties"),
+            false => window.before.is_none() && prefix > threshold,
+            true => window.after.is_none() && prefix < threshold,
         }
     }
 

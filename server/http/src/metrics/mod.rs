@@ -135,6 +135,7 @@ struct NodeGauges {
     documents: Gauge,
     cache_hits: Gauge,
     cache_misses: Gauge,
+    column_cache_bytes: Gauge,
     cache_reads: Family<CacheLabels, Counter>,
     stopped: Gauge,
 }
@@ -349,6 +350,7 @@ impl NodeGauges {
             ("documents", "Documents in this node's store, approximately", &self.documents),
             ("cache_hits", "Reads served from memory since startup", &self.cache_hits),
             ("cache_misses", "Reads served from tables since startup", &self.cache_misses),
+            ("column_cache_bytes", "Bytes of cached columns", &self.column_cache_bytes),
             ("stopped", "1 when the node stopped by itself", &self.stopped),
         ];
         for (name, help, gauge) in gauges {
@@ -374,6 +376,7 @@ impl NodeGauges {
         self.documents.set(number(usage.documents));
         self.cache_hits.set(number(usage.cache_hits));
         self.cache_misses.set(number(usage.cache_misses));
+        self.column_cache_bytes.set(node.store().map_or(0, |store| number(store.snapshot().segments().bytes() as u64)));
         self.journal_bytes.set(number(usage.journal_bytes));
         for (result, count) in [("hit", usage.cache_hits), ("miss", usage.cache_misses)] {
             self.cache_reads.get_or_create(&CacheLabels { result }).inner().store(count, Ordering::Relaxed);

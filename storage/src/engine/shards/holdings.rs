@@ -75,6 +75,12 @@ impl Holdings {
         self.held == ShardSet::ALL
     }
 
+    /// True if the store serves reads of this key.
+    #[inline]
+    pub fn holds(&self, space: Space, key: &[u8]) -> bool {
+        self.is_complete() || Shard::of_key(space, key).is_none_or(|shard| self.held.contains(shard))
+    }
+
     /// True if the store applies a write of this key.
     #[inline]
     pub(in crate::engine) fn applies(&self, space: Space, key: &[u8]) -> bool {

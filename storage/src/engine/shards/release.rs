@@ -36,7 +36,6 @@ impl Store {
                         if Space::of_newest(table) == Some(Space::Document) {
                             rewrite.count_deltas.record(&key, true, false);
                         }
-                        rewrite.removed.extend(Space::of_newest(table).map(|space| (space, key)));
                     }
                 }
             }

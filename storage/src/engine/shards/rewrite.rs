@@ -2,11 +2,10 @@
 
 use super::{Holdings, SkippedWrites};
 use crate::engine::counts::CountDeltas;
-use crate::engine::fjall::{Batch, Bytes};
+use crate::engine::fjall::Batch;
 use crate::engine::gaps::Gaps;
 use crate::engine::header::Header;
-use crate::runtime::mutant;
-use crate::{Result, Snapshot, Space};
+use crate::{Result, Snapshot};
 use std::sync::Arc;
 
 /// The batch, and the state of the store after it.
@@ -15,8 +14,6 @@ pub(in crate::engine) struct Rewrite {
     pub header: Header,
     pub holdings: Holdings,
     pub count_deltas: CountDeltas,
-    /// The newest cells that the batch removes, for the caches.
-    pub removed: Vec<(Space, Bytes)>,
 }
 
 impl Rewrite {
@@ -27,27 +24,16 @@ impl Rewrite {
             header: before.header,
             holdings: Holdings::clone(&before.holdings),
             count_deltas: before.count_deltas.clone(),
-            removed: Vec::new(),
         }
     }
 
     /// Commits the batch, and returns the snapshot to publish.
     pub fn commit(self, before: &Snapshot, skipped: &mut SkippedWrites) -> Result<Snapshot> {
-        let Rewrite { mut batch, header, holdings, count_deltas, removed } = self;
-        let (engine, apply) = (before.engine.clone(), before.apply + 1);
+        let Rewrite { mut batch, header, holdings, count_deltas } = self;
+        let engine = before.engine.clone();
         header.write(&before.header, &engine.tables, &mut batch);
         holdings.write(&engine.tables, &mut batch);
-        engine.documents.begin(apply);
-        engine.unique_entries.begin(apply);
         engine.tables.commit(batch)?;
-        // A planted bug: deleted cells stay in the caches, where they are found when their shard returns.
-        for (space, key) in removed.iter().filter(|_| !mutant("released-cells-stay-cached")) {
-            match space {
-                Space::Document => engine.documents.replace(key, None),
-                Space::Index => engine.unique_entries.replace(key, None),
-                Space::Meta | Space::KeyValue => {}
-            }
-        }
         // The writes that were kept so far were selected by the old holdings.
         if (holdings.copying, &holdings.copied) != (before.holdings.copying, &before.holdings.copied) {
             skipped.reset(header.position.index);
@@ -60,6 +46,6 @@ impl Rewrite {
         let (catalogs, retained) = (before.catalogs.clone(), before.retained.clone());
         // Copied rows may lie in any gap.
         let gaps = Gaps::default();
-        Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, gaps, apply })
+        Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, gaps })
     }
 }

@@ -5,7 +5,7 @@ mod upkeep;
 
 pub use upkeep::{Compaction, Shrunk};
 
-use super::cache::CellCache;
+use super::cache::Caches;
 use super::cell::Cell;
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
@@ -83,12 +83,9 @@ impl Store {
         tables.persist()?;
         tables.allow_dropping(header.watermark, retained.clone());
         let size = Size::of(&tables);
-        let unique_entries = CellCache::new(options.cache_bytes / 16);
-        let documents = CellCache::new(options.cache_bytes / 2 - options.cache_bytes / 16);
         let engine = Arc::new(Engine {
             tables,
-            documents,
-            unique_entries,
+            caches: Caches::new(options.cache_bytes, header.position.version),
             base_counts: BaseCounts::default(),
             pair_history: PairHistory::new(header.position.version),
             scan_samples: ScanSamples::default(),
@@ -103,7 +100,6 @@ impl Store {
             count_deltas: CountDeltas::default(),
             holdings,
             gaps: Gaps::default(),
-            apply: 0,
         };
         let applier =
             ApplyState { watermark_next: header.watermark, skipped, gap_finder: GapFinder::default(), stopped: None };
@@ -186,9 +182,6 @@ impl Store {
         }
         let header = Header { format, position, watermark: applier.watermark_next, ..before.header };
         header.write(&before.header, &engine.tables, &mut batch);
-        let apply = before.apply + 1;
-        engine.documents.begin(apply);
-        engine.unique_entries.begin(apply);
         engine.tables.commit(batch)?;
         // After a power failure, an older release would otherwise open the store and replay this entry from the log.
         if format > before.header.format {
@@ -202,16 +195,14 @@ impl Store {
         let view = engine.tables.view();
         let committed = Committed { tables: &engine.tables, view: &view, version: position.version };
         let gaps = applier.gap_finder.update(&before.gaps, &newest, committed);
-        for ((space, key), cell) in newest {
-            match space {
-                Space::Document => engine.documents.replace(key, cell),
-                Space::Index => engine.unique_entries.replace(key, None),
-                Space::Meta | Space::KeyValue => {}
-            }
-        }
         let holdings = before.holdings.clone();
+        let elsewhere = entries.iter().flat_map(|entry| entry.mutations).map(|write| (write.space, &*write.key));
+        // A planted bug: rows of other shards stay cached when they are written.
+        let elsewhere =
+            elsewhere.filter(|(space, key)| !holdings.holds(*space, key) && !mutant("remote-row-not-evicted"));
+        engine.caches.written(newest.into_iter().chain(elsewhere.map(|key| (key, None))), position.version);
         let snapshot =
-            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, gaps, apply };
+            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, gaps };
         *self.published() = Arc::new(snapshot);
         Ok(())
     }
@@ -299,8 +290,8 @@ impl Store {
             journal_bytes,
             documents,
             written_rows: self.inner.written_rows.load(Ordering::Relaxed),
-            cache_hits: engine.documents.hits(),
-            cache_misses: engine.documents.misses(),
+            cache_hits: engine.caches.documents.hits(),
+            cache_misses: engine.caches.documents.misses(),
         }
     }
     /// Resolves when the last handle and the last snapshot are dropped, and nothing uses the store's files any
@@ -373,7 +364,7 @@ impl StagedTables {
 fn table_options(options: &StoreOptions) -> TableOptions {
     TableOptions {
         workers: options.workers,
-        block_cache_bytes: options.cache_bytes / 2,
+        block_cache_bytes: Caches::block_bytes(options.cache_bytes),
         memtable_bytes: options.memtable_bytes,
         files_max: options.files_max,
     }

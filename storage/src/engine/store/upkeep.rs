@@ -138,7 +138,6 @@ impl Store {
                 count_deltas: before.count_deltas.clone(),
                 holdings: before.holdings.clone(),
                 gaps: before.gaps.clone(),
-                apply: before.apply,
             });
         }
     }

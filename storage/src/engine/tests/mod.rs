@@ -1,5 +1,6 @@
 //! The store against a model of all versions, and under damage.
 
+mod caches;
 mod compatibility;
 mod history;
 mod upkeep;
@@ -458,7 +459,7 @@ fn the_document_cache_serves_no_stale_and_no_future_cell() {
 
 #[test]
 fn the_cache_of_unique_entries_serves_no_stale_and_no_future_cell() {
-    check_cache(Space::Index, |id| vec![id; 16], |store| store.snapshot().engine.unique_entries.hits());
+    check_cache(Space::Index, |id| vec![id; 16], |store| store.snapshot().engine.caches.unique_entries.hits());
 }
 
 fn check_cache(space: Space, encode: fn(u8) -> Vec<u8>, hits: fn(&Store) -> u64) {

@@ -120,7 +120,7 @@ impl Compiler<'_> {
             }
             let test = match name {
                 "has" => ListTest::HasAll(vec![compiler.operand(&operand, value)?]),
-                "hasAny" => ListTest::HasAny(compiler.values(&operand, value)?),
+                "hasAny" => ListTest::HasAny(sorted(compiler.values(&operand, value)?)),
                 "hasAll" => ListTest::HasAll(compiler.values(&operand, value)?),
                 "containedIn" => ListTest::ContainedIn(sorted(compiler.values(&operand, value)?)),
                 "isEmpty" => ListTest::IsEmpty(compiler.boolean(value)?),

@@ -211,7 +211,7 @@ fn planted_bugs_are_detected() {
         "shard-copy-omits-history",
         "released-shard-rows-not-deleted",
         "copied-change-row-overwrites-others",
-        "released-cells-stay-cached",
+        "remote-row-not-evicted",
     ];
     for bug in copying.into_iter().chain([
         "replica-reads-before-applying",

@@ -1,0 +1,122 @@
+//! Reads a collection as columns, one segment after the other, through the store's cache.
+//!
+//! Invariant: a segment joins the read set and counts against the limit like a scan of its range, cached or not.
+
+use super::Transaction;
+use super::read_budget::ROWS_AT_ONCE;
+use crate::Result;
+use std::sync::Arc;
+use vivarium_storage::document::{IdRange, Segment, SegmentBuilder};
+use vivarium_storage::engine::{Bytes, Scan, SegmentLookup};
+use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant, sometimes};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Space, key};
+
+/// A reader that stops early has still read a whole segment. Its limit must allow so many that this hardly matters.
+const SEGMENTS_MIN: u64 = 100;
+/// An estimate of a row with its id and a few columns, and of how much larger its stored form may be.
+const ROW_BYTES: u64 = 64;
+const STORED_FACTOR: u64 = 4;
+
+type Collection = (DatabaseId, CollectionId);
+
+impl Transaction {
+    /// The rows of a full segment; `None` if this transaction cannot read segments.
+    pub fn segment_rows(&self) -> Option<usize> {
+        let rows = self.snapshot.segments().segment_rows();
+        let can_read = (self.sees_newest_documents() || !self.is_historical() && mutant("segment-lacks-own-writes"))
+            && self.snapshot.segments().bytes_max() > 0
+            && self.routed(Space::Document).is_none_or(|reader| reader.uses_caches())
+            && self.budget.rows_max() >= SEGMENTS_MIN * rows as u64
+            && !buggify_setting("buggify: scans use no columns");
+        can_read.then_some(rows)
+    }
+
+    /// Whether the segments of so many records are cheaper to read than a whole index. They must stay cached, the store
+    /// must be small enough to build them quickly, and their wider read set must not matter.
+    pub fn prefers_segments(&self, records: u64) -> bool {
+        let (usage, cache) = (self.node.store.usage(), self.snapshot.segments());
+        let bytes_max = cache.bytes_max() as u64;
+        !self.recording
+            && (cache.segment_rows() as u64 / 4..bytes_max / ROW_BYTES).contains(&records)
+            && usage.disk_bytes - usage.journal_bytes <= STORED_FACTOR * bytes_max
+    }
+
+    /// The segment that covers the id `from`, with a column for each of `fields`. Requires [`Transaction::segment_rows`].
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn segment<'f>(
+        &'f mut self,
+        of: Collection,
+        from: DocumentId,
+        fields: &'f [FieldId],
+    ) -> BoxFuture<'f, Result<Arc<Segment>>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            let mut segment = self.current_segment(of, from, fields).await?;
+            // One that has grown may end before `from`.
+            if !segment.range().covers(from) {
+                segment = Arc::new(self.build_segment(of, IdRange { start: from, end: None }, fields).await?);
+            }
+            if self.recording && !mutant("read-ranges-not-checked") && !mutant("segment-not-in-read-set") {
+                self.read_set.range(Space::Document, IdRange { start: from, ..segment.range() }.keys(of));
+            }
+            self.budget.charge(segment.ids().len() - segment.ids().partition_point(|id| *id < from)).await?;
+            Ok(segment)
+        })
+    }
+
+    async fn current_segment(&mut self, of: Collection, id: DocumentId, fields: &[FieldId]) -> Result<Arc<Segment>> {
+        let segment = Arc::new(match self.snapshot.segments().find(of, id, fields, self.version) {
+            SegmentLookup::Cached(segment, stale) if stale.is_empty() => return Ok(segment),
+            SegmentLookup::Cached(segment, stale) => {
+                sometimes("cached columns are patched");
+                let keys = Vec::from_iter(stale.iter().map(|id| key::document(of.0, of.1, *id)));
+                let mut cells = Vec::with_capacity(keys.len());
+                for keys in keys.chunks(self.keys_at_once(Space::Document)) {
+                    cells.extend(self.get_piece(Space::Document, keys).await?);
+                    self.budget.charge(0).await?;
+                }
+                let documents = cells.iter().map(|cell| cell.as_ref().map(|cell| Document::trusted(&cell.value)));
+                segment.patched(stale.into_iter().zip(documents))
+            }
+            SegmentLookup::Missing(range, fields) => self.build_segment(of, range, &fields).await?,
+        });
+        self.snapshot.segments().add(of, &segment, self.version);
+        Ok(segment)
+    }
+
+    async fn build_segment(&mut self, of: Collection, range: IdRange, fields: &[FieldId]) -> Result<Segment> {
+        let rows_max = self.snapshot.segments().segment_rows();
+        let mut builder = SegmentBuilder::new(range, fields, rows_max);
+        let (mut scan, mut read) = (Scan { range: range.keys(of), reverse: false, limit: 0 }, 0);
+        loop {
+            // One more row shows where the next segment begins. Replicas would send rows that long values leave no room
+            // for, so pieces grow with the segment.
+            scan.limit = (rows_max + 1 - read).min(ROWS_AT_ONCE).min(4 * (read + 4));
+            let last = push_rows(&mut builder, self.stored_rows(Space::Document, &scan).await?, scan.limit);
+            let Some(last) = last.map_err(|error| self.read_error(error))? else { return Ok(builder.finish()) };
+            (scan.range.start, read) = (key::successor(&last), read + scan.limit);
+            self.budget.charge(0).await?;
+        }
+    }
+}
+
+/// Returns the last key if the segment has taken `limit` rows.
+fn push_rows(
+    builder: &mut SegmentBuilder,
+    rows: impl Iterator<Item = vivarium_storage::Result<(Bytes, Cell)>>,
+    limit: usize,
+) -> vivarium_storage::Result<Option<Bytes>> {
+    for (count, row) in (1..).zip(rows) {
+        let (key, cell) = row?;
+        if !builder.push(key::document_id(&key)?, Document::open(&cell.value)?) {
+            break;
+        }
+        if count == limit {
+            return Ok(Some(key));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,113 @@
+//! Scans of a collection through cached columns, which build no records.
+//!
+//! Invariant: such a scan selects the records that the gate admits and the filter matches, and shows their fields as
+//! the gate would. Where columns cannot tell that, none is opened.
+
+use super::{Record, View};
+use crate::TransactionError;
+use crate::catalog::Field;
+use crate::compute;
+use crate::filter::{Filter, Predicate};
+use std::sync::Arc;
+use vivarium_storage::document::{Column, Segment};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// A scan in progress, in the order of the ids.
+pub(crate) struct ColumnScan<'p> {
+    collection: CollectionId,
+    /// The rule, and then the filter.
+    predicates: Vec<&'p Predicate>,
+    fields: Vec<FieldId>,
+    /// The first id that has not been read; `None` at the end.
+    next: Option<DocumentId>,
+}
+
+/// The matching rows of one segment.
+pub(crate) struct ColumnBatch {
+    segment: Arc<Segment>,
+    /// Ascending positions in the columns. All other rows may be hidden from the caller.
+    pub(crate) rows: Vec<u32>,
+    /// The rows that were examined.
+    pub(crate) scanned: usize,
+}
+
+impl<'a> View<'a> {
+    /// Opens a scan of the records that match `filter`, with columns for `shown`; `None` if records must be read.
+    pub(crate) async fn column_scan<'p>(
+        &mut self,
+        collection: CollectionId,
+        filter: Option<&'p Filter>,
+        shown: &[FieldId],
+    ) -> Result<Option<ColumnScan<'p>>, TransactionError>
+    where
+        'a: 'p,
+    {
+        let policy = self.policy.map(|policy| policy.of(collection));
+        let rule = policy.and_then(|policy| policy.read.as_ref()).filter(|_| !mutant("columns-ignore-rules"));
+        let predicates = Vec::from_iter(rule.into_iter().chain(filter).map(|filter| &filter.root));
+        let needs_records = self.segment_rows().is_none()
+            || predicates.iter().any(|predicate| predicate.follows_relations())
+            || policy.is_some() && filter.is_some_and(|filter| filter.requires.is_some());
+        if needs_records || self.screens(collection).await? {
+            return Ok(None);
+        }
+        let mut fields = shown.to_vec();
+        predicates.iter().for_each(|predicate| predicate.add_fields(&mut fields));
+        fields.sort_unstable();
+        fields.dedup();
+        let is_as_stored = |field: &Field| {
+            let is_masked = policy.is_some_and(|policy| policy.masks.iter().any(|(masked, _)| *masked == field.id));
+            let may_dangle =
+                shown.contains(&field.id) && field.relation().is_some_and(|(target, _)| self.hides(target));
+            !(is_masked || may_dangle || compute::is_virtual(field))
+        };
+        let has_columns = fields.iter().all(|id| self.collection(collection).field(*id).is_some_and(is_as_stored));
+        Ok(has_columns.then_some(ColumnScan { collection, predicates, fields, next: Some(DocumentId::MIN) }))
+    }
+
+    /// The rows of a full segment; `None` if this view has no columns.
+    pub(crate) fn segment_rows(&self) -> Option<usize> {
+        self.transaction.segment_rows().filter(|_| self.newest.is_none() && self.upgrades.is_none())
+    }
+
+    /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.
+    pub(crate) fn prefers_columns(&self, collection: CollectionId) -> bool {
+        self.transaction.prefers_segments(self.estimated_count(collection))
+    }
+}
+
+impl ColumnScan<'_> {
+    /// Skips the records up to and including `id`.
+    pub(crate) fn after(mut self, id: DocumentId) -> Self {
+        self.next = u128::from_be_bytes(id.0).checked_add(1).map(|next| DocumentId(next.to_be_bytes()));
+        self
+    }
+
+    /// The next batch, which may have no rows; `None` at the end.
+    pub(crate) async fn next(&mut self, view: &mut View<'_>) -> Result<Option<ColumnBatch>, TransactionError> {
+        let Some(from) = self.next else { return Ok(None) };
+        let segment = view.transaction.segment((view.database, self.collection), from, &self.fields).await?;
+        self.next = segment.range().end;
+        let first = segment.ids().partition_point(|id| *id < from);
+        let mut rows = Predicate::matching_rows(&self.predicates, &segment);
+        rows.drain(..rows.partition_point(|row| (*row as usize) < first));
+        Ok(Some(ColumnBatch { scanned: segment.ids().len() - first, segment, rows }))
+    }
+}
+
+impl ColumnBatch {
+    /// The column of a field that the scan shows.
+    pub(crate) fn column(&self, field: FieldId) -> &Column {
+        self.segment.column(field)
+    }
+
+    pub(crate) fn id(&self, row: u32) -> DocumentId {
+        self.segment.ids()[row as usize]
+    }
+
+    /// A row's record, without its document.
+    pub(crate) fn record(&self, row: u32) -> Record {
+        Record::without_document(self.id(row))
+    }
+}

@@ -1,0 +1,133 @@
+//! A database with caches answers as one without: under a rule, in the past, after own writes and across schema changes.
+
+use crate::fixtures::rng::Rng;
+use crate::fixtures::server::{Server, json, request, run};
+use serde_json::{Value, json};
+use vivarium_schema::Session;
+use vivarium_schema::access::Principal;
+use vivarium_schema::database::ApplyOptions;
+use vivarium_schema::plan::Limits;
+use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
+
+const STEPS: u64 = 250;
+/// Enough for a top-k sort to have a threshold.
+const ITEMS: usize = 200;
+const SCHEMA: &str = r#"
+type Shelf @collection @access(to: [READ], role: "public", where: { number: { gt: 0 } }) {
+  id: ID! number: Int! @unique items: [Item!]! @relation(inverse: "shelf") }
+type Item @collection @index(fields: ["kind", "price"]) @access(to: [READ], role: "public", where: { name: { ne: "b" } }) {
+  id: ID! number: Int! @unique kind: Int size: Int name: String price: Decimal weight: Float tags: [String!]
+  shelf: Shelf @relation(inverse: "items") }"#;
+const FILTERS: [&str; 8] = [
+    "{}",
+    "{}",
+    "{ size: { eq: 7 } }",
+    "{ not: { size: { gt: 1, lte: 38 } } }",
+    "{ or: [{ weight: { lt: -9 } }, { size: { in: [1, 2] } }] }",
+    r#"{ name: { startsWith: "a" }, price: { gte: "8.5" } }"#,
+    r#"{ not: { tags: { hasAny: ["c", "a"] } } }"#,
+    "{ size: { isNull: true }, name: { isNull: false } }",
+];
+const ORDERS: [&str; 5] = ["id: ASC", "size: DESC", "weight: ASC", "name: DESC", "price: ASC"];
+const STATISTICS: [&str; 4] = [
+    "count",
+    "count price { count sum min max }",
+    "size { sum avg max countDistinct } weight { sum min }",
+    "name { count countDistinct } shelf { count }",
+];
+
+fn item(rng: &mut Rng) -> String {
+    let fields = [
+        format!("kind: {}", rng.below(4)),
+        format!("size: {}", rng.below(40)),
+        format!("name: {:?}", rng.pick(&["a", "ab", "b", "c"])),
+        format!(r#"price: "{}.5""#, rng.below(10)),
+        format!("weight: {}", rng.below(200) as f64 / 10.0 - 10.0),
+        format!("tags: [{:?}]", rng.pick(&["a", "b", "c"])),
+    ];
+    let fields = Vec::from_iter(fields.into_iter().filter(|_| rng.below(8) > 0)).join(" ");
+    format!("{fields} shelf: {{ connect: {{ number: {} }} }}", rng.below(3))
+}
+
+fn selection(rng: &mut Rng) -> String {
+    let (filter, order, statistics) = (rng.pick(&FILTERS), rng.pick(&ORDERS), rng.pick(&STATISTICS));
+    let (window, key) = (rng.pick(&["first: 3", "first: 2 offset: 3", "last: 4"]), rng.pick(&["kind", "name", "size"]));
+    let page =
+        format!("nodes {{ number size }} pageInfo {{ hasNextPage hasPreviousPage }} {}", rng.pick(&["", "totalCount"]));
+    match rng.below(5) {
+        0 => format!("items(where: {filter}) {{ aggregate {{ {statistics} }} }}"),
+        1 => format!(
+            "items(where: {filter}) {{ groups(by: [{{ {key}: true }}]) {{ key {{ {key} }} aggregate {{ {statistics} }} }} }}"
+        ),
+        2 => format!(
+            "shelf(by: {{ number: 1 }}) {{ items({window}) {{ {page} }} }} items(where: {filter} {window}) {{ {page} }}"
+        ),
+        _ => format!("items(where: {filter} orderBy: {{ {order} }} {window}) {{ {page} }}"),
+    }
+}
+
+/// The two databases, each with the versions of its answers.
+struct Twins([(Server, Vec<u64>); 2]);
+
+impl Twins {
+    /// `VERSION` stands for that of the answer with the number `earlier`.
+    async fn agree(&mut self, operation: &str, session: &Session, earlier: usize) {
+        let mut answers = Vec::<Value>::new();
+        for (server, versions) in &mut self.0 {
+            let text = operation.replace("VERSION", &versions.get(earlier).copied().unwrap_or(0).to_string());
+            let response = server.database.execute(request(&text, json!({})).into(), session).await;
+            assert!(response.errors.is_empty(), "{operation}\n{:#}", json(&response));
+            versions.push(response.version.unwrap().0);
+            answers.push(json(&response)["data"].take());
+        }
+        assert_eq!(answers[0], answers[1], "{operation}");
+    }
+}
+
+async fn check(seed: u64) {
+    let (mut rng, admin, public) = (Rng::new(seed), Session::admin(), Session::assume(Principal::default()));
+    let open = async |cache_bytes| (Server::with_cache(SCHEMA, Limits::default(), cache_bytes).await, Vec::new());
+    let mut twins = Twins([open(512 << 10).await, open(0).await]);
+    let shelves =
+        String::from_iter((0..3).map(|n| format!("s{n}: createShelf(data: {{ number: {n} }}) {{ __typename }} ")));
+    let items = String::from_iter((0..ITEMS).map(|number| format!("{{ number: {number} {} }}", item(&mut rng))));
+    twins.agree(&format!("mutation {{ {shelves} createItems(data: [{items}]) {{ affectedCount }} }}"), &admin, 0).await;
+    for step in 0..STEPS as usize {
+        if step == STEPS as usize / 2 {
+            for (server, _) in &twins.0 {
+                let options = ApplyOptions { force: true, ..ApplyOptions::default() };
+                server.database.apply_schema(&SCHEMA.replace("size: Int", "size: Float"), options).await.unwrap();
+            }
+        }
+        let (read, data) = (selection(&mut rng), item(&mut rng));
+        let one = format!("where: {{ number: {{ eq: {} }} }}", rng.below(ITEMS));
+        let after_own = |write| format!("mutation {{ {write} {{ query {{ {read} }} }} }}");
+        let (operation, session) = match rng.below(12) {
+            0 => (after_own(format!("createItem(data: {{ number: {} {data} }})", ITEMS + step)), &admin),
+            1 => (after_own(format!("updateItems({one} data: {{ {data} }})")), &admin),
+            2 => (after_own(format!("deleteItems({one})")), &admin),
+            3 => (format!(r#"query @asOf(version: "VERSION") {{ {read} }}"#), &admin),
+            4 | 5 => (format!("{{ {read} }}"), &public),
+            _ => (format!("{{ {read} }}"), &admin),
+        };
+        twins.agree(&operation, session, rng.below(step + 1)).await;
+    }
+    let cached =
+        twins.0.each_ref().map(|(server, _)| server.database.node().store().unwrap().snapshot().segments().bytes());
+    assert!(cached[0] > 0 && cached[1] == 0, "{cached:?}");
+}
+
+#[test]
+fn caches_change_no_answer() {
+    law_seeds(1, STEPS).for_each(|seed| run(check(seed)));
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn planted_bugs_are_detected() {
+    for bug in
+        ["columns-ignore-rules", "segment-lacks-own-writes", "column-null-compares-false", "column-sort-drops-ties"]
+    {
+        assert_killed(bug, "laws::caches::caches_change_no_answer");
+    }
+}

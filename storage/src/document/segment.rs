@@ -1,0 +1,148 @@
+//! A segment: the documents of a range of ids, as one column for each of some fields.
+//!
+//! Invariant: its ids ascend, and it has every document of its range.
+
+use super::Document;
+use super::column::{Column, EncodedValues};
+use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, key};
+use std::ops::{Bound, RangeBounds};
+
+/// Long values end a segment early, at this size.
+const BYTES_MAX: usize = 2 << 20;
+
+/// Consecutive documents of a collection.
+#[derive(Debug)]
+pub struct Segment {
+    range: IdRange,
+    ids: Vec<DocumentId>,
+    columns: Vec<(FieldId, Column)>,
+}
+
+/// Ids from `start` (included) to `end` (excluded).
+#[derive(Clone, Copy, Debug)]
+pub struct IdRange {
+    /// The first id that is in the range.
+    pub start: DocumentId,
+    /// The first id that is past the range; `None` for the rest of the collection.
+    pub end: Option<DocumentId>,
+}
+
+/// Makes a segment from the documents of a range, in the order of their ids.
+pub struct SegmentBuilder {
+    range: IdRange,
+    rows_max: usize,
+    ids: Vec<DocumentId>,
+    columns: Vec<(FieldId, EncodedValues)>,
+}
+
+impl Segment {
+    /// The ids that it covers.
+    pub fn range(&self) -> IdRange {
+        self.range
+    }
+
+    /// The id of each row.
+    pub fn ids(&self) -> &[DocumentId] {
+        &self.ids
+    }
+
+    /// The fields that have a column.
+    pub fn fields(&self) -> impl Iterator<Item = FieldId> {
+        self.columns.iter().map(|(field, _)| *field)
+    }
+
+    /// The column of one of [`Segment::fields`].
+    pub fn column(&self, field: FieldId) -> &Column {
+        &self.columns.iter().find(|(own, _)| *own == field).expect("a segment has the fields that it was read for").1
+    }
+
+    /// Its size in memory.
+    pub fn bytes(&self) -> usize {
+        let columns: usize = self.columns.iter().map(|(_, column)| column.bytes()).sum();
+        size_of::<Segment>() + size_of_val(&self.ids[..]) + columns
+    }
+
+    /// A copy in which some ids, which ascend, have another document or none. Long values may shorten its range.
+    pub fn patched<'d>(&self, changes: impl Iterator<Item = (DocumentId, Option<Document<'d>>)>) -> Segment {
+        let mut builder = SegmentBuilder::new(self.range, &Vec::from_iter(self.fields()), usize::MAX);
+        let mut rows = (0..self.ids.len()).peekable();
+        for (id, document) in changes {
+            while let Some(row) = rows.next_if(|row| self.ids[*row] < id) {
+                builder.copy(self, row);
+            }
+            rows.next_if(|row| self.ids[*row] == id);
+            if let Some(document) = document {
+                builder.push(id, document);
+            }
+        }
+        rows.for_each(|row| builder.copy(self, row));
+        builder.finish()
+    }
+}
+
+impl IdRange {
+    /// True if `id` is in the range.
+    #[inline]
+    pub fn covers(self, id: DocumentId) -> bool {
+        self.contains(&id)
+    }
+
+    /// The keys of a collection's documents in the range.
+    pub fn keys(self, (database, collection): (DatabaseId, CollectionId)) -> KeyRange {
+        let key = |id| key::document(database, collection, id);
+        KeyRange { start: key(self.start), end: self.end.map_or_else(|| key::documents(database, collection).end, key) }
+    }
+}
+
+impl RangeBounds<DocumentId> for IdRange {
+    fn start_bound(&self) -> Bound<&DocumentId> {
+        Bound::Included(&self.start)
+    }
+
+    fn end_bound(&self) -> Bound<&DocumentId> {
+        self.end.as_ref().map_or(Bound::Unbounded, Bound::Excluded)
+    }
+}
+
+impl SegmentBuilder {
+    /// A builder for the first documents of `range`, at most `rows_max`.
+    pub fn new(range: IdRange, fields: &[FieldId], rows_max: usize) -> SegmentBuilder {
+        let columns = fields.iter().map(|field| (*field, EncodedValues::default())).collect();
+        SegmentBuilder { range, rows_max, ids: Vec::new(), columns }
+    }
+
+    /// Adds the next document. Returns false if the segment is full, and ends before it.
+    pub fn push(&mut self, id: DocumentId, document: Document<'_>) -> bool {
+        let fits = self.add_row(id);
+        if fits {
+            let table = document.table();
+            self.columns.iter_mut().for_each(|(field, values)| values.push(table.encoded(*field)));
+        }
+        fits
+    }
+
+    /// Encodes the columns.
+    pub fn finish(mut self) -> Segment {
+        self.ids.shrink_to_fit();
+        let columns = self.columns.iter().map(|(field, values)| (*field, Column::of(values))).collect();
+        Segment { range: self.range, ids: self.ids, columns }
+    }
+
+    fn copy(&mut self, from: &Segment, row: usize) {
+        if self.add_row(from.ids[row]) {
+            self.columns.iter_mut().zip(&from.columns).for_each(|((_, values), (_, column))| column.copy(row, values));
+        }
+    }
+
+    #[inline]
+    fn add_row(&mut self, id: DocumentId) -> bool {
+        let bytes: usize = self.columns.iter().map(|(_, values)| values.size()).sum();
+        let fits = self.ids.len() < self.rows_max && bytes < BYTES_MAX;
+        if fits {
+            self.ids.push(id);
+        } else if self.range.covers(id) {
+            self.range.end = Some(id);
+        }
+        fits
+    }
+}

@@ -1,0 +1,68 @@
+//! The caches above the tables: cells, short index scans and columns (docs/decisions/0063).
+//!
+//! They hold rows of any shard, wherever those were read. The applier sees the keys of all commits, and tells the caches
+//! before it publishes a snapshot. So they do not depend on which shards the store holds, and end with the store.
+
+mod cells;
+mod keyed;
+mod scans;
+mod segments;
+
+pub use scans::CachedScans;
+pub use segments::{SegmentCache, SegmentLookup};
+
+use super::{Cell, Space};
+use crate::Version;
+use cells::CellCache;
+use scans::ScanCache;
+
+/// The shares of [`super::StoreOptions::cache_bytes`], in sixteenths. The block cache has the rest.
+const DOCUMENTS: u64 = 5;
+const UNIQUE_ENTRIES: u64 = 1;
+const SCANS: u64 = 1;
+const SEGMENTS: u64 = 3;
+
+pub(super) struct Caches {
+    pub documents: CellCache,
+    /// Index entries whose value is a document id.
+    pub unique_entries: CellCache,
+    scans: ScanCache,
+    segments: SegmentCache,
+}
+
+impl Caches {
+    /// Empty caches of a store that is at `version`.
+    pub fn new(cache_bytes: u64, version: Version) -> Caches {
+        let share = |sixteenths| cache_bytes / 16 * sixteenths;
+        Caches {
+            documents: CellCache::new(share(DOCUMENTS), version),
+            unique_entries: CellCache::new(share(UNIQUE_ENTRIES), version),
+            scans: ScanCache::new(share(SCANS), version),
+            segments: SegmentCache::new(share(SEGMENTS) as usize, version),
+        }
+    }
+
+    /// What they leave to the block cache.
+    pub fn block_bytes(cache_bytes: u64) -> u64 {
+        cache_bytes / 16 * (16 - DOCUMENTS - UNIQUE_ENTRIES - SCANS - SEGMENTS)
+    }
+
+    /// Takes the keys that the commits up to `version` wrote, each with its new cell if the store has one.
+    pub fn written<'k>(&self, writes: impl Iterator<Item = ((Space, &'k [u8]), Option<Cell>)>, version: Version) {
+        let (mut documents, mut previous) = (Vec::new(), None);
+        for ((space, key), cell) in writes {
+            match space {
+                Space::Document => {
+                    self.documents.replace(key, version, cell);
+                    documents.push(key);
+                }
+                Space::Index => {
+                    self.unique_entries.replace(key, version, None);
+                    self.scans.evict(key, previous.replace(key), version);
+                }
+                Space::Meta | Space::KeyValue => {}
+            }
+        }
+        self.segments.written(&documents, version);
+    }
+}
