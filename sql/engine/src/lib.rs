@@ -14,6 +14,7 @@ mod plan;
 mod source;
 mod sqlstate;
 mod statement;
+mod summary;
 mod types;
 mod value;
 
@@ -32,6 +33,7 @@ pub use source::{
 };
 pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, Supplied, prepare};
+pub use summary::{GroupSummary, Measure, Summarized, Summary};
 pub use types::{EnumId, NO_MODIFIER, Type};
 pub use value::{Array, DateOrder, Interval, Numeric, Record, Row, TextStyle, Value, datetime::time_zone};
 

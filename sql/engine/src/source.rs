@@ -3,7 +3,7 @@
 
 use jiff::tz::TimeZone;
 
-use crate::{EnumId, Error, NO_MODIFIER, Result, Row, SqlState, TextStyle, Type, Value};
+use crate::{EnumId, Error, NO_MODIFIER, Result, Row, SqlState, Summarized, Summary, TextStyle, Type, Value};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
@@ -89,6 +89,11 @@ pub trait DataSource: Session + Send + Sync {
 
     /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
+
+    /// Aggregates rows of a table, if that is quicker than returning them.
+    fn summarize(&self, _table: &Table, _summary: &Summary) -> Result<Summarized> {
+        Ok(Summarized::Unsupported)
+    }
 
     /// Describes how [`DataSource::scan`] would read, for `EXPLAIN`.
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained>;

@@ -6,6 +6,7 @@ mod pushdown;
 mod rows;
 mod sequence;
 mod source;
+mod summary;
 
 pub(crate) use pushdown::document_id;
 pub(crate) use rows::TableScan;

@@ -75,6 +75,13 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     }
 }
 
+/// The criteria that match exactly the rows of a filter, if one query should have them.
+pub(super) fn exact_criteria(catalog: &Catalog, table: &Table, filter: Option<Filter>) -> Option<Vec<Criterion>> {
+    let scan = Scan { filter, limit: Some(1), ..Scan::default() };
+    let query = push_down(catalog, table, &scan).queries.pop()?;
+    query.limit.map(|_| query.criteria)
+}
+
 /// Splits `a > 1 OR b > 2`, where `a >= 1`, into `a = 1 AND b > 2` and `a > 1`, so that an index on both columns can
 /// seek to the first row. The halves include the other conjuncts, and are ascending by `a`.
 fn seek_halves(conjuncts: &[Filter], column: usize) -> Option<[Filter; 2]> {

@@ -127,7 +127,12 @@ impl TableSource {
     }
 
     /// Appends a column that is resolved from an id. It is null if the record is hidden from the caller.
-    fn append_reference(&self, rows: &mut [Row], column: &Column, mut ids: Vec<Option<DocumentId>>) -> Result<()> {
+    pub(super) fn append_reference(
+        &self,
+        rows: &mut [Row],
+        column: &Column,
+        mut ids: Vec<Option<DocumentId>>,
+    ) -> Result<()> {
         let mut absent = Vec::new();
         for (at, step) in column.steps.iter().enumerate() {
             let records = self.records(step.collection, &ids)?;
@@ -160,7 +165,7 @@ impl TableSource {
     }
 
     /// The table for a filter to be pushed down to. One through a relation would miss the references to placeholders.
-    fn searchable<'t>(&self, table: &'t Table) -> Result<Cow<'t, Table>> {
+    pub(super) fn searchable<'t>(&self, table: &'t Table) -> Result<Cow<'t, Table>> {
         self.with(|open| {
             let mut searchable = Cow::Borrowed(table);
             for (at, column) in table.columns.iter().enumerate() {
@@ -178,7 +183,12 @@ impl TableSource {
         Ok(ids.iter().map(|id| id.and_then(|_| found.next()?)).collect())
     }
 
-    fn append<'v>(&self, rows: &mut [Row], column: &Column, values: impl Iterator<Item = ValueRef<'v>>) -> Result<()> {
+    pub(super) fn append<'v>(
+        &self,
+        rows: &mut [Row],
+        column: &Column,
+        values: impl Iterator<Item = ValueRef<'v>>,
+    ) -> Result<()> {
         for (row, value) in rows.iter_mut().zip(values) {
             row.push(column.to_sql(&self.schema.catalog, value)?);
         }
@@ -211,6 +221,6 @@ fn replace_last(rows: &mut [Row], values: Vec<(usize, Value)>) {
     }
 }
 
-fn id_of(value: ValueRef<'_>) -> Option<DocumentId> {
+pub(super) fn id_of(value: ValueRef<'_>) -> Option<DocumentId> {
     if let ValueRef::Uuid(id) = value { Some(id) } else { None }
 }

@@ -11,7 +11,7 @@ use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
     DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Scan, Scanned, Session, Signature, SqlState,
-    Table, TextStyle, TimeZone, Type, Value,
+    Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
 };
 use vivarium_storage::runtime::mutant;
 
@@ -184,6 +184,14 @@ impl DataSource for TableSource {
             memory.resize(batch.iter().flatten().map(Value::size).sum()).map(|()| batch)
         });
         Ok(Scanned { ordered, batches: Box::new(counted) })
+    }
+
+    fn summarize(&self, table: &Table, summary: &Summary) -> Result<Summarized> {
+        // A scan stops at the caller's limit on cost.
+        let found = self.schema.tables.table_in(&table.schema, &table.name).filter(|_| !self.context.limits_cost());
+        let Some(table) = found else { return Ok(Summarized::Unsupported) };
+        self.check_row_security(table)?;
+        self.before_statement(|| self.summary(table, summary))
     }
 
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {

@@ -157,6 +157,11 @@ impl Context {
         cached.get_or_insert_with(new).1.clone()
     }
 
+    /// Whether [`Context::charge`] can fail.
+    pub fn limits_cost(&self) -> bool {
+        lock(&self.turn).cost_max.is_some()
+    }
+
     /// Charges scanned rows against the caller's limit on cost.
     pub fn charge(&self, rows: usize) -> Result<()> {
         let mut turn = lock(&self.turn);

@@ -62,6 +62,12 @@ fn a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest() {
     let (server, admin) = office();
     let mut clerk = as_role(&server, &admin, "clerk");
     assert_eq!(clerk.rows("SELECT name, phone, team_id FROM people ORDER BY name"), "ann|1|open bob|NULL|NULL");
+    for (key, groups) in [("active", "t|2|4"), ("phone", "1|1|1 NULL|1|3"), ("team_id", "open|1|1 NULL|1|3")] {
+        assert_eq!(
+            clerk.rows(&format!("SELECT {key}, count(*), sum(level) FROM people GROUP BY 1 ORDER BY 1")),
+            groups
+        );
+    }
     for (condition, names) in [
         ("name = 'eve'", ""),
         ("phone = '2'", ""),

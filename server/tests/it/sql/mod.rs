@@ -55,6 +55,8 @@ fn planted_bugs_are_detected() {
         ),
         ("pushed-order-puts-nulls-first", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("partial-pushdown-counts-as-exact", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
+        ("summary-ignores-spellings", "sql::reads::pushed_aggregates_change_no_result"),
+        ("segment-not-in-read-set", "sql::reads::a_sum_from_columns_conflicts_with_a_write_to_its_table"),
         ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),
         (
             "subquery-reads-writes-of-its-statement",

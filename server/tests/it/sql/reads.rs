@@ -165,3 +165,58 @@ fn a_counted_unicode_class_works_in_checks_filters_and_sql() {
     assert_eq!(ask(r"^\w{4,255}$")["data"]["members"]["totalCount"], 1);
     assert!(ask("^a.{0,50000}$")["errors"][0]["message"].as_str().unwrap().contains("operator length"));
 }
+
+#[test]
+fn pushed_aggregates_change_no_result() {
+    let server = SqlServer::start();
+    let mut session = server.session(TABLES);
+    session.rows(
+        "CREATE TABLE wide (id int PRIMARY KEY, part int, big bigint, free numeric, zero float8, code char(3), flag bool);
+         INSERT INTO wide SELECT n, n % 300, 9223372036854775807 - n, round(n % 3, n % 2 + 1), '-0', n % 2, n % 3 = 0
+         FROM generate_series(1, 1300) n;
+         INSERT INTO owners VALUES (9, 'none')",
+    );
+    let plain = "WITH things AS MATERIALIZED (SELECT *, _id FROM things), wide AS MATERIALIZED (SELECT * FROM wide)";
+    let all = "count(*), count(1), count(t._id), count(rank), sum(rank), avg(rank), sum(price), avg(price), min(made), max(price)";
+    let queries = [
+        format!("SELECT {all} FROM things t"),
+        format!("SELECT {all} FROM things t WHERE rank = 99"),
+        format!("SELECT {all} FROM things t WHERE made > '2024-01-03' AND (owner_id = 2 OR colour < 'blue')"),
+        format!("SELECT {all} FROM things t WHERE rank > 2 AND id % 2 = 0"),
+        format!("SELECT colour, price, {all} FROM things t GROUP BY ROLLUP (colour, price) HAVING count(*) > 1"),
+        format!("SELECT rank % 3, owner_id, {all} FROM things t GROUP BY 1, 2"),
+        format!("SELECT id, rank, name, {all} FROM things t GROUP BY id, rank, name"),
+        format!("SELECT o.name, {all} FROM things t JOIN owners o ON o.id = owner_id AND rank > o.id GROUP BY 1"),
+        format!("SELECT o.name, {all} FROM things t LEFT JOIN owners o ON o.id > owner_id GROUP BY 1"),
+        format!("SELECT o.name, {all} FROM owners o LEFT JOIN things t ON o.id = owner_id + 1 GROUP BY 1"),
+        "SELECT name, (SELECT sum(rank) FROM things WHERE owner_id = o.id), 0 FROM owners o".to_owned(),
+        "SELECT min(name), max(colour), count(owner_id), count(DISTINCT rank) FROM things".to_owned(),
+        "SELECT part, count(*), max(big) FROM wide GROUP BY 1".to_owned(),
+        "SELECT big, count(*), sum(part) FROM wide GROUP BY 1".to_owned(),
+        "SELECT code, flag, count(free) FROM wide GROUP BY 1, 2".to_owned(),
+        "SELECT code, sum(big), avg(big) FROM wide GROUP BY 1".to_owned(),
+        "SELECT free::text, zero::text, count(*) FROM wide GROUP BY 1, 2".to_owned(),
+        "SELECT flag, sum(free), max(zero) FROM wide GROUP BY 1".to_owned(),
+    ];
+    for change in [
+        "SELECT 1",
+        "BEGIN; UPDATE things SET rank = 5, price = 9 WHERE id < 9; DELETE FROM things WHERE id = 20",
+        "COMMIT",
+    ] {
+        session.rows(change);
+        for query in queries.iter().map(|query| format!("{query} ORDER BY 1, 2, 3")) {
+            assert_eq!(session.rows(&query), session.rows(&format!("{plain} {query}")), "{query}");
+        }
+    }
+    assert_eq!(session.rows("SELECT rank, sum(rank) FROM things WHERE id = 1 GROUP BY id"), "5|5");
+}
+
+#[test]
+fn a_sum_from_columns_conflicts_with_a_write_to_its_table() {
+    let server = SqlServer::start();
+    let mut session = server.session(TABLES);
+    session.rows("BEGIN; SELECT colour, sum(rank) FROM things GROUP BY 1; UPDATE owners SET name = 'x' WHERE id = 1");
+    assert!(server.metric("vivarium_node_column_cache_bytes") > 330.0 * 16.0);
+    server.session("UPDATE things SET rank = 50 WHERE id = 7");
+    session.fails("COMMIT", "40001");
+}

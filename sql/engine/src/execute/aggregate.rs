@@ -31,7 +31,8 @@ impl Env {
         let (mut groups, mut memory) = (Vec::<Group>::new(), self.context.reserve());
         let mut positions = vec![HashMap::<Row, usize>::new(); plan.sets.len()];
         let (mut keys, mut key, mut operands, mut own) = (Row::new(), Row::new(), Row::new(), Vec::new());
-        let mut rows = self.aggregated_rows(input, plan, seed)?;
+        let partial = if extremes(input, plan).is_none() { self.partial(input, plan)? } else { None };
+        let mut rows = self.aggregated_rows(partial.as_ref().map_or(input, |partial| &partial.input), plan, seed)?;
         rows = plan.aggregates.iter().fold(rows, |rows, aggregate| self.prefetching(rows, &aggregate.call.args));
         for row in rows {
             let row = row?;
@@ -49,8 +50,14 @@ impl Env {
                 }
                 own.push(at);
             }
+            let measures = partial.as_ref().and_then(|partial| partial.measures(&row[plan.slot]));
             for (number, aggregate) in plan.aggregates.iter().enumerate() {
-                if self.holds(&aggregate.filter, &row)? {
+                if let Some(measures) = measures {
+                    for at in &own {
+                        let accumulator = &mut groups[*at].states[number].accumulator;
+                        accumulator.add_summary(&aggregate.call.callee, &measures[number], &mut memory)?;
+                    }
+                } else if self.holds(&aggregate.filter, &row)? {
                     self.evaluate_into(&aggregate.call.args, &row, &mut operands)?;
                     own.iter().try_for_each(|at| groups[*at].states[number].add(aggregate, &operands, &mut memory))?;
                 }

@@ -9,6 +9,7 @@ mod filter;
 mod frame;
 mod hash_table;
 mod join;
+mod partial;
 mod prefetch;
 mod pushdown;
 mod scan;

@@ -97,6 +97,19 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Adds `count` operands by their sum or extreme.
+    pub fn add_summary(
+        &mut self,
+        callee: &Callee,
+        (count, value): &(i64, Value),
+        memory: &mut Reservation,
+    ) -> Result<()> {
+        let total = self.count + count;
+        self.add(callee, std::slice::from_ref(value), memory)?;
+        self.count = total;
+        Ok(())
+    }
+
     /// Whether [`Accumulator::merged`] equals adding the rows one by one. Sums of floats depend on their order.
     pub fn can_merge(callee: &Callee) -> bool {
         match fold(callee) {

@@ -85,7 +85,7 @@ pub(crate) struct Common {
     pub reads: AtomicUsize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Join {
     pub left: Plan,
     pub right: Plan,
