@@ -48,7 +48,8 @@ async fn expiry_and_the_subscriptions_of_other_shards_go_on() {
     let shard_of = |key: &str| Shard::of_key(Space::KeyValue, format!("\0\0\0\x01locks\0{key}").as_bytes()).unwrap();
     let lock = (0..100).map(|key| key.to_string()).find(|key| served.contains(shard_of(key))).unwrap();
     let take = format!(r#"putKv(bucket: "locks", key: "{lock}", value: 1, ifAbsent: true, ttl: "PT1S")"#);
-    let mut sum = subscribe(db, "leases { aggregate { rank { sum } } }", "0").await;
+    // No cache serves this scan. A sum would go on from columns.
+    let mut last = subscribe(db, "leases(last: 1) { nodes { rank } }", "0").await;
     let mut stream = subscribe(db, "leaseChanges { kind }", "").await;
     let mut rank = subscribe(db, &format!("lease({kept}) {{ rank }}"), "0").await;
 
@@ -67,8 +68,8 @@ async fn expiry_and_the_subscriptions_of_other_shards_go_on() {
         }
         write(db, &take).await;
     };
-    let (sum, stream, ()) = tokio::join!(sum.end(), stream.end(), expiry);
-    assert_eq!([sum, stream], [(EndReason::Unavailable, Code::Unavailable); 2]);
+    let (last, stream, ()) = tokio::join!(last.end(), stream.end(), expiry);
+    assert_eq!([last, stream], [(EndReason::Unavailable, Code::Unavailable); 2]);
     until("the lag shows", || async { lag(&cluster) >= Duration::from_secs(5) }).await;
     write(db, &format!("updateLease({kept}, data: {{ rank: 2 }})")).await;
     assert_eq!(rank.next().await, "2");

@@ -337,7 +337,7 @@ fn a_long_list_of_rare_values_uses_its_index() {
         for (filter, found) in [(format!("kind: {{ in: {kinds} }}"), 6), (format!("tags: {{ hasAny: {tags} }}"), 10)] {
             let query = format!("{{ tasks(where: {{ {filter} }}, first: 1000) {{ nodes {{ number }} }} }}");
             let plan = server.explain(&query, json!({})).await;
-            assert!(!plan.contains("scan of all"), "{plan}");
+            assert!(plan.contains("[in 200 values], rows~200 "), "{plan}");
             assert_eq!(numbers(&server.data(&query, json!({})).await["tasks"]).len(), found);
         }
     });
