@@ -14,7 +14,7 @@ impl Message {
     }
 
     /// True for a leader's message with entries or the commit index.
-    #[cfg(test)]
+    #[cfg(all(test, not(madsim)))]
     pub fn is_append(&self) -> bool {
         self.0.get_msg_type() == MessageType::MsgAppend
     }
