@@ -11,6 +11,8 @@ pub const MEMORY_BYTES_MIN: u64 = 256 << 20;
 const OTHER_BYTES: u64 = 128 << 20;
 /// A memtable for each of the store's seven keyspaces, and two that are being flushed.
 const MEMTABLES: u64 = 9;
+/// The store's caches get what the other defaults leave, up to this part of the memory.
+const CACHE_SHARE: u64 = 8;
 /// The memory of one password hash.
 const HASH_BYTES: u64 = 19 << 20;
 /// The lower bound of the default for concurrent long queries: a single one must not block all others.
@@ -25,7 +27,7 @@ const QUERY: &str = "limits.memory_bytes_max";
 const SUBSCRIPTIONS: &str = "limits.subscription_memory_bytes_max";
 const NODE: &str = "limits.node_memory_bytes_max";
 
-/// Which of the settings whose defaults shrink with the memory were given by the user.
+/// Which of the settings whose defaults follow the memory were given by the user.
 #[derive(Clone, Debug, Default)]
 pub struct ExplicitMemory(Vec<&'static str>);
 
@@ -84,7 +86,8 @@ impl MemoryBudgets {
         let available = memory - OTHER_BYTES - memory / 16 - large.hashes;
         let wanted = large.total() - OTHER_BYTES - large.hashes;
         if wanted <= available || mutant("memory-defaults-do-not-shrink") {
-            return large;
+            let spare = available.saturating_sub(wanted);
+            return MemoryBudgets { cache: (memory / CACHE_SHARE).clamp(large.cache, large.cache + spare), ..large };
         }
         let share = |bytes: u64| {
             u64::try_from(u128::from(bytes) * u128::from(available) / u128::from(wanted)).expect("it has shrunk")
@@ -111,7 +114,9 @@ impl Settings {
         let fit = |name: &str, bytes: u64, default: u64| {
             if explicit_memory.0.contains(&name) { bytes } else { bytes.min(default) }
         };
-        storage.cache_bytes = fit(CACHE, storage.cache_bytes, defaults.cache);
+        if !explicit_memory.0.contains(&CACHE) {
+            storage.cache_bytes = defaults.cache;
+        }
         storage.memtable_bytes = fit(MEMTABLE, storage.memtable_bytes, defaults.memtables / MEMTABLES);
         storage.log_cache_bytes = size(fit(LOG_CACHE, storage.log_cache_bytes as u64, defaults.log_cache));
         let subscriptions = fit(SUBSCRIPTIONS, limits.subscription_memory_bytes_max as u64, defaults.subscriptions);

@@ -136,13 +136,14 @@ fn the_default_budgets_add_up_to_less_than_the_memory() {
     let mut large = plain.clone();
     assert_eq!(large.fit_memory(16 << 30, 8).answers, 4 << 30);
     assert_eq!(std::mem::replace(&mut large.limits.node_memory_bytes_max, usize::MAX), 12 << 30);
+    assert_eq!(std::mem::replace(&mut large.storage.cache_bytes, plain.storage.cache_bytes), 2 << 30);
     assert_eq!(format!("{:?}", (&large.storage, &large.limits)), format!("{:?}", (&plain.storage, &plain.limits)));
     assert_eq!((large.http.long_queries_max, large.rate_limits.hashes_max), (Some(16), Some(4)));
     assert_eq!(plain.clone().fit_memory(0, 1), plain.clone().fit_memory(MEMORY_BYTES_MIN, 1));
 }
 
 #[test]
-fn explicit_budgets_stay_on_a_small_machine() {
+fn explicit_budgets_stay_on_any_machine() {
     let text =
         "[storage]\ncache_bytes = 268435456\n[limits]\nmemory_bytes_max = 536870912\n[http]\nlong_queries_max = 3";
     let mut settings = with_file(text, ServeFlags::default()).unwrap();
@@ -150,6 +151,7 @@ fn explicit_budgets_stay_on_a_small_machine() {
     assert_eq!((settings.storage.cache_bytes, settings.limits.memory_bytes_max), (256 << 20, 512 << 20));
     assert_eq!((budgets.cache, budgets.long_queries), (256 << 20, 3 * (512 << 20)));
     assert!(settings.storage.memtable_bytes < 16 << 20 && budgets.total() > 1 << 30, "{budgets:?}");
+    assert_eq!(settings.fit_memory(64 << 30, 2).cache, 256 << 20);
 }
 
 #[test]
