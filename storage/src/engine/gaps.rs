@@ -192,9 +192,9 @@ impl GapFinder {
             deleted.filter_map(|(&(space, key), _)| Some(((space, *key.first_chunk::<8>()?), key))).peekable();
         while let Some((group, key)) = deleted.next() {
             let deletes = self.0.entry(group).or_default();
-            *deletes += 1;
-            let is_last = deleted.peek().is_none_or(|(next, _)| *next != group);
-            if is_last && (*deletes >= DEAD_ROWS_MIN || buggify("buggify: a gap is searched after few deletes")) {
+            // The search begins at the first key: a memtable is much slower to walk backwards.
+            *deletes += 1 + std::iter::from_fn(|| deleted.next_if(|(next, _)| *next == group)).count();
+            if *deletes >= DEAD_ROWS_MIN || buggify("buggify: a gap is searched after few deletes") {
                 // A failed read costs only the hint. It has recorded any corruption.
                 if let Err(error) = gaps.grow(committed, group, key, std::mem::take(deletes)) {
                     tracing::debug!(%error, "deleted rows could not be passed");
