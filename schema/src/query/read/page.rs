@@ -317,7 +317,8 @@ impl Reader<'_> {
                 }
             }
         }
-        let (records, page) = top_k.page();
+        let mut records = Vec::new();
+        let page = top_k.page(&mut records);
         Ok((self.with_documents(access_path.collection, records).await?, page))
     }
 

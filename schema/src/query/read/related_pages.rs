@@ -132,9 +132,11 @@ impl Reader<'_> {
     ) -> Result<Pages, TransactionError> {
         let access_path = &list.access_path;
         let pairs = self.related_pairs(access_path, elements, parents).await?;
-        let mut top_k: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
-        let most = top_k.first().map_or(0, TopK::most).saturating_mul(parents.len());
+        let most = TopK::new(list).most().saturating_mul(parents.len());
         self.memory.check(pairs.len().min(most) * size_of::<(Vec<u8>, Record)>())?;
+        let mut counts = vec![0; parents.len()];
+        pairs.iter().for_each(|(_, parent)| counts[*parent] += 1);
+        let mut top_k = Vec::from_iter(counts.into_iter().map(|count| TopK::for_offers(list, count)));
         for pairs in pairs.chunks(BATCH) {
             self.check_deadline()?;
             let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
@@ -150,16 +152,9 @@ impl Reader<'_> {
                 top_k[pairs[0].1].offer(key, || record);
             }
         }
-        let mut pages = Pages::default();
-        for top_k in top_k {
-            let (records, mut page) = top_k.page();
-            page.start = pages.records.len();
-            page.count = records.len();
-            pages.records.extend(records);
-            pages.pages.push(page);
-        }
-        pages.records = self.with_documents(access_path.collection, pages.records).await?;
-        Ok(pages)
+        let mut records = Vec::with_capacity(top_k.iter().map(|top_k| top_k.within.min(list.window.count)).sum());
+        let pages = top_k.into_iter().map(|top_k| top_k.page(&mut records)).collect();
+        Ok(Pages { records: self.with_documents(access_path.collection, records).await?, keys: Vec::new(), pages })
     }
 
     /// Sorted, distinct pairs of a related record's id and its parent's position.
@@ -186,12 +181,13 @@ impl Reader<'_> {
         }
         let mut found = self.view.ids_in_ranges(access_path.index(), all, usize::MAX).await?.into_iter();
         // Each record with its parents, sorted by record.
-        let mut pairs: Vec<(DocumentId, usize)> = Vec::new();
+        let mut pairs: Vec<(DocumentId, usize)> = Vec::with_capacity(found.as_slice().iter().map(Vec::len).sum());
         for (parent, ranges) in under.into_iter().enumerate() {
             pairs.extend(found.by_ref().take(ranges).flatten().map(|id| (id, parent)));
         }
         self.memory.check(size_of_val(pairs.as_slice()))?;
-        pairs.sort_unstable();
+        // The stable sort merges runs, and the ids under each parent usually ascend.
+        pairs.sort();
         pairs.dedup();
         self.record_step(access_path, pairs.len(), None);
         Ok(pairs)

@@ -9,13 +9,16 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
+/// Room for a number and an id.
+const KEY_BYTES: usize = 32;
+
 /// The sort keys of records, in their order.
 pub(crate) type SortKeys = Vec<Vec<u8>>;
 
 impl Reader<'_> {
     /// The bytes that each record sorts by.
     pub(crate) async fn sort_keys(&mut self, order: &Order, records: &[Record]) -> Result<SortKeys, TransactionError> {
-        let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(24)).collect();
+        let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(KEY_BYTES)).collect();
         for key in &order.keys {
             match own_steps(key) {
                 Some(embedded) => {

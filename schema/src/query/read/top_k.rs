@@ -30,6 +30,13 @@ impl<'a> TopK<'a> {
         TopK { list, kept: Vec::new(), bytes: 0, threshold: None, within: 0, earlier: 0, later: 0 }
     }
 
+    /// With room for the records that are kept of `count` offers.
+    pub(super) fn for_offers(list: &'a SelectPlan, count: usize) -> TopK<'a> {
+        let mut top_k = TopK::new(list);
+        top_k.kept.reserve_exact(count.min(top_k.most()));
+        top_k
+    }
+
     pub(super) fn wanted(&self) -> usize {
         self.list.window.offset + self.list.window.count
     }
@@ -102,7 +109,8 @@ impl<'a> TopK<'a> {
         self.threshold = self.kept.last().map(|(key, _)| key.clone());
     }
 
-    pub(super) fn page(mut self) -> (Vec<Record>, Page) {
+    /// Appends the records of the page to `records`.
+    pub(super) fn page(mut self, records: &mut Vec<Record>) -> Page {
         let window = &self.list.window;
         self.select(self.wanted());
         self.kept.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
@@ -115,13 +123,14 @@ impl<'a> TopK<'a> {
         let left = self.within - passed - self.kept.len();
         let (before, behind) = if window.backward { (left, passed) } else { (passed, left) };
         let page = Page {
-            start: 0,
+            start: records.len(),
             count: self.kept.len(),
             next: behind + self.later > 0,
             previous: before + self.earlier > 0,
             total: (self.within + self.earlier + self.later) as u64,
         };
-        (self.kept.into_iter().map(|(_, record)| record).collect(), page)
+        records.extend(self.kept.into_iter().map(|(_, record)| record));
+        page
     }
 }
 
