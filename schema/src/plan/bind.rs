@@ -19,6 +19,7 @@ use crate::record_key::RecordKey;
 use crate::view::Policy;
 use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar};
 use std::borrow::Cow;
+use std::sync::Arc;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, IndexId, Version};
 
@@ -94,7 +95,10 @@ impl Binder<'_> {
     ) -> Result<BoundSlot, ApiError> {
         let at = |location| move |failure| ApiError { locations: vec![location], ..failure };
         Ok(match slot {
-            Slot::List(slot) => BoundSlot::List(Box::new(self.list(plan, slot, warnings).map_err(at(slot.location))?)),
+            Slot::List(slot) => {
+                let select = slot.cached_or(&self.planner, || self.list(plan, slot, warnings));
+                BoundSlot::List(select.map_err(at(slot.location))?)
+            }
             Slot::Aggregate(slot) => {
                 self.check_aggregate(slot, &earlier[slot.list], warnings).map_err(at(slot.location))?;
                 BoundSlot::Aggregate { list: slot.list, position: slot.position }
@@ -103,7 +107,7 @@ impl Binder<'_> {
                 BoundSlot::AbstractType(Box::new(self.abstract_type(slots, warnings).map_err(at(slots[0].location))?))
             }
             Slot::BulkWrite(slot) => {
-                BoundSlot::List(Box::new(self.bulk_targets(slot, warnings).map_err(at(slot.location))?))
+                BoundSlot::List(Arc::new(self.bulk_targets(slot, warnings).map_err(at(slot.location))?))
             }
             Slot::Changes(slot) => BoundSlot::Changes(Box::new(self.changes(slot).map_err(at(slot.location))?)),
             Slot::History(slot) => BoundSlot::History(Box::new(self.history(slot).map_err(at(slot.location))?)),
@@ -326,6 +330,9 @@ impl Binder<'_> {
     }
 
     fn is_null(&self, given: &Template) -> bool {
+        if let Template::Object(_) = given {
+            return false;
+        }
         match given.bind(self.variables).as_deref() {
             Some(Input::List(elements)) => elements.contains(&Input::Null),
             given => given == Some(&Input::Null),

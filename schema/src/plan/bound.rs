@@ -10,6 +10,7 @@ use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
 use crate::record_key::RecordKey;
 use crate::{ApiError, Code, GlobalId, ResumeToken};
+use std::sync::Arc;
 use vivarium_storage::{CollectionId, Version};
 
 /// A plan's slots, filled in.
@@ -32,7 +33,7 @@ pub(crate) struct Bound {
 /// A slot, filled in.
 #[derive(Debug)]
 pub(crate) enum BoundSlot {
-    List(Box<SelectPlan>),
+    List(Arc<SelectPlan>),
     /// One of the aggregates of the select in the slot `list`.
     Aggregate {
         list: usize,

@@ -9,6 +9,7 @@ pub(crate) mod bind;
 pub(crate) mod bind_write;
 pub(crate) mod bound;
 mod build;
+mod cached_select;
 mod cardinality;
 pub(crate) mod change;
 mod collect;

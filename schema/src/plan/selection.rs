@@ -234,6 +234,7 @@ impl<'d> Builder<'d> {
             offset: argument("offset"),
             outputs: Outputs::default(),
             aggregates: Vec::new(),
+            cached: Default::default(),
         }
     }
 

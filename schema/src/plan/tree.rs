@@ -1,6 +1,7 @@
 //! The plan tree: what is read, level by level, and where it goes in the response.
 
 use super::aggregate::{AggregateField, AggregateNode, AggregateSlot, GroupField};
+use super::cached_select::CachedSelect;
 use super::change::{ChangePlan, ChangesSlot, HistorySlot};
 use super::kv::{KvPlan, KvSlot};
 use super::template::Template;
@@ -115,6 +116,7 @@ pub(crate) struct ListSlot {
     /// The slots of its `aggregate` and `groups` fields, in the order of [`ConnectionPlan::aggregates`].
     pub(crate) aggregates: Vec<usize>,
     pub(crate) outputs: Outputs,
+    pub(crate) cached: CachedSelect,
 }
 
 /// The targets of a bulk write.

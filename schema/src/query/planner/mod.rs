@@ -83,7 +83,7 @@ impl Planner<'_> {
     }
 
     /// Whether some records of the collection may be hidden.
-    fn hides(&self, collection: CollectionId) -> bool {
+    pub(crate) fn hides(&self, collection: CollectionId) -> bool {
         self.policy.is_some_and(|policy| policy.hides(collection)) || self.catalog.may_expire(collection)
     }
 }

@@ -123,6 +123,32 @@ fn caches_change_no_answer() {
 }
 
 #[test]
+fn a_nested_list_follows_its_variables_and_its_schema() {
+    run(async {
+        let server = Server::with_cache(SCHEMA, Limits::default(), 512 << 10).await;
+        let ask = async |text: &str, variables: Value| {
+            let response = server.database.execute(request(text, variables).into(), &Session::admin()).await;
+            assert!(response.errors.is_empty(), "{:#}", json(&response));
+            json(&response)["data"]["shelf"]["items"]["nodes"].take()
+        };
+        let items = "[{ number: 1 size: 9 } { number: 2 size: 7 } { number: 3 size: 8 }]";
+        let create =
+            format!("mutation {{ createShelf(data: {{ number: 1 items: {{ create: {items} }} }}) {{ __typename }} }}");
+        ask(&create, json!({})).await;
+        let page = "{ shelf(by: { number: 1 }) { items(first: $n orderBy: { size: ASC }) { nodes { number } } } }";
+        let by_size = [2, 3, 1].map(|number| json!({ "number": number }));
+        for schema in [&SCHEMA.replace(r#"["kind", "price"]"#, r#"["shelf", "size"]"#), SCHEMA] {
+            let options = ApplyOptions { force: true, ..ApplyOptions::default() };
+            server.database.apply_schema(schema, options).await.unwrap();
+            for n in [1, 2, 1] {
+                assert_eq!(ask(&format!("query($n: Int) {page}"), json!({ "n": n })).await, json!(by_size[..n]));
+                assert_eq!(ask(&page.replace("$n", &n.to_string()), json!({})).await, json!(by_size[..n]));
+            }
+        }
+    });
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
     for bug in
@@ -130,4 +156,5 @@ fn planted_bugs_are_detected() {
     {
         assert_killed(bug, "laws::caches::caches_change_no_answer");
     }
+    assert_killed("cached-select-keeps-variables", "laws::caches::a_nested_list_follows_its_variables_and_its_schema");
 }

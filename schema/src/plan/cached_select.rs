@@ -1,0 +1,45 @@
+//! The planned select of a nested connection that is the same in each execution.
+//!
+//! Invariant: it depends on no variable and no rule. It ends with its plan, and so with its schema.
+
+use super::template::Template;
+use super::tree::ListSlot;
+use crate::query::{Planner, SelectPlan};
+use std::sync::{Arc, Mutex, PoisonError};
+use vivarium_storage::runtime::mutant;
+
+/// A select is planned again when its collection has grown or shrunk by this part.
+const DRIFT_MAX: f64 = 0.1;
+
+/// A select, with the size of its collection that it was planned for.
+#[derive(Debug, Default)]
+pub(crate) struct CachedSelect(Mutex<Option<(f64, Arc<SelectPlan>)>>);
+
+impl ListSlot {
+    /// The cached select, or else the result of `plan`.
+    pub(super) fn cached_or<E>(
+        &self,
+        planner: &Planner<'_>,
+        plan: impl FnOnce() -> Result<SelectPlan, E>,
+    ) -> Result<Arc<SelectPlan>, E> {
+        if !self.is_constant() || planner.hides(self.collection) {
+            return plan().map(Arc::new);
+        }
+        let records = planner.statistics.estimated_records(planner.database, self.collection);
+        let mut cached = self.cached.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*cached {
+            Some((then, select)) if (records - then).abs() <= DRIFT_MAX * then => Ok(Arc::clone(select)),
+            _ => Ok(Arc::clone(&cached.insert((records, Arc::new(plan()?))).1)),
+        }
+    }
+
+    /// Without a filter, a relation's own index serves it: planning probes nothing, and warns of nothing.
+    fn is_constant(&self) -> bool {
+        let arguments = [&self.order, &self.first, &self.last, &self.after, &self.before, &self.offset];
+        let is_literal = |argument: &Template| argument.constant().is_some() || mutant("cached-select-keeps-variables");
+        self.via.is_some()
+            && self.filter.is_none()
+            && self.aggregates.is_empty()
+            && arguments.into_iter().flatten().all(is_literal)
+    }
+}
