@@ -52,8 +52,10 @@ impl TableScan {
     fn read(&mut self) -> Result<Option<Vec<Row>>> {
         let (source, Some(part)) = (&self.source, self.parts.front_mut()) else { return Ok(None) };
         let records = source.wait(async |transaction| transaction.next(part).await)?;
-        if records.is_empty() {
+        if part.has_ended() {
             self.parts.pop_front();
+        }
+        if records.is_empty() {
             return Ok((!self.parts.is_empty()).then(Vec::new));
         }
         let table = source.schema.table(&self.table)?;

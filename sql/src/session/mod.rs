@@ -30,7 +30,6 @@ mod utility;
 pub(crate) use context::Context;
 pub(crate) use script::ScriptLimits;
 
-use crate::port::encoding::Encoding;
 use crate::port::message::{Fields, Formats, Message, Severity};
 use crate::port::startup::SignedIn;
 use crate::port::wire::{SessionError, Wire, violation};
@@ -66,7 +65,7 @@ pub(crate) struct Session<'w> {
     /// After an error, everything is skipped up to the next `Sync` or the end of the simple query.
     is_skipping: bool,
     /// The values of [`REPORTED`] that were last sent to the client.
-    reported: [Option<String>; REPORTED.len()],
+    reported: Option<Settings>,
     /// Set if it runs one text, and keeps all output for its caller.
     script: Option<ScriptLimits>,
     /// How long the server lets a statement of this caller run.
@@ -134,7 +133,7 @@ impl<'w> Session<'w> {
             steps: VecDeque::new(),
             replay: None,
             is_skipping: false,
-            reported: Default::default(),
+            reported: None,
             script: None,
         })
     }
@@ -334,18 +333,21 @@ impl<'w> Session<'w> {
     /// Applies `client_encoding` from here on. The answer of a script is JSON, and so UTF-8.
     fn follow_encoding(&mut self) {
         if self.script.is_none() {
-            self.wire.output.encoding = Encoding::named(self.context.settings().value("client_encoding"));
+            self.wire.output.encoding = self.context.settings().encoding();
         }
     }
 
     fn report_settings(&mut self) {
         self.follow_encoding();
         let settings = self.context.settings();
-        for (name, reported) in REPORTED.into_iter().zip(&mut self.reported) {
+        if self.reported.as_ref().is_some_and(|reported| reported.is_clone_of(&settings)) {
+            return;
+        }
+        let reported = self.reported.replace(settings.clone());
+        for name in REPORTED {
             let value = settings.value(name);
-            if reported.as_deref() != Some(value) {
+            if reported.as_ref().is_none_or(|reported| reported.value(name) != value) {
                 self.wire.output.texts(b'S', &[name, value]);
-                *reported = Some(value.to_owned());
                 if name == "application_name" {
                     value.clone_into(&mut self.context.backend.report().application);
                 }

@@ -3,6 +3,7 @@
 //! Invariant: a value that would change how values are parsed or formatted is honoured or rejected, never ignored.
 
 use super::setting_kind::{Kind, millis};
+use crate::port::encoding::Encoding;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,6 +98,7 @@ pub(crate) struct Settings {
     local: Values,
     zone: TimeZone,
     style: TextStyle,
+    encoding: Encoding,
 }
 
 impl Settings {
@@ -109,6 +111,7 @@ impl Settings {
             local: empty,
             zone: TimeZone::UTC,
             style: TextStyle::default(),
+            encoding: Encoding::default(),
         };
         for (name, value) in given {
             settings.set(name, Some(value), Scope::Session)?;
@@ -188,6 +191,15 @@ impl Settings {
         self.style
     }
 
+    pub(super) fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
+    /// Whether nothing has been set in either since one was cloned from the other.
+    pub(super) fn is_clone_of(&self, other: &Settings) -> bool {
+        Arc::ptr_eq(&self.session, &other.session) && Arc::ptr_eq(&self.local, &other.local)
+    }
+
     /// Whether a scan may leave out the rows that the caller's rules hide. Otherwise it fails.
     pub(crate) fn has_row_security(&self) -> bool {
         self.given("row_security") != Some("off")
@@ -215,6 +227,7 @@ impl Settings {
 
     fn load_formats(&mut self) {
         self.zone = self.given("TimeZone").and_then(|name| time_zone(name).ok()).unwrap_or(TimeZone::UTC);
+        self.encoding = Encoding::named(self.value("client_encoding"));
         let extra_digits = self.given("extra_float_digits").and_then(|digits| digits.parse::<i8>().ok());
         self.style = TextStyle {
             fewer_float_digits: extra_digits.and_then(|digits| u8::try_from(-digits).ok()),

@@ -57,6 +57,11 @@ impl Scan {
     pub fn is_ordered(&self) -> bool {
         self.is_ordered
     }
+
+    /// Whether it is known without a read that no records follow.
+    pub fn has_ended(&self) -> bool {
+        self.left == 0 || self.parts.iter().all(Batches::has_ended)
+    }
 }
 
 impl Interactive {

@@ -162,6 +162,18 @@ impl AccessPath {
     }
 }
 
+impl Access {
+    /// Whether it reads one key of a unique index.
+    pub(crate) fn is_point_lookup(&self) -> bool {
+        let Access::Index { unique: true, elements, rest, .. } = self else { return false };
+        let is_value = |element: &Element| match &element.bound {
+            ElementBound::Values(values) => values.len() == 1 && !values[0].is_null(),
+            _ => false,
+        };
+        rest.is_empty() && elements.iter().all(is_value)
+    }
+}
+
 impl Element {
     pub(crate) fn is_single(&self) -> bool {
         match &self.bound {

@@ -48,12 +48,6 @@ impl Candidate {
         self.ordered && streams
     }
 
-    /// Reads at most one entry of a unique index.
-    pub(super) fn is_point_lookup(&self) -> bool {
-        let is_value = |element: &Element| matches!(&element.bound, ElementBound::Values(values) if values.len() == 1 && values[0] != Value::Null);
-        matches!(&self.access, Access::Index { unique: true, elements, rest, .. } if rest.is_empty() && elements.iter().all(is_value))
-    }
-
     /// Whether the index yields entries in the requested order.
     pub(super) fn is_ordered_index(&self) -> bool {
         self.ordered && self.width == 1 && matches!(self.access, Access::Index { .. })

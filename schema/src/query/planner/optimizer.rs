@@ -43,8 +43,9 @@ impl AccessPath {
         let requirements = &Requirements { filter: joined.as_deref(), ..*requirements };
         let mut enumerator = PathEnumerator::of(planner, collection, requirements, given);
         let mut candidates = enumerator.single_accesses();
-        let may_improve =
-            |at: usize| candidates[at].covered.len() < enumerator.conjuncts.len() && !candidates[at].is_point_lookup();
+        let may_improve = |at: usize| {
+            candidates[at].covered.len() < enumerator.conjuncts.len() && !candidates[at].access.is_point_lookup()
+        };
         if requirements.via.is_none() && cheapest(&candidates, |_| true).is_some_and(may_improve) {
             candidates = enumerator.refine_estimates(candidates);
             candidates.extend(enumerator.intersection(&candidates));

@@ -51,14 +51,26 @@ impl Batches {
         self.is_new
     }
 
+    /// Whether it is known that no records follow.
+    pub(crate) fn has_ended(&self) -> bool {
+        matches!(self.state, State::Ended)
+    }
+
     /// The next records; `None` at the end. A batch may be empty even if more follow.
     pub(crate) async fn next(&mut self, reader: &mut Reader<'_>) -> Result<Option<Vec<Record>>, TransactionError> {
-        let (size, plan) = (self.size, &mut self.plan);
+        let (size, is_first, plan) = (self.size, self.is_new, &mut self.plan);
         let outputs = Outputs { records: true, ..Outputs::default() };
         (self.size, self.is_new) = (BATCH.min(GROWTH * size), false);
         reader.check_deadline()?;
         Ok(Some(match &mut self.state {
             State::Ended => return Ok(None),
+            // With own writes, records may share a unique key until a deferred constraint is checked.
+            State::Streaming if is_first && plan.access_path.access.is_point_lookup() && !reader.view.has_writes() => {
+                self.state = State::Ended;
+                let ids = reader.all_candidate_ids(&plan.access_path).await?.ids;
+                let records = reader.records(plan.access_path.collection, &ids).await?;
+                reader.matching(plan.access_path.residual.as_ref(), records).await?
+            }
             State::Streaming => {
                 plan.window.count = size;
                 let records = reader.root_page(plan, outputs).await?.records;
