@@ -24,6 +24,26 @@ impl OperationKind {
     /// document is not validated.
     pub fn of(document: &str, operation_name: Option<&str>) -> Option<OperationKind> {
         let wanted = operation_name.filter(|name| !name.is_empty());
+        OperationKind::of_plain_start(document, wanted).or_else(|| OperationKind::of_tokens(document, wanted))
+    }
+
+    /// Most documents begin with their operation, which then needs no lexer.
+    fn of_plain_start(document: &str, wanted: Option<&str>) -> Option<OperationKind> {
+        let (keyword, rest) = leading_name(document);
+        let kind = if keyword.is_empty() && rest.starts_with('{') { Self::Query } else { Self::of_keyword(keyword)? };
+        wanted.is_none_or(|wanted| wanted == leading_name(rest).0).then_some(kind)
+    }
+
+    fn of_keyword(word: &str) -> Option<OperationKind> {
+        match word {
+            "query" => Some(OperationKind::Query),
+            "mutation" => Some(OperationKind::Mutation),
+            "subscription" => Some(OperationKind::Subscription),
+            _ => None,
+        }
+    }
+
+    fn of_tokens(document: &str, wanted: Option<&str>) -> Option<OperationKind> {
         let mut tokens = Lexer::new(document)
             .with_limit(TOKENS_MAX)
             .map_while(Result::ok)
@@ -34,10 +54,7 @@ impl OperationKind {
             tokens.next_if(|token| token.kind() == TokenKind::StringValue);
             let kind = match tokens.peek()?.data() {
                 "{" if wanted.is_none() => return Some(OperationKind::Query),
-                "query" => Some(OperationKind::Query),
-                "mutation" => Some(OperationKind::Mutation),
-                "subscription" => Some(OperationKind::Subscription),
-                _ => None,
+                word => OperationKind::of_keyword(word),
             };
             if kind.is_some() {
                 tokens.next();
@@ -57,6 +74,12 @@ impl OperationKind {
             }
         }
     }
+}
+
+/// The name after any white space, which may be empty, and what follows it.
+fn leading_name(text: &str) -> (&str, &str) {
+    let text = text.trim_ascii_start();
+    text.split_at(text.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_').count())
 }
 
 #[cfg(test)]

@@ -282,8 +282,8 @@ impl Coercion<'_> {
                     Err(self.failure(format!("is not a field of {name}.{meant}")))
                 }
             };
-            fields.extend(wrong.take(read).map(|value| (field.clone(), value)));
-            self.path.pop();
+            let Some(PathItem::Name(field)) = self.path.pop() else { unreachable!("it was pushed above") };
+            fields.extend(wrong.take(read).map(|value| (field, value)));
         }
         if definition.directives.has("oneOf") {
             wrong.end()?;
@@ -296,7 +296,7 @@ impl Coercion<'_> {
             };
         }
         for (field, known) in &definition.fields {
-            if given.contains_key(field.as_str()) {
+            if known.default_value.is_none() && !known.ty.is_non_null() || given.contains_key(field.as_str()) {
                 continue;
             }
             if let Some(default) = &known.default_value {

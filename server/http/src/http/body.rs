@@ -27,9 +27,11 @@ pub async fn read(request: &mut Request, bytes_max: usize, arrival_max: Duration
         return Err(BodyError::TooLarge);
     }
     let body = request.take_body();
-    match tokio::time::timeout(arrival_max, collect(body, bytes_max)).await {
-        Ok(result) => result,
-        Err(_) => Err(BodyError::TooSlow),
+    tokio::select! {
+        biased;
+        result = collect(body, bytes_max) => result,
+        // In a block, so that a body that has arrived creates no timer.
+        () = async { tokio::time::sleep(arrival_max).await } => Err(BodyError::TooSlow),
     }
 }
 
