@@ -7,9 +7,9 @@ use super::read_budget::ROWS_AT_ONCE;
 use crate::Result;
 use std::sync::Arc;
 use vivarium_storage::document::{IdRange, Segment, SegmentBuilder};
-use vivarium_storage::engine::{Bytes, Scan, SegmentLookup};
+use vivarium_storage::engine::{ReadAhead, Scan, SegmentLookup};
 use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant, sometimes};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Space, key};
+use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, Space, key};
 
 /// A reader that stops early has still read a whole segment. Its limit must allow so many that this hardly matters.
 const SEGMENTS_MIN: u64 = 100;
@@ -50,11 +50,12 @@ impl Transaction {
         of: Collection,
         from: DocumentId,
         fields: &'f [FieldId],
+        ahead: &'f mut ReadAhead,
     ) -> BoxFuture<'f, Result<Arc<Segment>>> {
         Box::pin(async move {
             self.node.progress.check_reads()?;
             self.batches += 1;
-            let mut segment = self.current_segment(of, from, fields).await?;
+            let mut segment = self.current_segment(of, from, fields, ahead).await?;
             // One that has grown may end before `from`.
             if !segment.range().covers(from) {
                 segment = Arc::new(self.build_segment(of, IdRange { start: from, end: None }, fields).await?);
@@ -67,7 +68,13 @@ impl Transaction {
         })
     }
 
-    async fn current_segment(&mut self, of: Collection, id: DocumentId, fields: &[FieldId]) -> Result<Arc<Segment>> {
+    async fn current_segment(
+        &mut self,
+        of: Collection,
+        id: DocumentId,
+        fields: &[FieldId],
+        ahead: &mut ReadAhead,
+    ) -> Result<Arc<Segment>> {
         let segment = Arc::new(match self.snapshot.segments().find(of, id, fields, self.version) {
             SegmentLookup::Cached(segment, stale) if stale.is_empty() => return Ok(segment),
             SegmentLookup::Cached(segment, stale) => {
@@ -81,7 +88,11 @@ impl Transaction {
                 let documents = cells.iter().map(|cell| cell.as_ref().map(|cell| Document::trusted(&cell.value)));
                 segment.patched(stale.into_iter().zip(documents))
             }
-            SegmentLookup::Missing(range, fields) => self.build_segment(of, range, &fields).await?,
+            SegmentLookup::Missing(range, fields) => {
+                let built = self.build_segment(of, range, &fields).await?;
+                ahead.advance(&self.snapshot, of, &built, range);
+                built
+            }
         });
         self.snapshot.segments().add(of, &segment, self.version);
         Ok(segment)
@@ -95,28 +106,10 @@ impl Transaction {
             // One more row shows where the next segment begins. Replicas would send rows that long values leave no room
             // for, so pieces grow with the segment.
             scan.limit = (rows_max + 1 - read).min(ROWS_AT_ONCE).min(4 * (read + 4));
-            let last = push_rows(&mut builder, self.stored_rows(Space::Document, &scan).await?, scan.limit);
+            let last = builder.push_rows(self.stored_rows(Space::Document, &scan).await?, scan.limit);
             let Some(last) = last.map_err(|error| self.read_error(error))? else { return Ok(builder.finish()) };
             (scan.range.start, read) = (key::successor(&last), read + scan.limit);
             self.budget.charge(0).await?;
         }
     }
-}
-
-/// Returns the last key if the segment has taken `limit` rows.
-fn push_rows(
-    builder: &mut SegmentBuilder,
-    rows: impl Iterator<Item = vivarium_storage::Result<(Bytes, Cell)>>,
-    limit: usize,
-) -> vivarium_storage::Result<Option<Bytes>> {
-    for (count, row) in (1..).zip(rows) {
-        let (key, cell) = row?;
-        if !builder.push(key::document_id(&key)?, Document::open(&cell.value)?) {
-            break;
-        }
-        if count == limit {
-            return Ok(Some(key));
-        }
-    }
-    Ok(None)
 }

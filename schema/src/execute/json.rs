@@ -11,8 +11,9 @@ use crate::query::read::sort::SortKeys;
 use crate::query::{Cursor, Order, Page};
 use crate::view::Record;
 use crate::{ApiError, Code, GlobalId, PathItem, filter, scalar};
+use vivarium_storage::document::FieldTable;
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef, Version};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef, Version};
 
 /// A placeholder for a value that is known only after the commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +58,7 @@ pub(crate) struct JsonWriter<'a> {
 #[derive(Clone, Copy)]
 struct Scope<'a> {
     source: Source<'a>,
+    fields: FieldTable<'a>,
     /// The plans and results nested below the record, also used for references in embedded values.
     plans: &'a [ChildPlan],
     children: &'a [Child],
@@ -67,22 +69,18 @@ enum Source<'a> {
     /// A record, and its index in its level.
     Record {
         record: &'a Record,
-        document: Document<'a>,
         at: usize,
         collection: CollectionId,
     },
-    Embedded(RecordRef<'a>),
+    Embedded,
 }
 
 impl<'a> Scope<'a> {
     fn field(&self, field: FieldId) -> ValueRef<'a> {
-        match &self.source {
-            Source::Record { document, .. } => document.field(field),
-            Source::Embedded(value) => value.field(field),
-        }
+        self.fields.field(field)
     }
     fn within(&self, value: RecordRef<'a>) -> Scope<'a> {
-        Scope { source: Source::Embedded(value), ..*self }
+        Scope { source: Source::Embedded, fields: value.table(), ..*self }
     }
 }
 
@@ -157,20 +155,31 @@ impl JsonWriter<'_> {
     /// Writes a record as an object. `at` is its index in its level.
     pub(super) fn record(&mut self, plan: &RecordPlan, record: &Record, children: &[Child], at: usize) -> Written {
         self.check_size()?;
-        let source = Source::Record { record, document: record.document(), at, collection: plan.collection };
-        let scope = Scope { source, plans: &plan.children, children };
+        let source = Source::Record { record, at, collection: plan.collection };
+        let scope = Scope { source, fields: record.document().table(), plans: &plan.children, children };
         self.object(&plan.fields, |out, _, field| out.field(field, &scope))
     }
 
+    /// Most fields are leaves, so these are written within the loop over a record's fields.
+    #[inline]
     fn field(&mut self, selected: &Selected<RecordField>, scope: &Scope<'_>) -> Written {
-        match &selected.kind {
-            RecordField::Leaf { field, leaf, required } => match scope.field(*field) {
-                ValueRef::Null => self.absent(*required, selected),
-                value => {
-                    self.leaf(leaf, value);
-                    Ok(())
-                }
+        let RecordField::Leaf { field, leaf, required } = &selected.kind else {
+            return self.other_field(selected, scope);
+        };
+        let value = scope.fields.encoded(*field);
+        match (leaf, value.utf8()) {
+            (Leaf::Scalar(_), Some(text)) => scalar::write_utf8(text, &mut self.answer.data),
+            _ => match value.decode() {
+                ValueRef::Null => return self.absent(*required, selected),
+                value => self.leaf(leaf, value),
             },
+        }
+        Ok(())
+    }
+
+    fn other_field(&mut self, selected: &Selected<RecordField>, scope: &Scope<'_>) -> Written {
+        match &selected.kind {
+            RecordField::Leaf { .. } => unreachable!("`field` writes leaves"),
             RecordField::Id => {
                 let Source::Record { record, collection, .. } = scope.source else {
                     unreachable!("only records have an id")

@@ -10,6 +10,7 @@ use crate::compute;
 use crate::filter::{Filter, Predicate};
 use std::sync::Arc;
 use vivarium_storage::document::{Column, Segment};
+use vivarium_storage::engine::ReadAhead;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
@@ -21,6 +22,7 @@ pub(crate) struct ColumnScan<'p> {
     fields: Vec<FieldId>,
     /// The first id that has not been read; `None` at the end.
     next: Option<DocumentId>,
+    ahead: ReadAhead,
 }
 
 /// The matching rows of one segment.
@@ -63,7 +65,13 @@ impl<'a> View<'a> {
             !(is_masked || may_dangle || compute::is_virtual(field))
         };
         let has_columns = fields.iter().all(|id| self.collection(collection).field(*id).is_some_and(is_as_stored));
-        Ok(has_columns.then_some(ColumnScan { collection, predicates, fields, next: Some(DocumentId::MIN) }))
+        Ok(has_columns.then_some(ColumnScan {
+            collection,
+            predicates,
+            fields,
+            next: Some(DocumentId::MIN),
+            ahead: ReadAhead::default(),
+        }))
     }
 
     /// The rows of a full segment; `None` if this view has no columns.
@@ -87,7 +95,8 @@ impl ColumnScan<'_> {
     /// The next batch, which may have no rows; `None` at the end.
     pub(crate) async fn next(&mut self, view: &mut View<'_>) -> Result<Option<ColumnBatch>, TransactionError> {
         let Some(from) = self.next else { return Ok(None) };
-        let segment = view.transaction.segment((view.database, self.collection), from, &self.fields).await?;
+        let segment =
+            view.transaction.segment((view.database, self.collection), from, &self.fields, &mut self.ahead).await?;
         self.next = segment.range().end;
         let first = segment.ids().partition_point(|id| *id < from);
         let mut rows = Predicate::matching_rows(&self.predicates, &segment);

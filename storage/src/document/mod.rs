@@ -13,11 +13,10 @@ mod view;
 
 use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
-use view::Table;
 
 pub use column::Column;
 pub use segment::{IdRange, Segment, SegmentBuilder};
-pub use view::{ListRef, MapRef, RecordRef};
+pub use view::{EncodedValue, FieldTable, ListRef, MapRef, RecordRef};
 
 /// The maximum document size. Offsets have 24 bits.
 pub const DOCUMENT_BYTES_MAX: usize = 16 << 20;
@@ -91,10 +90,11 @@ impl<'a> Document<'a> {
     pub fn schema(&self) -> u32 {
         u32::from_le_bytes(*self.bytes[4..].first_chunk().expect("a checked document has a header"))
     }
+    /// Its fields, for reading several.
     #[inline]
-    fn table(&self) -> Table<'a> {
+    pub fn table(&self) -> FieldTable<'a> {
         let count = usize::from(u16::from_le_bytes([self.bytes[2], self.bytes[3]]));
-        Table::of(&self.bytes[HEADER_BYTES..self.bytes.len() - CHECKSUM_BYTES], count)
+        FieldTable::of(&self.bytes[HEADER_BYTES..self.bytes.len() - CHECKSUM_BYTES], count)
     }
 }
 

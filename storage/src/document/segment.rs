@@ -4,7 +4,8 @@
 
 use super::Document;
 use super::column::{Column, EncodedValues};
-use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, key};
+use crate::engine::{Bytes, ScanRows};
+use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Result, key};
 use std::ops::{Bound, RangeBounds};
 
 /// Long values end a segment early, at this size.
@@ -116,9 +117,26 @@ impl SegmentBuilder {
         let fits = self.add_row(id);
         if fits {
             let table = document.table();
-            self.columns.iter_mut().for_each(|(field, values)| values.push(table.encoded(*field)));
+            self.columns.iter_mut().for_each(|(field, values)| values.push(table.encoded(*field).0));
         }
         fits
+    }
+
+    /// Validates and adds stored rows. Returns the last key if it has taken `limit` of them.
+    ///
+    /// # Errors
+    /// Those of `rows`; [`crate::Error::Corrupt`].
+    pub fn push_rows(&mut self, rows: ScanRows<'_>, limit: usize) -> Result<Option<Bytes>> {
+        for (count, row) in (1..).zip(rows) {
+            let (key, cell) = row?;
+            if !self.push(key::document_id(&key)?, Document::open(&cell.value)?) {
+                break;
+            }
+            if count == limit {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
     }
 
     /// Encodes the columns.

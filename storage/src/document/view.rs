@@ -15,29 +15,30 @@ const ROWS_NEAR: usize = 4;
 /// Why reading cannot fail.
 const CHECKED: &str = "a document is checked before it is read";
 
-/// Fields by id: rows of id and end offset, followed by the values.
+/// The fields of a document or an embedded object: rows of id and end offset, followed by the values.
 #[derive(Clone, Copy)]
-pub(super) struct Table<'a> {
+pub struct FieldTable<'a> {
     rows: &'a [[u8; ROW_BYTES]],
     values: &'a [u8],
 }
 
-impl<'a> Table<'a> {
+impl<'a> FieldTable<'a> {
     #[inline]
-    pub(super) fn of(bytes: &'a [u8], count: usize) -> Table<'a> {
+    pub(super) fn of(bytes: &'a [u8], count: usize) -> FieldTable<'a> {
         let (rows, values) = bytes.split_at(count * ROW_BYTES);
-        Table { rows: rows.as_chunks().0, values }
+        FieldTable { rows: rows.as_chunks().0, values }
     }
 
+    /// The value of a field; null when it is absent.
     #[inline]
-    pub(super) fn field(&self, field: FieldId) -> ValueRef<'a> {
+    pub fn field(&self, field: FieldId) -> ValueRef<'a> {
         self.position(field).map_or(ValueRef::Null, |position| self.value(position))
     }
 
-    /// The bytes of a field's value; none if it is null.
+    /// The same without decoding it.
     #[inline]
-    pub(super) fn encoded(&self, field: FieldId) -> &'a [u8] {
-        self.position(field).map_or(&[], |position| self.bytes(position))
+    pub fn encoded(&self, field: FieldId) -> EncodedValue<'a> {
+        EncodedValue(self.position(field).map_or(&[], |position| self.bytes(position)))
     }
 
     pub(super) fn iter(self) -> impl Iterator<Item = (FieldId, ValueRef<'a>)> + use<'a> {
@@ -158,6 +159,23 @@ fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> &'a [u8] {
     measured
 }
 
+/// The value of a field before it is decoded.
+#[derive(Clone, Copy, Debug)]
+pub struct EncodedValue<'a>(pub(super) &'a [u8]);
+
+impl<'a> EncodedValue<'a> {
+    /// The bytes of a string, for a reader that only copies them.
+    #[inline]
+    pub fn utf8(self) -> Option<&'a [u8]> {
+        if let [TAG_STRING, text @ ..] = self.0 { Some(text) } else { None }
+    }
+    /// The value; null if the field is absent.
+    #[inline]
+    pub fn decode(self) -> ValueRef<'a> {
+        if self.0.is_empty() { ValueRef::Null } else { value(self.0) }
+    }
+}
+
 /// A list in the bytes of a document.
 #[derive(Clone, Copy, Debug)]
 pub struct ListRef<'a> {
@@ -206,9 +224,10 @@ impl<'a> RecordRef<'a> {
     pub fn iter(&self) -> impl Iterator<Item = (FieldId, ValueRef<'a>)> + use<'a> {
         self.table().iter()
     }
-    fn table(&self) -> Table<'a> {
+    /// Its fields, for reading several.
+    pub fn table(&self) -> FieldTable<'a> {
         let (count, rest) = self.bytes.split_first_chunk().expect(CHECKED);
-        Table::of(rest, usize::from(u16::from_le_bytes(*count)))
+        FieldTable::of(rest, usize::from(u16::from_le_bytes(*count)))
     }
 }
 

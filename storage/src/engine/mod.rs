@@ -34,7 +34,7 @@ use crate::{DatabaseId, Key, KeyRange, Version};
 use fjall::Table;
 use serde::{Deserialize, Serialize};
 
-pub use cache::{CachedScans, SegmentCache, SegmentLookup};
+pub use cache::{CachedScans, ReadAhead, SegmentCache, SegmentLookup};
 pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};

@@ -32,7 +32,7 @@ pub use meter::WorkMeter;
 #[cfg(madsim)]
 pub use network::set_network;
 pub use network::{MessageFault, message_fault, reset_due};
-pub use offload::offload;
+pub use offload::{idle_cores, offload, spawn_long};
 pub use probes::{buggify, buggify_setting, mutant, sometimes};
 #[cfg(madsim)]
 pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};

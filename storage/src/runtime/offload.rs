@@ -2,8 +2,10 @@
 //!
 //! Invariant: a request occupies its original thread only briefly. In simulation everything runs on one thread.
 
+#[cfg(madsim)]
+pub use super::task::spawn as spawn_long;
 #[cfg(not(madsim))]
-pub use threads::offload;
+pub use threads::{idle_cores, offload, spawn_long};
 
 use super::BoxFuture;
 use std::time::Duration;
@@ -14,11 +16,17 @@ pub async fn offload<T: Send + 'static>(_: Duration, request: BoxFuture<'static,
     request.await
 }
 
+/// A simulated node always has two.
+#[cfg(madsim)]
+pub const fn idle_cores() -> usize {
+    2
+}
+
 #[cfg(not(madsim))]
 mod threads {
     use super::{BoxFuture, Duration};
     use crate::runtime::meter::metered;
-    use crate::runtime::now;
+    use crate::runtime::{Task, Threads, now};
     use std::panic::resume_unwind;
     use std::pin::Pin;
     use std::sync::OnceLock;
@@ -53,6 +61,17 @@ mod threads {
             Some(answer) => answer,
             None => Offloaded(threads().spawn(metered(request))).await,
         }
+    }
+
+    /// The cores that neither the caller nor any long request occupies.
+    pub fn idle_cores() -> usize {
+        let pool = threads().metrics();
+        pool.num_workers().saturating_sub(pool.num_alive_tasks().max(1))
+    }
+
+    /// Starts a task on the pool for long requests.
+    pub fn spawn_long(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
+        Threads::of(threads()).spawn(name, future)
     }
 
     /// One thread per core, for the lifetime of the process.

@@ -22,6 +22,7 @@ pub use number::Precision;
 pub use number::{exact, is_integer as is_whole};
 pub use table::{Definition, Operators};
 pub use table::{Representation, Scalar};
+pub use text::write_utf8;
 
 /// Coerces an input to a scalar's stored type. The caller handles null.
 ///
@@ -113,7 +114,7 @@ pub fn write_json(scalar: Scalar, value: ValueRef<'_>, out: &mut Vec<u8>) {
 
 /// Appends a string as JSON.
 pub fn write_string(text: &str, out: &mut Vec<u8>) {
-    text::write_json_string(text, out);
+    write_utf8(text.as_bytes(), out);
 }
 
 /// Appends a commit version as clients see it: 16 digits, so that text order is commit order.

@@ -123,12 +123,22 @@ const ESCAPES: [u8; 256] = {
     escapes
 };
 
-/// Appends a string as JSON: runs that need no escape are copied whole.
-pub(super) fn write_json_string(text: &str, out: &mut Vec<u8>) {
-    const HEX: &[u8; 16] = b"0123456789abcdef";
-    let bytes = text.as_bytes();
+/// Appends valid UTF-8 as a JSON string.
+#[inline]
+pub fn write_utf8(bytes: &[u8], out: &mut Vec<u8>) {
     out.reserve(bytes.len() + 2);
     out.push(b'"');
+    // Without a branch for each byte: most strings need no escapes.
+    if bytes.iter().fold(0, |escapes, byte| escapes | ESCAPES[usize::from(*byte)]) == 0 {
+        out.extend_from_slice(bytes);
+    } else {
+        write_escaped(bytes, out);
+    }
+    out.push(b'"');
+}
+
+fn write_escaped(bytes: &[u8], out: &mut Vec<u8>) {
+    const HEX: &[u8; 16] = b"0123456789abcdef";
     let mut copied = 0;
     for (at, &byte) in bytes.iter().enumerate() {
         let escape = ESCAPES[usize::from(byte)];
@@ -143,5 +153,4 @@ pub(super) fn write_json_string(text: &str, out: &mut Vec<u8>) {
         }
     }
     out.extend_from_slice(&bytes[copied..]);
-    out.push(b'"');
 }

@@ -5,9 +5,11 @@
 
 mod cells;
 mod keyed;
+mod read_ahead;
 mod scans;
 mod segments;
 
+pub use read_ahead::ReadAhead;
 pub use scans::CachedScans;
 pub use segments::{SegmentCache, SegmentLookup};
 

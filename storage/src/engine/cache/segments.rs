@@ -84,6 +84,15 @@ impl SegmentCache {
         state.segment_bytes + state.writes * WRITE_BYTES
     }
 
+    /// Whether it can take columns that no scan needs yet.
+    pub(super) fn has_room(&self) -> bool {
+        self.state().segment_bytes <= self.roomy_bytes()
+    }
+
+    fn roomy_bytes(&self) -> usize {
+        self.bytes_max / 4 * 3
+    }
+
     /// Finds the segment of `id` with `fields` for a snapshot at version `at`. From now on the collection is tracked.
     pub fn find(
         &self,
@@ -112,7 +121,7 @@ impl SegmentCache {
             }
         }
         // While there is room, the columns of other queries stay.
-        let has_room = state.segment_bytes <= self.bytes_max / 4 * 3;
+        let has_room = state.segment_bytes <= self.roomy_bytes();
         let others = segment.fields().filter(|field| has_room && !fields.contains(field));
         SegmentLookup::Missing(segment.range(), fields.iter().copied().chain(others).collect())
     }
