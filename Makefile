@@ -164,7 +164,7 @@ budgets: ## In a new clone: the time from an edit to its test, and the CPU time 
 # Benchmarks: docs/internals/performance.md has their options
 
 bench: ## Beside PostgreSQL, PostGraphile and etcd; writes the performance page. SMOKE=1 only tries it
-	$(if $(BINARY),,cargo build --locked --profile dist)
+	$(if $(BINARY),,deploy/dist.sh)
 	@server/benches/run.sh "$(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/dist/vivarium)" \
 		$(if $(PARTS),--parts $(PARTS)) $(if $(CHINOOK),--chinook "$(CHINOOK)") $(if $(SMOKE),--smoke) \
 		$(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
@@ -188,6 +188,8 @@ endif
 playground: ## Build the page into playground/dist, which is committed; needs Node
 	cd playground && npm ci --silent --no-audit --no-fund --ignore-scripts && npm run --silent build
 
-packages: ## The .deb and the archive, in target/packages
-	cargo build --locked --profile dist
+dist: ## The fastest binary, target/dist/vivarium: built twice, with a profile of a load in between
+	deploy/dist.sh
+
+packages: dist ## The .deb and the archive, in target/packages
 	deploy/package.sh target/dist/vivarium target/packages
