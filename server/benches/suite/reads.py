@@ -1,6 +1,7 @@
 """The part `reads`: GraphQL queries on Chinook, beside PostGraphile."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from . import chinook
 from .answers import require_equal, rows
@@ -37,6 +38,10 @@ def measure(run: Run) -> None:
             # Afterwards, so that the answers come from the caches that were measured.
             _compare_answers(name, sides)
             run.report(f"{name}, {QUERIES[name].title}", Unit.CPU_US, slices, {PEER: target})
+        # The liveness route reads the same request and runs nothing, so no query can have a better ratio.
+        sides = loads("q1", CONNECTIONS)
+        sides |= {side: replace(sides[side], path="/health/live") for side in nodes}
+        run.report("a fixed answer, beside the peer's q1", Unit.CPU_US, run.measure(sides), {PEER: None})
         run.report("a lone read: q1", Unit.LATENCY_MS, run.measure(loads("q1", 1)), {PEER: None, OLD: 1})
 
 

@@ -1,5 +1,6 @@
 """The part `scans`: sizes, reports and SQL statements on 300,000 sales, beside PostgreSQL."""
 
+from contextlib import nullcontext
 from functools import partial
 from itertools import count
 
@@ -37,6 +38,7 @@ def measure(run: Run) -> None:
     for scan in SCANS:
         for language in ("GraphQL", "SQL"):
             _first_pass(shop, scan, language)
+    _first_pass(shop, SCANS[0], "SQL", all_cores=True)
     for verb in STATEMENTS:
         _many_rows(shop, verb)
 
@@ -78,21 +80,25 @@ def _on_all_cores(shop: Shop, scan: Scan) -> None:
     shop.run.report(f"{scan.title}, SQL, warm, all cores", Unit.LATENCY_MS, shop.run.measure(loads), {POSTGRES: None})
 
 
-def _first_pass(shop: Shop, scan: Scan, language: str) -> None:
+def _first_pass(shop: Shop, scan: Scan, language: str, all_cores: bool = False) -> None:
     case, expected = f"{scan.title}, {language}, first pass", sql(shop.postgres.url, scan.sql)
 
     def restart_and_ask(side: str) -> Slice:
         server = shop.servers[side]
         server.shut_down()
         server.start()
-        with session(server.url) as execute, on_one_core([server]):
+        url = server.url + (PARALLEL if all_cores and side == POSTGRES else "")
+        with session(url) as execute, nullcontext() if all_cores else on_one_core([server]):
             server.wait_until_idle()
             in_sql = language == "SQL" or side == POSTGRES
             ask = partial(execute, scan.sql) if in_sql else partial(rows, server, scan.graphql)
             return once(server, lambda: require_equal(f"{case} of {side}", ask(), expected))
 
     slices = in_turns(list(shop.servers), restart_and_ask, min(shop.run.size.rounds, COLD_ROUNDS_MAX))
-    shop.run.report(case, Unit.CPU_MS, slices, {POSTGRES: None, OLD: 1.5})
+    if all_cores:
+        shop.run.report(f"{case}, all cores", Unit.LATENCY_MS, slices, {POSTGRES: None, OLD: None})
+    else:
+        shop.run.report(case, Unit.CPU_MS, slices, {POSTGRES: None, OLD: 1.5})
 
 
 def _many_rows(shop: Shop, verb: str) -> None:
