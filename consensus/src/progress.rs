@@ -322,7 +322,10 @@ impl Progress {
                     NodeState::Reopening => return Termination::Reopening,
                     NodeState::Running | NodeState::Closing => {}
                 }
-                waiting.ends.retain(|end| !end.is_closed());
+                // Every call to a peer waits here, so the list is swept only before it would grow.
+                if waiting.ends.len() == waiting.ends.capacity() {
+                    waiting.ends.retain(|end| !end.is_closed());
+                }
                 let (wake, end) = oneshot::channel();
                 waiting.ends.push(wake);
                 end

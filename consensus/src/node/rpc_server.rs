@@ -13,7 +13,7 @@ use crate::shard_rpc::ShardRequest;
 use crate::shards::ShardMap;
 use crate::state_machine::FeatureLevel;
 use crate::state_transfer::{RateLimiter, SnapshotSender};
-use crate::transport::{InboundHandler, ResponseFuture};
+use crate::transport::{InboundHandler, Lane, ResponseFuture};
 use crate::{Error, Result};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -82,10 +82,22 @@ impl InboundHandler for RpcServer {
         node.progress.stop(REMOVED.into());
     }
 
+    fn lane(&self, body: &[u8]) -> Lane {
+        Request::lane(body)
+    }
+
     fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture {
         let (node, lifecycle, limiter) = (self.node(), self.lifecycle(), self.limiter.clone());
         Box::pin(async move {
             let response = match (node, Request::decode(&body)) {
+                (Ok(node), Ok((Request::Commit { snapshot, read_set, encoded, written, queue_position }, wait))) => {
+                    // Raft's threads must not be left to close the store.
+                    let leader = node.leader.clone();
+                    drop(node);
+                    let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
+                    let commit = CommitRequest { snapshot, read_set, written, encoded, keyed: false, contender };
+                    leader.commit_forwarded(commit, queue_position, now() + wait.min(RESPONSE_TIME_MAX)).await
+                }
                 (Ok(node), Ok((Request::Snapshot(body), wait))) => {
                     // Do not keep the store open while waiting for bandwidth.
                     drop(node);
@@ -175,11 +187,6 @@ async fn serve_shards(
 
 async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: Instant) -> Result<Response> {
     match request {
-        Request::Commit { snapshot, read_set, encoded, written, queue_position } => {
-            let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
-            let commit = CommitRequest { snapshot, read_set, written, encoded, keyed: false, contender };
-            node.leader.commit_forwarded(commit, queue_position, deadline).await
-        }
         Request::Join { join_id, address, level } => {
             wait_until_registered(node, deadline).await?;
             let id = admit_member(node, join_id, &address, level, deadline).await?;
@@ -193,7 +200,11 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
         }
         Request::Probe(address) => answer_probe(node, &address, deadline).await,
         Request::Standing(id) => answer_standing(node, id, deadline).await,
-        Request::Snapshot(_) | Request::Shards(_) | Request::FeatureLevel | Request::Disk(_) => {
+        Request::Commit { .. }
+        | Request::Snapshot(_)
+        | Request::Shards(_)
+        | Request::FeatureLevel
+        | Request::Disk(_) => {
             unreachable!("handled by the caller")
         }
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),

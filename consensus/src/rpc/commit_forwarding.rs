@@ -1,11 +1,12 @@
 //! Routes a commit to the leader, resends it where that is safe, and orders the retries of conflicting commits.
 
 use super::leader_client::{CallError, LEADER_POLL_INTERVAL, LEADER_WAIT_MAX, LeaderClient, LeaderLocation};
-use super::message::{QueuePosition, Response, encode_commit};
+use super::message::{QueuePosition, Request, Response, encode_commit};
 use crate::conflict_check::{AccessMode, Conflict, Contender};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest};
 use crate::state_machine::CommitOutcome;
+use crate::transport::Lane;
 use crate::{Error, Result};
 use std::time::Duration;
 use vivarium_storage::Version;
@@ -131,12 +132,11 @@ impl LeaderClient {
                 LeaderLocation::Remote(leader) => {
                     let wait = deadline.saturating_duration_since(now());
                     let CommitRequest { snapshot, read_set, encoded, .. } = &commit;
-                    self.call_remote_leader(
-                        leader,
-                        encode_commit(*snapshot, read_set, encoded, queue_position, wait),
-                        deadline,
-                    )
-                    .await
+                    let request = encode_commit(*snapshot, read_set, encoded, queue_position, wait);
+                    // In the leader's retry queue, it could hold back the very commit that it waits for.
+                    let may_queue = queue_position == Some(QueuePosition::Front);
+                    let lane = if may_queue { Lane::Single } else { Request::lane(&request) };
+                    self.call_remote_leader(leader, lane, request, deadline).await
                 }
                 LeaderLocation::Unknown => {
                     Err(CallError::NotExecuted(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }))

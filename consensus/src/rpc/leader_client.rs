@@ -8,7 +8,7 @@ use crate::progress::{Progress, RETRY_WITHOUT_LEADER, with_deadline};
 use crate::raft::Role;
 use crate::raft_loop::{DriverHandle, DriverMessage, RaftStatus};
 use crate::state_machine::FeatureLevel;
-use crate::transport::{RequestError, Transport, WaitPolicy};
+use crate::transport::{Lane, RequestError, Transport, WaitPolicy};
 use crate::{Error, Result};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
@@ -160,6 +160,7 @@ impl LeaderClient {
                         match self
                             .call_remote_leader(
                                 leader,
+                                Lane::Single,
                                 request.encode(deadline.saturating_duration_since(now())),
                                 deadline,
                             )
@@ -237,13 +238,14 @@ impl LeaderClient {
     }
 
     async fn call(&self, to: u64, request: Vec<u8>, deadline: Instant) -> std::result::Result<Response, CallError> {
-        self.call_while(to, request, deadline, || WaitPolicy::Wait).await
+        self.call_while(to, Lane::Single, request, deadline, || WaitPolicy::Wait).await
     }
 
     /// Calls a node only for as long as it leads, so that a dead or paused leader does not use up the deadline.
     pub(super) async fn call_remote_leader(
         &self,
         to: u64,
+        lane: Lane,
         request: Vec<u8>,
         deadline: Instant,
     ) -> std::result::Result<Response, CallError> {
@@ -255,19 +257,21 @@ impl LeaderClient {
             Some(_) if *led_until.get_or_insert_with(now) + LATE_RESPONSE_TIME_MAX > now() => WaitPolicy::OnlyWhenSent,
             Some(_) => WaitPolicy::GiveUp,
         };
-        self.call_while(to, request, deadline, wait_policy).await
+        self.call_while(to, lane, request, deadline, wait_policy).await
     }
 
     async fn call_while(
         &self,
         to: u64,
+        lane: Lane,
         request: Vec<u8>,
         deadline: Instant,
         wait_policy: impl FnMut() -> WaitPolicy,
     ) -> std::result::Result<Response, CallError> {
         let transport =
             self.address_book.transport().expect("a leader elsewhere is known by the messages that it sends");
-        let asked = self.progress.unless_terminated(transport.request_while(to, request, deadline, wait_policy)).await;
+        let asked =
+            self.progress.unless_terminated(transport.request_while(to, lane, request, deadline, wait_policy)).await;
         let bytes = match asked.unwrap_or(Err(RequestError::Unknown)) {
             Ok(bytes) => bytes,
             Err(RequestError::Unknown) => return Err(CallError::OutcomeUnknown),

@@ -6,13 +6,21 @@ use crate::conflict_check::{AccessMode, ContendedRange, ReadSet};
 use crate::disk_health::DiskState;
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
 use crate::raft_loop::LogEnd;
+use crate::shard_rpc::ShardRequest;
 use crate::state_machine::{EncodedCommit, FeatureLevel};
+use crate::transport::Lane;
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use vivarium_storage::{Key, Space, Version};
 
 const FORMAT: u8 = 1;
+/// A larger commit gains nothing from a batch, and decoding it would delay Raft's messages.
+const BATCHED_COMMIT_BYTES_MAX: usize = 16 << 10;
+/// The positions of variants in [`RequestKind`].
+const COMMIT: u8 = 0;
+const QUEUED_COMMIT: u8 = 8;
+const SHARDS: u8 = 12;
 
 /// A request to a peer. A large payload follows the encoded header verbatim.
 #[derive(Debug, PartialEq, Eq)]
@@ -186,6 +194,15 @@ impl Request {
         encode(kind, tail, wait)
     }
 
+    /// The lane of an encoded request, from its first bytes.
+    pub fn lane(bytes: &[u8]) -> Lane {
+        match postcard::take_from_bytes::<(u8, u64, u8)>(bytes) {
+            Ok(((FORMAT, _, COMMIT | QUEUED_COMMIT), _)) if bytes.len() <= BATCHED_COMMIT_BYTES_MAX => Lane::Commits,
+            Ok(((FORMAT, _, SHARDS), request)) if ShardRequest::reads_few_keys(request) => Lane::Reads,
+            _ => Lane::Single,
+        }
+    }
+
     /// Decodes a request and its timeout.
     ///
     /// # Errors
@@ -308,9 +325,11 @@ impl From<RpcError> for Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shard_rpc::ShardRead;
     use crate::state_machine::command::Write;
     use proptest::prelude::*;
     use vivarium_storage::KeyRange;
+    use vivarium_storage::engine::ShardSet;
 
     #[test]
     fn a_commit_request_round_trips() {
@@ -326,7 +345,18 @@ mod tests {
             let (received, wait) = Request::decode(&bytes).unwrap();
             assert_eq!(wait, Duration::from_millis(9));
             assert_eq!(received, sent);
+            assert_eq!(Request::lane(&bytes), Lane::Commits);
         }
+    }
+
+    #[test]
+    fn only_reads_of_a_few_keys_share_a_lane() {
+        let lane = |read| {
+            let request = ShardRequest::Read { shards: ShardSet::ALL, at: Version(1 << 50), read };
+            Request::lane(&Request::Shards(request.encode()).encode(Duration::from_secs(30)))
+        };
+        let get = |count| ShardRead::Get { space: Space::Document, keys: vec![(0, [7; 24].into()); count] };
+        assert_eq!([get(2), get(100), ShardRead::Pin { id: 0 }].map(lane), [Lane::Reads, Lane::Single, Lane::Single]);
     }
 
     fn encoded() -> EncodedCommit {

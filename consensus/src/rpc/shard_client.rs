@@ -14,7 +14,8 @@ pub(crate) fn shard_call(transport: Option<Transport>) -> ShardCall {
             let transport = transport?;
             let request = Request::Shards(body).encode(deadline.saturating_duration_since(now()));
             let wait_policy = || if transport.is_connected(peer) { WaitPolicy::Wait } else { WaitPolicy::GiveUp };
-            match Response::decode(&transport.request_while(peer, request, deadline, wait_policy).await.ok()?) {
+            let lane = Request::lane(&request);
+            match Response::decode(&transport.request_while(peer, lane, request, deadline, wait_policy).await.ok()?) {
                 Ok(Response::Bytes(response)) => Some(response),
                 other => {
                     tracing::debug!(peer, ?other, "a request about shards failed");

@@ -48,7 +48,7 @@ pub(crate) struct RunningNode {
     /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
     pub log_holds: Arc<LogHolds>,
-    pub leader: LeaderClient,
+    pub leader: Arc<LeaderClient>,
     pub shards: Arc<LocalShards>,
     pub readiness: readiness::Readiness,
     pub watches: Arc<WatchTable>,
@@ -194,7 +194,7 @@ impl RunningNode {
             progress,
             snapshot_sender,
             log_holds,
-            leader,
+            leader: Arc::new(leader),
             shards,
             readiness: readiness::Readiness::default(),
             watches,

@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 use vivarium_storage::Version;
 use vivarium_storage::engine::{ChunkRequest, ExportCursor, ExportPage, ShardChunk, ShardRefusal, ShardSet};
 
+/// The size of a read of about eight keys. The reads of a batch wait for the disk one after the other.
+const FEW_KEYS_BYTES_MAX: usize = 256;
+/// The positions of [`ShardRequest::Read`] and [`ShardRead::Get`] among their variants.
+const READ: u8 = 1;
+const GET: u8 = 0;
+
 /// A request about the receiver's shards. All are safe to retry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ShardRequest {
@@ -50,6 +56,12 @@ impl ShardRequest {
 
     pub fn decode(bytes: &[u8]) -> Option<ShardRequest> {
         decode(bytes)
+    }
+
+    /// True if an encoded request is a short read by key.
+    pub fn reads_few_keys(bytes: &[u8]) -> bool {
+        let head = postcard::from_bytes::<(u8, ShardSet, Version, u8)>(bytes);
+        bytes.len() <= FEW_KEYS_BYTES_MAX && matches!(head, Ok((READ, _, _, GET)))
     }
 
     /// True for the requests whose responses count against the bandwidth of snapshots.

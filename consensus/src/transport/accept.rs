@@ -7,23 +7,26 @@ use super::disconnect::{DisconnectReason, LogThrottle};
 use super::frame::{self, BODY_BYTES_MAX, FRAME_BYTES_MAX, Frame, RefusalReason};
 use super::handshake::{Credentials, accept};
 use super::peers::Peers;
-use super::send_queue::{BATCH_BYTES_MAX, IN_FLIGHT_MAX};
-use super::{InboundHandler, ResponseFuture};
+use super::send_queue::{BATCH_BYTES_MAX, COMMITS_IN_FLIGHT_MAX, IN_FLIGHT_MAX};
+use super::{InboundHandler, Lane, ResponseFuture};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
-use vivarium_storage::runtime::{Task, Threads, reset_due, sleep, spawn};
+use vivarium_storage::runtime::{Task, Threads, reset_due, sleep, sometimes, spawn};
 
 /// The maximum number of open connections: many times the cluster size, to allow for reconnects and joins.
 const CONNECTIONS_MAX: usize = 128;
 /// How long to wait when the operating system runs out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// A connection with more unanswered requests is closed.
+pub(super) const OPEN_MAX: usize = IN_FLIGHT_MAX + COMMITS_IN_FLIGHT_MAX;
 /// Requests being served at once, across all connections.
-const HANDLERS_MAX: usize = CONNECTIONS_MAX * IN_FLIGHT_MAX;
+const HANDLERS_MAX: usize = CONNECTIONS_MAX * OPEN_MAX;
 
 /// All inbound connections.
 pub(super) struct InboundConnections {
@@ -226,14 +229,27 @@ struct InFlightRequest {
     _permit: OwnedSemaphorePermit,
 }
 
+/// Serves requests of one connection concurrently. Responses that are ready together leave in one write.
+async fn serve_batch(batch: Vec<(InFlightRequest, ResponseFuture)>) {
+    let count = batch.len();
+    if count > 1 {
+        sometimes("requests of a peer are served as a batch");
+    }
+    let serving = batch.into_iter().map(|(request, response)| async move { (request, response.await) });
+    let mut answers = serving.collect::<FuturesUnordered<_>>().ready_chunks(count);
+    while let Some(ready) = answers.next().await {
+        let responses = ready[0].0.responses.clone();
+        responses.change(|state| ready.into_iter().for_each(|(request, body)| request.respond(body, state)));
+    }
+}
+
 impl InFlightRequest {
-    async fn respond(mut self, handlers: ResponseFuture) {
-        let body = handlers.await;
+    fn respond(mut self, body: Vec<u8>, state: &mut State) {
         self.answered = true;
-        self.responses.change(|state| match body.len() {
+        match body.len() {
             bytes if bytes > BODY_BYTES_MAX => state.lost = Some(DisconnectReason::ResponseTooLarge(bytes)),
             _ => state.ready.push((self.number, body)),
-        });
+        }
     }
 }
 
@@ -252,7 +268,16 @@ async fn read_loop(
     incoming: &mut Incoming,
 ) -> DisconnectReason {
     let mut handlers: Vec<Task> = Vec::new();
+    let (mut commits, mut reads) = (Vec::new(), Vec::new());
     loop {
+        if !incoming.has_frame() {
+            if !commits.is_empty() {
+                handlers.push(spawn("commits of a peer", serve_batch(std::mem::take(&mut commits))));
+            }
+            if !reads.is_empty() {
+                handlers.push(inbound.threads.spawn("reads of a peer", serve_batch(std::mem::take(&mut reads))));
+            }
+        }
         match incoming.frame(FRAME_BYTES_MAX).await {
             Ok(Frame::Messages(messages)) if from != 0 => inbound.receiver.messages(from, messages),
             Ok(Frame::Request { number, body }) => {
@@ -260,7 +285,7 @@ async fn read_loop(
                     state.open += 1;
                     state.open
                 });
-                if open > IN_FLIGHT_MAX {
+                if open > OPEN_MAX {
                     return DisconnectReason::UnexpectedFrame("too many concurrent requests");
                 }
                 handlers.retain(|task| !task.is_finished());
@@ -269,8 +294,15 @@ async fn read_loop(
                     return DisconnectReason::UnexpectedFrame("too many concurrent requests");
                 };
                 let open = InFlightRequest { responses: responses.clone(), number, answered: false, _permit };
-                let response = open.respond(inbound.receiver.request(from, body));
-                handlers.push(inbound.threads.spawn("answer to a peer", response));
+                let lane = inbound.receiver.lane(&body);
+                let request = (open, inbound.receiver.request(from, body));
+                match lane {
+                    Lane::Single => {
+                        handlers.push(inbound.threads.spawn("answer to a peer", serve_batch(vec![request])))
+                    }
+                    Lane::Commits => commits.push(request),
+                    Lane::Reads => reads.push(request),
+                }
             }
             Ok(Frame::Ping) => responses.change(|state| state.pong_due = true),
             Ok(Frame::Refusal(refusal)) => {

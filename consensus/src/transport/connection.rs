@@ -112,6 +112,11 @@ impl Incoming {
         }
     }
 
+    /// True if a whole frame has arrived, so that [`Incoming::frame`] will not wait.
+    pub fn has_frame(&self) -> bool {
+        Frame::is_whole(&self.buffer[self.start..])
+    }
+
     async fn fill_buffer(&mut self, missing: usize) -> Result<(), DisconnectReason> {
         self.buffer.drain(..self.start);
         self.start = 0;

@@ -5,7 +5,7 @@ use super::disconnect::{DisconnectReason, LogThrottle};
 use super::frame::{FRAME_BYTES_MAX, Frame};
 use super::handshake::{Credentials, Endpoint, identify, open};
 use super::send_queue::SendQueue;
-use super::{PeerStatus, RequestError};
+use super::{Lane, PeerStatus, RequestError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -187,7 +187,7 @@ fn backoff(failures: u32, random: u64) -> Duration {
 
 async fn dialled(local: &Credentials, peer: &Peer) -> Result<(Incoming, Outgoing), DisconnectReason> {
     let (mut incoming, mut outgoing) = connected(local, &peer.address()).await?;
-    open(local, peer.node, &mut incoming, &mut outgoing).await?;
+    peer.queue.set_protocol(open(local, peer.node, &mut incoming, &mut outgoing).await?);
     Ok((incoming, outgoing))
 }
 
@@ -277,7 +277,7 @@ pub(super) async fn request_once(
     body: Vec<u8>,
     deadline: Instant,
 ) -> Result<Vec<u8>, RequestError> {
-    let mut pending = peer.queue.push_request(body)?;
+    let mut pending = peer.queue.push_request(Lane::Single, body)?;
     let answered = async { (&mut pending.response).await.unwrap_or(Err(RequestError::Unknown)) };
     let talking = async {
         let disconnect = match dialled(local, peer).await {

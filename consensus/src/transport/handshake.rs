@@ -151,7 +151,7 @@ impl Credentials {
     }
 }
 
-/// Performs the dialer's handshake with node `to`, or with any node if `to` is 0.
+/// Performs the dialer's handshake with node `to`, or with any node if `to` is 0. Returns the protocol.
 ///
 /// # Errors
 /// Either side refused. A local refusal is sent to the peer first.
@@ -160,10 +160,10 @@ pub(super) async fn open(
     to: u64,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<(), DisconnectReason> {
+) -> Result<u16, DisconnectReason> {
     let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, local.hello(to), incoming, outgoing)).await;
     let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
-    finished(local, opened, incoming, outgoing).await.map(drop)
+    finished(local, opened, incoming, outgoing).await.map(|challenge| challenge.protocol)
 }
 
 /// Performs a handshake as a non-member, to learn which node is listening.
@@ -179,17 +179,17 @@ pub(super) async fn identify(
     *local.loopback.newest() = (hello.nonce, false);
     let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, hello, incoming, outgoing)).await;
     let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
-    let node = finished(local, opened, incoming, outgoing).await?;
+    let node = finished(local, opened, incoming, outgoing).await?.node;
     Ok(if local.loopback.newest().1 { Endpoint::Itself } else { Endpoint::Node(node) })
 }
 
-/// Exchanges the handshake frames, and returns the peer's id.
+/// Exchanges the handshake frames, and returns the peer's verified challenge.
 async fn dialer_handshake(
     local: &Credentials,
     hello: Hello,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<u64, DisconnectReason> {
+) -> Result<Challenge, DisconnectReason> {
     let to = hello.to;
     let mut first = MAGIC.to_vec();
     Frame::Hello(hello.clone()).put(&mut first);
@@ -203,7 +203,7 @@ async fn dialer_handshake(
     let proof = local.respond(&hello, &challenge)?;
     outgoing.write(&Frame::Proof(proof).bytes()).await?;
     match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
-        Frame::Welcome => Ok(challenge.node),
+        Frame::Welcome => Ok(challenge),
         Frame::Refusal(refusal) => Err(refusal.refused(local, to)),
         _ => Err(DisconnectReason::UnexpectedFrame("a frame other than the end of the handshake")),
     }
@@ -303,7 +303,7 @@ mod tests {
         assert!(!two.verify(Side::Acceptor, &hello, &challenge, &proof));
         assert!(!two.verify(Side::Dialer, &hello, &two.challenge(&hello).unwrap(), &proof));
         assert!(!two.verify(Side::Dialer, &one.hello(2), &challenge, &proof));
-        assert!(!two.verify(Side::Dialer, &Hello { protocol_max: 2, ..hello }, &challenge, &proof));
+        assert!(!two.verify(Side::Dialer, &Hello { protocol_max: 1, ..hello }, &challenge, &proof));
     }
 
     #[test]
@@ -339,11 +339,11 @@ mod tests {
             "the address belongs to node 2, not to node 3: correct the address of node 3, or, if its data is lost, run \
              `vivarium cluster remove 3`"
         );
-        let (here, there) = refused(Hello { protocol_min: 2, protocol_max: 3, ..hello.clone() });
-        assert_eq!(here, "node 1 speaks the peer protocols 2 to 3, this node 1 to 1: upgrade this node");
-        assert_eq!(there, "node 2 speaks the peer protocols 1 to 1, this node 1 to 1: upgrade node 2");
+        let (here, there) = refused(Hello { protocol_min: 3, protocol_max: 4, ..hello.clone() });
+        assert_eq!(here, "node 1 speaks the peer protocols 3 to 4, this node 1 to 2: upgrade this node");
+        assert_eq!(there, "node 2 speaks the peer protocols 1 to 2, this node 1 to 2: upgrade node 2");
         let (here, _) = refused(Hello { protocol_min: 0, protocol_max: 0, ..hello.clone() });
-        assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 1: upgrade node 1");
+        assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 2: upgrade node 1");
         let before = "belongs to the cluster before its recovery of 2026-11-18T11:06:40Z";
         let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
                     with an empty one";
@@ -355,7 +355,8 @@ mod tests {
         let after = "node 1 to the one after it";
         assert_eq!(here, format!("this node {before}, {after}: stop this node, {anew}"));
         assert_eq!(there, format!("node 2 {before}: stop node 2, {anew}"));
-        assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 1);
+        assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 2);
+        assert_eq!(local.challenge(&Hello { protocol_max: 1, ..hello.clone() }).unwrap().protocol, 1);
         assert_eq!(local.challenge(&Hello { to: 0, from: 0, epoch: Epoch(0), ..hello }).unwrap().node, 2);
     }
 }

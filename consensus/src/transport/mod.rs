@@ -9,6 +9,7 @@ mod dial;
 mod disconnect;
 mod frame;
 mod handshake;
+mod lane;
 mod peers;
 mod send_queue;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod tests;
 mod tls;
 
 pub(crate) use handshake::Endpoint;
+pub(crate) use lane::Lane;
 
 use crate::{Error, Result};
 use accept::InboundConnections;
@@ -100,6 +102,10 @@ pub(crate) trait InboundHandler: Send + Sync + 'static {
     fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>);
     /// Serves a request. `from` is 0 for a non-member. The future is cancelled if its connection closes.
     fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture;
+    /// How a request is served. Must not block.
+    fn lane(&self, _body: &[u8]) -> Lane {
+        Lane::Single
+    }
     /// A peer reports that this node was removed from the cluster, which is final. Must not block.
     fn removed(&self, by: u64);
     /// A caller expected another node of this cluster at this address. It is not authenticated. Must not block.
@@ -167,7 +173,7 @@ struct TransportState {
 
 impl Transport {
     /// Listens, and passes inbound traffic to `receiver`. No peer is dialled before `set_peers`. Connections run on the
-    /// runtime's priority threads, request handlers on the caller's.
+    /// runtime's priority threads, request handlers on the caller's, except those of [`Lane::Commits`].
     ///
     /// # Errors
     /// `Listen` when the address cannot be bound.
@@ -237,7 +243,7 @@ impl Transport {
         body: Vec<u8>,
         deadline: Instant,
     ) -> std::result::Result<Vec<u8>, RequestError> {
-        self.request_while(to, body, deadline, || WaitPolicy::Wait).await
+        self.request_while(to, Lane::Single, body, deadline, || WaitPolicy::Wait).await
     }
 
     /// As [`Transport::request`], but polls `wait_policy` to decide whether to keep waiting.
@@ -247,6 +253,7 @@ impl Transport {
     pub async fn request_while(
         &self,
         to: u64,
+        lane: Lane,
         body: Vec<u8>,
         deadline: Instant,
         mut wait_policy: impl FnMut() -> WaitPolicy,
@@ -255,7 +262,7 @@ impl Transport {
         if deadline <= now() {
             return Err(RequestError::NotSent("its deadline has passed".to_owned()));
         }
-        let mut pending = peer.queue.push_request(body)?;
+        let mut pending = peer.queue.push_request(lane, body)?;
         loop {
             let left = deadline.saturating_duration_since(now());
             match timeout(left.min(WAIT_POLICY_INTERVAL), &mut pending.response).await {

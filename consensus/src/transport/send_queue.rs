@@ -2,11 +2,12 @@
 //!
 //! A request is either queued, and definitely not sent, or in flight, and possibly delivered.
 
+use super::lane::{BatchWindow, Lane};
 use super::{RequestError, frame};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, oneshot};
-use vivarium_storage::runtime::{buggify, sometimes};
+use vivarium_storage::runtime::{Instant, buggify, mutant, now, sometimes, timeout};
 use vivarium_storage::wal::GroupId;
 
 /// The maximum number of queued Raft messages; any more would be stale before they are sent.
@@ -17,8 +18,10 @@ const MESSAGE_BYTES_MAX: usize = 64 << 20;
 const WAITING_MAX: usize = 1024;
 /// The maximum bytes of queued requests.
 const WAITING_BYTES_MAX: usize = 128 << 20;
-/// Requests in flight on one connection. The other side closes a connection that exceeds this.
+/// Requests in flight on one connection. A peer of protocol 1 closes a connection that exceeds this.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
+/// From protocol 2, [`Lane::Commits`] has so many more: 25,000 commits a second that take 10 ms each.
+pub(super) const COMMITS_IN_FLIGHT_MAX: usize = 256;
 /// Bytes of requests in flight on one connection; one alone may be larger.
 const IN_FLIGHT_BYTES_MAX: usize = 64 << 20;
 /// Bytes per frame of messages and per write: enough to fill a link, without delaying the next batch.
@@ -39,18 +42,28 @@ struct State {
     messages: VecDeque<(GroupId, Vec<u8>)>,
     message_bytes: usize,
     dropped: u64,
-    waiting: BTreeMap<u64, (Vec<u8>, Responder)>,
+    lanes: [LaneQueue; Lane::ALL.len()],
+    /// The peer admits [`COMMITS_IN_FLIGHT_MAX`].
+    has_commit_slots: bool,
     waiting_bytes: usize,
-    written: BTreeMap<u64, (usize, Responder)>,
+    written: BTreeMap<u64, (Lane, usize, Responder)>,
     written_bytes: usize,
     number_last: u64,
     /// Once closed, the error for further requests.
     closed: Option<RequestError>,
 }
 
+#[derive(Default)]
+struct LaneQueue {
+    waiting: BTreeMap<u64, (Vec<u8>, Responder)>,
+    in_flight: usize,
+    window: BatchWindow,
+}
+
 /// An outgoing request. Dropping it withdraws the request if it is still queued.
 pub(super) struct PendingRequest<'a> {
     queue: &'a SendQueue,
+    lane: Lane,
     number: u64,
     pub response: oneshot::Receiver<Result<Vec<u8>, RequestError>>,
 }
@@ -58,7 +71,7 @@ pub(super) struct PendingRequest<'a> {
 impl PendingRequest<'_> {
     /// Withdraws the request. False if it was already written, and so may have arrived.
     pub fn withdraw(&self) -> bool {
-        self.queue.locked().take_waiting(self.number).is_some()
+        self.queue.locked().take_waiting(self.lane, self.number).is_some()
     }
 }
 
@@ -69,24 +82,62 @@ impl Drop for PendingRequest<'_> {
 }
 
 impl State {
-    fn take_waiting(&mut self, number: u64) -> Option<(Vec<u8>, Responder)> {
-        let taken = self.waiting.remove(&number)?;
+    fn waiting_count(&self) -> usize {
+        self.lanes.iter().map(|lane| lane.waiting.len()).sum()
+    }
+
+    fn take_waiting(&mut self, lane: Lane, number: u64) -> Option<(Vec<u8>, Responder)> {
+        let taken = self.lanes[lane as usize].waiting.remove(&number)?;
         self.waiting_bytes -= taken.0.len();
         Some(taken)
     }
 
-    /// Dequeues the next request, if the in-flight limits allow it.
-    fn next_request(&mut self) -> Option<(u64, Vec<u8>)> {
-        let (number, (body, _)) = self.waiting.first_key_value()?;
-        let number = *number;
+    /// The requests of a write that has `bytes` already.
+    fn next_requests(&mut self, mut bytes: usize, now: Instant) -> Vec<(Lane, u64, Vec<u8>)> {
+        self.lanes.iter_mut().for_each(|lane| lane.window.expire(now));
+        let mut requests = Vec::new();
+        while bytes < BATCH_BYTES_MAX
+            && let Some((lane, number, body)) = self.next_request()
+        {
+            bytes += body.len();
+            requests.push((lane, number, body));
+        }
+        for lane in [Lane::Commits, Lane::Reads] {
+            let mut numbers = requests.iter().filter(|(of, ..)| *of == lane).map(|(_, number, _)| *number);
+            if let Some(first) = numbers.next() {
+                self.lanes[lane as usize].window.sent(first..=numbers.next_back().unwrap_or(first), now);
+            }
+        }
+        if requests.len() > 1 && mutant("batch-is-sent-twice") {
+            requests.extend_from_within(..);
+        }
+        requests
+    }
+
+    /// Dequeues the oldest request that the in-flight limits allow.
+    fn next_request(&mut self) -> Option<(Lane, u64, Vec<u8>)> {
+        let open = Lane::ALL.into_iter().filter(|lane| self.has_room(*lane));
+        let heads = open.filter_map(|lane| Some((lane, self.lanes[lane as usize].waiting.first_key_value()?)));
+        let (lane, (&number, (body, _))) = heads.min_by_key(|(_, (number, _))| **number)?;
         let bytes = self.written_bytes + body.len();
-        if self.written.len() >= IN_FLIGHT_MAX || (bytes > IN_FLIGHT_BYTES_MAX && !self.written.is_empty()) {
+        if bytes > IN_FLIGHT_BYTES_MAX && !self.written.is_empty() {
             return None;
         }
-        let (body, response) = self.take_waiting(number)?;
+        let (body, response) = self.take_waiting(lane, number)?;
         self.written_bytes = bytes;
-        self.written.insert(number, (body.len(), response));
-        Some((number, body))
+        self.lanes[lane as usize].in_flight += 1;
+        self.written.insert(number, (lane, body.len(), response));
+        Some((lane, number, body))
+    }
+
+    fn has_room(&self, lane: Lane) -> bool {
+        let commits = self.lanes[Lane::Commits as usize].in_flight;
+        let has_slot = match lane {
+            _ if !self.has_commit_slots => self.written.len() < IN_FLIGHT_MAX,
+            Lane::Commits => commits < COMMITS_IN_FLIGHT_MAX,
+            Lane::Single | Lane::Reads => self.written.len() - commits < IN_FLIGHT_MAX,
+        };
+        has_slot && self.lanes[lane as usize].window.closed_until().is_none()
     }
 
     /// The messages of the next frame.
@@ -115,6 +166,11 @@ impl SendQueue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Adopts the limits of a new connection's protocol.
+    pub fn set_protocol(&self, protocol: u16) {
+        self.locked().has_commit_slots = protocol >= 2;
+    }
+
     /// Queues a Raft message, or drops it if the queue is full.
     pub fn push(&self, group: GroupId, message: Vec<u8>) {
         let mut state = self.locked();
@@ -134,7 +190,7 @@ impl SendQueue {
     ///
     /// # Errors
     /// The queue is full or closed, or the request exceeds a frame. It was not sent.
-    pub fn push_request(&self, body: Vec<u8>) -> Result<PendingRequest<'_>, RequestError> {
+    pub fn push_request(&self, lane: Lane, body: Vec<u8>) -> Result<PendingRequest<'_>, RequestError> {
         if body.len() > frame::BODY_BYTES_MAX {
             return Err(RequestError::TooLarge);
         }
@@ -143,43 +199,48 @@ impl SendQueue {
             return Err(error.clone());
         }
         let bytes = state.waiting_bytes + body.len();
-        if state.waiting.len() >= WAITING_MAX || bytes > WAITING_BYTES_MAX {
+        if state.waiting_count() >= WAITING_MAX || bytes > WAITING_BYTES_MAX {
             return Err(RequestError::NotSent("too many requests are queued for this node".to_owned()));
         }
         state.number_last += 1;
         let number = state.number_last;
         let (sender, response) = oneshot::channel();
         state.waiting_bytes = bytes;
-        state.waiting.insert(number, (body, sender));
+        let queue = &mut state.lanes[lane as usize];
+        queue.waiting.insert(number, (body, sender));
+        // Only the writer closes a window, and it then waits for it to open.
+        let may_leave = queue.window.closed_until().is_none();
         drop(state);
-        self.wake.notify_one();
-        Ok(PendingRequest { queue: self, number, response })
+        if may_leave {
+            self.wake.notify_one();
+        }
+        Ok(PendingRequest { queue: self, lane, number, response })
     }
 
     /// Waits for queued data, and appends the next batch. Cancel-safe.
     pub async fn take(&self, out: &mut Vec<u8>) {
-        while !self.take_now(out) {
-            self.wake.notified().await;
+        while !self.take_at(now(), out) {
+            let opens = self.locked().lanes.iter().filter_map(|lane| lane.window.closed_until()).min();
+            match opens {
+                Some(opens) => {
+                    timeout(opens.saturating_duration_since(now()), self.wake.notified()).await.unwrap_or(())
+                }
+                None => self.wake.notified().await,
+            }
         }
     }
 
-    fn take_now(&self, out: &mut Vec<u8>) -> bool {
+    /// Appends what may leave at `now`. False if that is nothing.
+    pub fn take_at(&self, now: Instant, out: &mut Vec<u8>) -> bool {
         let empty = out.len();
         let mut state = self.locked();
         let messages = state.next_messages();
-        let mut requests = Vec::new();
-        let mut bytes = messages.iter().map(|(_, message)| message.len()).sum::<usize>();
-        while bytes < BATCH_BYTES_MAX
-            && let Some((number, body)) = state.next_request()
-        {
-            bytes += body.len();
-            requests.push((number, body));
-        }
+        let requests = state.next_requests(messages.iter().map(|(_, message)| message.len()).sum(), now);
         drop(state);
         if !messages.is_empty() {
             frame::put_messages(out, &messages);
         }
-        for (number, body) in requests {
+        for (_, number, body) in requests {
             frame::put_request(out, number, &body);
         }
         out.len() > empty
@@ -188,9 +249,11 @@ impl SendQueue {
     /// Delivers a response to its caller. False if no such request is in flight.
     pub fn respond(&self, number: u64, body: Vec<u8>) -> bool {
         let mut state = self.locked();
-        let Some((bytes, response)) = state.written.remove(&number) else { return false };
+        let Some((lane, bytes, response)) = state.written.remove(&number) else { return false };
         state.written_bytes -= bytes;
-        let more = !state.waiting.is_empty();
+        state.lanes[lane as usize].in_flight -= 1;
+        state.lanes[lane as usize].window.answered(number);
+        let more = state.waiting_count() > 0;
         drop(state);
         if more {
             self.wake.notify_one();
@@ -204,12 +267,15 @@ impl SendQueue {
     pub fn lost(&self) {
         let mut state = self.locked();
         state.written_bytes = 0;
+        for lane in &mut state.lanes {
+            (lane.in_flight, lane.window) = Default::default();
+        }
         let written = std::mem::take(&mut state.written);
         drop(state);
         if !written.is_empty() {
             sometimes("a connection was reset under a request");
         }
-        for (_, response) in written.into_values() {
+        for (_, _, response) in written.into_values() {
             let _ = response.send(Err(RequestError::Unknown));
         }
     }
@@ -227,10 +293,10 @@ impl SendQueue {
         let mut state = self.locked();
         state.closed = Some(error.clone());
         state.waiting_bytes = 0;
-        let waiting = std::mem::take(&mut state.waiting);
+        let waiting = state.lanes.each_mut().map(|lane| std::mem::take(&mut lane.waiting));
         drop(state);
         self.drop_messages();
-        for (_, response) in waiting.into_values() {
+        for (_, response) in waiting.into_iter().flat_map(BTreeMap::into_values) {
             let _ = response.send(Err(error.clone()));
         }
         self.lost();

@@ -1,5 +1,6 @@
 //! The transport over real sockets, or simulated ones under `--cfg madsim`.
 
+mod batches;
 mod bytes;
 #[cfg(not(madsim))]
 mod costs;
@@ -27,6 +28,10 @@ impl InboundHandler for Recorder {
         let heard = messages.into_iter().map(|(group, message)| (from, group, message));
         self.heard.lock().unwrap().extend(heard);
         self.wake.notify_one();
+    }
+
+    fn lane(&self, body: &[u8]) -> Lane {
+        if body.ends_with(b" commit") { Lane::Commits } else { Lane::Single }
     }
 
     fn removed(&self, by: u64) {
@@ -196,11 +201,11 @@ async fn the_wait_policy_ends_a_request_before_its_deadline() {
     let (one, _) = start(1).await;
     let (two, recorder) = start(2).await;
     one.set_peers(address_book([(2, two.address()), (3, "127.0.0.1:1")]));
-    let unsent = one.request_while(3, b"x".to_vec(), soon(), || WaitPolicy::OnlyWhenSent).await;
+    let unsent = one.request_while(3, Lane::Single, b"x".to_vec(), soon(), || WaitPolicy::OnlyWhenSent).await;
     assert!(matches!(unsent, Err(RequestError::NotSent(_))), "{unsent:?}");
     let arrived = || !recorder.asked.lock().unwrap().is_empty();
     let wait_policy = || if arrived() { WaitPolicy::GiveUp } else { WaitPolicy::Wait };
-    let unanswered = one.request_while(2, b"never".to_vec(), soon(), wait_policy).await;
+    let unanswered = one.request_while(2, Lane::Single, b"never".to_vec(), soon(), wait_policy).await;
     assert_eq!(unanswered, Err(RequestError::Unknown));
     one.close().await;
     two.close().await;

@@ -136,12 +136,12 @@ async fn a_peer_that_exceeds_the_in_flight_limit_is_disconnected() {
     let (two, heard) = start(2).await;
     let (mut incoming, mut outgoing) = connected(&two).await;
     let mut batch = Vec::new();
-    for number in 0..=send_queue::IN_FLIGHT_MAX as u64 {
+    for number in 0..=accept::OPEN_MAX as u64 {
         frame::put_request(&mut batch, number, b"never");
     }
     outgoing.write(&batch).await.unwrap();
     assert_eq!(told(&mut incoming).await, RefusalReason::MalformedFrame);
-    assert_eq!(heard.asked.lock().unwrap().len(), send_queue::IN_FLIGHT_MAX);
+    assert_eq!(heard.asked.lock().unwrap().len(), accept::OPEN_MAX);
 }
 
 #[tokio::test]
