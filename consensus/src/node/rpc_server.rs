@@ -95,7 +95,8 @@ impl InboundHandler for RpcServer {
                     let leader = node.leader.clone();
                     drop(node);
                     let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
-                    let commit = CommitRequest { snapshot, read_set, written, encoded, keyed: false, contender };
+                    let keyed = encoded.may_have_key();
+                    let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
                     leader.commit_forwarded(commit, queue_position, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
                 (Ok(node), Ok((Request::Snapshot(body), wait))) => {

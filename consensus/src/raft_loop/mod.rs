@@ -24,7 +24,7 @@ pub use log_end::LogEnd;
 pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};
-pub(crate) use proposal::{CommitRejection, CommitReply, CommitRequest, Proposal, commit_channel};
+pub(crate) use proposal::{CommitRejection, CommitReply, CommitRequest, Proposal, ReplyAt, commit_channel};
 #[cfg(test)]
 pub(crate) use read_index::PendingReads;
 pub use reconfiguration::VOTERS_MAX;

@@ -6,6 +6,7 @@ use crate::{Error, Result};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use tokio::sync::oneshot;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Key, Space, Version};
 
 /// A transaction that is ready to commit.
@@ -27,6 +28,26 @@ pub(crate) struct Proposal {
     pub commit: CommitRequest,
     /// Receives the reply.
     pub responder: CommitResponder,
+    pub reply_at: ReplyAt,
+}
+
+/// When the leader reports that a proposal has succeeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReplyAt {
+    /// Once a majority has logged it.
+    Commit,
+    /// Once the leader's store has it too.
+    Apply,
+}
+
+impl ReplyAt {
+    /// The sender of a forwarded commit waits for its own store. The leader's matters only if it may find a duplicate,
+    /// if the next in a retry queue will read it, or if it gets metadata, on which the leader acts.
+    pub fn of_forwarded(commit: &CommitRequest) -> ReplyAt {
+        let writes_metadata = commit.written.iter().any(|(space, _)| *space == Space::Meta);
+        let may_repeat = commit.keyed && !mutant("duplicate-answered-at-commit");
+        if may_repeat || commit.contender.is_some() || writes_metadata { ReplyAt::Apply } else { ReplyAt::Commit }
+    }
 }
 
 /// The leader's reply to a proposal.

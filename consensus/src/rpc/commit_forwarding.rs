@@ -4,7 +4,7 @@ use super::leader_client::{CallError, LEADER_POLL_INTERVAL, LEADER_WAIT_MAX, Lea
 use super::message::{QueuePosition, Request, Response, encode_commit};
 use crate::conflict_check::{AccessMode, Conflict, Contender};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
-use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest};
+use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest, ReplyAt};
 use crate::state_machine::CommitOutcome;
 use crate::transport::Lane;
 use crate::{Error, Result};
@@ -49,7 +49,8 @@ impl LeaderClient {
     ) -> Result<Response> {
         let contender = commit.contender;
         self.wait_if_contended(&commit, deadline).await?;
-        let CommitReply::Decided(outcome) = self.commit_locally(commit, deadline).await else {
+        let reply_at = ReplyAt::of_forwarded(&commit);
+        let CommitReply::Decided(outcome) = self.commit_locally(commit, reply_at, deadline).await else {
             // The forwarding node resends it.
             return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
         };
@@ -118,7 +119,7 @@ impl LeaderClient {
         });
         loop {
             let tried = match self.location() {
-                LeaderLocation::Local => match self.commit_locally(commit, deadline).await {
+                LeaderLocation::Local => match self.commit_locally(commit, ReplyAt::Apply, deadline).await {
                     CommitReply::Decided(Err(CommitRejection::Failed(error))) if lost => {
                         return Err(CommitRejection::Failed(after_lost_response(error)));
                     }

@@ -91,7 +91,7 @@ impl LeaderClient {
     /// Waits until the store has every commit that was acknowledged before.
     pub async fn linearizable_barrier(&self, deadline: Instant) -> Result<()> {
         // A sole leader needs no read index. This process acknowledges every commit, and only after applying it;
-        // commits acknowledged by earlier processes or former followers were applied before the flag was set. No other
+        // commits acknowledged by earlier processes or beside followers were applied before the flag was set. No other
         // node can acknowledge or read anything without entries from this one, and the driver clears the flag before a
         // follower is added.
         if self.progress.is_sole_leader() {

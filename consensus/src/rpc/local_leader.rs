@@ -4,7 +4,7 @@ use super::leader_client::LeaderClient;
 use super::message::{Request, Response};
 use crate::progress::{RETRY_WITHOUT_LEADER, with_deadline};
 use crate::raft::Role;
-use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest, DriverMessage, Proposal, commit_channel};
+use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest, DriverMessage, Proposal, ReplyAt, commit_channel};
 use crate::{Error, Result};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -51,14 +51,14 @@ impl LeaderClient {
     }
 
     /// Submits a commit once to this node, which leads.
-    pub async fn commit_locally(&self, mut commit: CommitRequest, deadline: Instant) -> CommitReply {
+    pub async fn commit_locally(&self, mut commit: CommitRequest, reply_at: ReplyAt, deadline: Instant) -> CommitReply {
         let failed = |error| CommitReply::Decided(Err(CommitRejection::Failed(error)));
         if now() >= deadline {
             return failed(Error::DeadlineExceeded);
         }
         commit.read_set.normalize();
         let (responder, waiter, reply) = commit_channel();
-        if let Err(error) = self.submit(DriverMessage::Commit(Box::new(Proposal { commit, responder }))) {
+        if let Err(error) = self.submit(DriverMessage::Commit(Box::new(Proposal { commit, responder, reply_at }))) {
             return failed(error);
         }
         let failure = match with_deadline(deadline, reply).await {

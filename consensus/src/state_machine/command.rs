@@ -108,6 +108,11 @@ impl EncodedCommit {
         split_prepared(body).ok().map(|(prepared, _)| prepared.expires)
     }
 
+    /// False if it is known to carry no idempotency key. A decision is not examined.
+    pub fn may_have_key(&self) -> bool {
+        self.0[1] != COMMIT || !Body::decode(&self.0[HEADER_BYTES..]).is_ok_and(|body| body.idempotency.is_none())
+    }
+
     /// The encoding, with a placeholder version.
     pub fn bytes(&self) -> &[u8] {
         &self.0

@@ -5,8 +5,8 @@ use crate::conflict_check::{AccessMode, Conflict, ReadSet};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::EntryId;
 use crate::raft_loop::LogEnd;
-use crate::raft_loop::proposal::{CommitRejection, CommitRequest, CommitResponder, Proposal};
-use crate::state_machine::{EncodedCommit, command};
+use crate::raft_loop::proposal::{CommitRejection, CommitRequest, CommitResponder, Proposal, ReplyAt};
+use crate::state_machine::{CommitOutcome, EncodedCommit, command};
 use crate::{Error, Result};
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::{buggify, mutant, now, sometimes};
@@ -17,13 +17,15 @@ const UNAPPLIED_MAX: u64 = 16_384;
 
 pub(super) struct PendingCommit {
     term: u64,
+    version: Version,
+    reply_at: ReplyAt,
     responder: CommitResponder,
 }
 
 impl Replica {
     /// Checks a commit for conflicts, assigns its version and proposes it.
     pub fn commit(&mut self, proposal: Proposal) -> StepResult {
-        let Proposal { commit, responder } = proposal;
+        let Proposal { commit, responder, reply_at } = proposal;
         if !responder.take() {
             return Ok(());
         }
@@ -48,7 +50,8 @@ impl Replica {
             None => responder.respond(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })),
             Some(entry) => {
                 self.leader_state.as_mut().expect("only a leader proposes").record_commit(version, written);
-                let replaced = self.pending.insert(entry.index, PendingCommit { term: entry.term, responder });
+                let pending = PendingCommit { term: entry.term, version, reply_at, responder };
+                let replaced = self.pending.insert(entry.index, pending);
                 replaced.into_iter().for_each(PendingCommit::fail_overwritten);
             }
         }
@@ -113,13 +116,19 @@ impl Replica {
         Ok(())
     }
 
-    /// Takes the responder of a committed entry, and fails the proposals that it superseded.
+    /// Takes the responder of a committed entry, unless it can respond now, and fails the proposals that it superseded.
     pub(super) fn take_responder(&mut self, index: u64, term: u64) -> Option<CommitResponder> {
         while let Some(first) = self.pending.first_entry().filter(|first| *first.key() <= index) {
             let at = *first.key();
             let pending = first.remove();
             if at == index && pending.term == term {
-                return Some(pending.responder);
+                // The strong reads of a sole leader rely on its store having all that it acknowledged.
+                if pending.reply_at == ReplyAt::Apply || self.group.is_alone() {
+                    return Some(pending.responder);
+                }
+                sometimes("a forwarded commit is answered before it is applied");
+                pending.responder.respond(Ok(CommitOutcome { version: pending.version, answer: Vec::new() }));
+                return None;
             }
             pending.fail_overwritten();
         }

@@ -126,3 +126,37 @@ async fn a_bounded_stale_read_is_no_older_than_it_may_be() {
     let refused = within(Duration::from_millis(1)).await.map(|_| ());
     assert!(matches!(refused, Err(Error::Unavailable { .. } | Error::DeadlineExceeded)), "{refused:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn commits_that_are_forwarded_together_keep_their_own_outcomes() {
+    let cluster = Cluster::of(2).await;
+    let node = &cluster.nodes[&cluster.follower().await];
+    let mut commits = Vec::new();
+    // Ten that conflict, ten with one idempotency key, and independent ones.
+    for nth in 0..100 {
+        let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+        let written = [key(&nth.max(9).to_string())];
+        transaction.get_many(Space::Index, &written).await.unwrap();
+        transaction.put(Space::Index, written[0].clone(), vec![nth]);
+        let idempotency = (10..20).contains(&nth).then(|| IdempotencyKey(b"once".to_vec()));
+        commits.push(transaction.commit(CommitOptions { idempotency, answer: vec![nth] }, soon()));
+    }
+    let outcomes = futures_util::future::join_all(commits).await;
+    assert_eq!(outcomes[..10].iter().filter(|outcome| matches!(outcome, Err(Error::Conflict))).count(), 9);
+    assert!(outcomes[10..20].iter().all(|outcome| outcome.as_ref().unwrap() == outcomes[10].as_ref().unwrap()));
+    let keys = Vec::from_iter((20..100).map(|nth| key(&nth.to_string())));
+    let leader = &cluster.nodes[&cluster.leader(None).await];
+    for (node, consistency) in [(node, Consistency::Stale), (leader, Consistency::Strong)] {
+        let cells = node.begin(consistency, soon()).await.unwrap().get_many(Space::Index, &keys).await.unwrap();
+        for (cell, outcome) in cells.into_iter().zip(&outcomes[20..]) {
+            assert_eq!(cell.unwrap().version, outcome.as_ref().unwrap().version);
+        }
+    }
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_is_detected() {
+    let test = "cluster::forwarding::commits_that_are_forwarded_together_keep_their_own_outcomes";
+    runtime::mutation_testing::assert_killed("duplicate-answered-at-commit", test);
+}
