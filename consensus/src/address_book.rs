@@ -1,6 +1,7 @@
 //! The locations of peers and shards: the member table and the shard map as applied locally, plus addresses learned
 //! from peers.
 
+use crate::options::VOTERS_MAX;
 use crate::shards::ShardMap;
 use crate::state_machine::{MemberTable, stored_configuration};
 use crate::transport::Transport;
@@ -26,6 +27,7 @@ struct Network {
     transport: Transport,
     folder: Arc<DataFolder>,
     own: u64,
+    voters_max: usize,
     /// Addresses that the local member table lacks or has out of date.
     learned: Mutex<BTreeMap<u64, LearnedAddress>>,
     /// The zones that members have reported to this node, while there is no shard map to record them.
@@ -53,7 +55,7 @@ impl AddressBook {
     }
 
     /// The address book of a clustered node.
-    pub fn new(transport: Transport, folder: Arc<DataFolder>, own: u64) -> AddressBook {
+    pub fn new(transport: Transport, folder: Arc<DataFolder>, own: u64, voters_max: usize) -> AddressBook {
         AddressBook {
             member_table: ArcSwap::default(),
             shard_map: ArcSwapOption::empty(),
@@ -61,6 +63,7 @@ impl AddressBook {
                 transport,
                 folder,
                 own,
+                voters_max,
                 learned: Mutex::default(),
                 reported_zones: ArcSwap::default(),
             }),
@@ -75,6 +78,11 @@ impl AddressBook {
     /// The shard map as applied locally; `None` while every node holds all data.
     pub fn shard_map(&self) -> Option<Arc<ShardMap>> {
         self.shard_map.load_full()
+    }
+
+    /// How many members vote, by this node's settings.
+    pub fn voters_max(&self) -> usize {
+        self.network.as_ref().map_or(VOTERS_MAX, |network| network.voters_max)
     }
 
     /// The zones of the members, as far as they are known.

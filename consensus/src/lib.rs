@@ -44,12 +44,12 @@ pub use membership::{
 pub use membership::{LostMajority, SurvivorReport, confirm_membership, recover_with};
 pub use node::{ClusterExport, LogGap, LogPage, Moves, Node, NodeCompaction};
 pub use options::{
-    CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions,
+    CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions, VOTERS_MAX,
 };
 pub use raft::{Follower, Role};
 #[cfg(madsim)]
 pub use raft_loop::KEEPS_ALL_VERSIONS;
-pub use raft_loop::{HISTORY, LogEnd, QueueDepths, VOTERS_MAX};
+pub use raft_loop::{HISTORY, LogEnd, QueueDepths};
 pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;
 pub use running_node::{NodeStatus, Shortfall};

@@ -32,6 +32,8 @@ pub struct ClusterOptions {
     /// Its failure domain: the replicas of a shard are placed in different ones. At most
     /// [`crate::shards::ZONE_BYTES_MAX`] bytes.
     pub zone: String,
+    /// How many members vote while this node leads, up to [`VOTERS_MAX`]. All members should agree.
+    pub voters_max: usize,
     /// When and how large transactions are committed in two phases.
     pub two_phase: TwoPhaseOptions,
     /// TLS between the nodes.
@@ -57,6 +59,8 @@ impl Default for TwoPhaseOptions {
     }
 }
 
+/// The default and largest number of voters. Further members stay learners: every commit waits for a majority.
+pub const VOTERS_MAX: usize = 7;
 /// Half of a gigabit link: a store of 100 GiB in half an hour.
 const CHECKPOINT_BYTES_PER_SECOND: u64 = 64 << 20;
 /// The lowest snapshot bandwidth: the largest chunk, a 16 MiB document, then fits within two response timeouts.
@@ -70,6 +74,7 @@ impl ClusterOptions {
             advertise: None,
             others: Vec::new(),
             zone: String::new(),
+            voters_max: VOTERS_MAX,
             two_phase: TwoPhaseOptions::default(),
             tls: None,
             checkpoint_bytes_per_second_max: CHECKPOINT_BYTES_PER_SECOND,

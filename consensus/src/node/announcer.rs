@@ -7,7 +7,6 @@ use super::{BackgroundTasks, lock};
 use crate::membership::{
     FeatureLevelNegotiator, MajorityWatch, check_not_removed, discover_peers, find_duplicate, update_address,
 };
-use crate::raft_loop::VOTERS_MAX;
 use crate::rpc::{LeaderLocation, Request};
 use crate::running_node::RunningNode;
 use crate::transport::Transport;
@@ -76,7 +75,7 @@ pub(super) async fn run(
 
 /// A leader that must choose among its members needs their zones. Without a shard map it asks for them.
 async fn poll_zones(node: &RunningNode) -> Result<()> {
-    let has_choice = node.address_book.member_table().present().count() > VOTERS_MAX;
+    let has_choice = node.address_book.member_table().present().count() > node.address_book.voters_max();
     if has_choice && node.leader.location() == LeaderLocation::Local && node.address_book.shard_map().is_none() {
         let poll = node.shards.poll_replicas(0, None, |_| false).await?;
         node.address_book.learn_zones(poll.0.into_iter().map(|(id, report)| (id, report.zone)).collect());

@@ -20,7 +20,7 @@ pub use shards::Moves;
 use crate::address_book::AddressBook;
 use crate::conflict_check::ReadSet;
 use crate::membership::{self, LostMajority, Member, Token};
-use crate::options::{ClusterOptions, NodeOptions};
+use crate::options::{ClusterOptions, NodeOptions, VOTERS_MAX};
 use crate::progress::with_deadline;
 use crate::raft_loop::{DriverMessage, QueueDepths};
 use crate::rpc::snapshot_client;
@@ -116,7 +116,12 @@ impl Node {
         let access = ClusterAccess {
             initial_voters: Vec::new(),
             sink: Arc::new(transport.clone()),
-            address_book: Arc::new(AddressBook::new(transport.clone(), folder.clone(), identity.node)),
+            address_book: Arc::new(AddressBook::new(
+                transport.clone(),
+                folder.clone(),
+                identity.node,
+                cluster.voters_max,
+            )),
             client: Some(snapshot_client(transport.clone())),
             disks: Arc::default(),
         };
@@ -328,6 +333,11 @@ impl Node {
     /// Data folder errors.
     pub fn token(&self) -> Result<Option<Token>> {
         self.handle.lifecycle.token()
+    }
+
+    /// How many members vote, by this node's settings.
+    pub fn voters_max(&self) -> usize {
+        self.handle.lifecycle.options.cluster.as_ref().map_or(VOTERS_MAX, |cluster| cluster.voters_max)
     }
 
     /// Whether peer connections use TLS.

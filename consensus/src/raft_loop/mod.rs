@@ -27,7 +27,6 @@ pub(crate) use message_sink::{MessageSink, NoPeers};
 pub(crate) use proposal::{CommitRejection, CommitReply, CommitRequest, Proposal, ReplyAt, commit_channel};
 #[cfg(test)]
 pub(crate) use read_index::PendingReads;
-pub use reconfiguration::VOTERS_MAX;
 pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;

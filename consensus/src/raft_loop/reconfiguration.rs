@@ -9,8 +9,6 @@ use crate::state_machine::MemberTable;
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
 
-/// Further members stay learners: every commit waits for a majority of the voters.
-pub const VOTERS_MAX: usize = 7;
 /// The maximum lag, in entries, at which a learner is promoted.
 const BEHIND_MAX: u64 = 256;
 
@@ -34,6 +32,7 @@ pub(super) fn next_step(group: &Group, address_book: &AddressBook) -> Option<Rec
     let view = GroupView {
         own: group.node(),
         voters: group.voters(),
+        voters_max: address_book.voters_max(),
         followers: &followers,
         committed: group.committed_index(),
         zones: &address_book.zones(),
@@ -44,6 +43,7 @@ pub(super) fn next_step(group: &Group, address_book: &AddressBook) -> Option<Rec
 struct GroupView<'a> {
     own: u64,
     voters: Vec<u64>,
+    voters_max: usize,
     followers: &'a [Follower],
     committed: u64,
     /// The zones of the members, as far as they are known.
@@ -80,10 +80,10 @@ impl GroupView<'_> {
             .map(|successor| ReconfigurationStep::TransferLeadership(successor.node))
     }
 
-    /// Completes an exchange: a voter of the zone that has most becomes a learner.
+    /// Completes an exchange, or follows a lower setting: a voter of the zone that has most becomes a learner.
     fn next_demotion(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
         let staying = self.staying_voters(member_table);
-        if staying.len() <= VOTERS_MAX {
+        if staying.len() <= self.voters_max {
             return None;
         }
         let voters = self.followers.iter().filter(|follower| staying.contains(&follower.node));
@@ -103,14 +103,14 @@ impl GroupView<'_> {
                 && member_table.get(follower.node).is_some_and(|row| !row.removed)
         });
         let learner = ready.min_by_key(|learner| self.neighbours(&staying, learner.node))?.node;
-        let is_wanted = staying.len() < VOTERS_MAX || self.is_exchange_due(&staying, learner);
+        let is_wanted = staying.len() < self.voters_max || self.is_exchange_due(&staying, learner);
         is_wanted.then_some(ReconfigurationStep::Change(MembershipChange::Promote(learner)))
     }
 
     /// True if the voters would be spread more evenly with `learner`. An exchange can wait for a healthy cluster.
     fn is_exchange_due(&self, staying: &[u64], learner: u64) -> bool {
         let most = staying.iter().map(|voter| self.neighbours(staying, *voter)).max().unwrap_or_default();
-        staying.len() == VOTERS_MAX
+        staying.len() == self.voters_max
             && staying.iter().chain([&learner]).all(|node| self.zones.contains_key(node))
             && self.followers.iter().all(|follower| follower.active || !follower.voter)
             && self.neighbours(staying, learner) + 1 < most
@@ -146,6 +146,7 @@ impl GroupView<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::VOTERS_MAX;
     use crate::state_machine::MemberTable;
 
     fn follower(node: u64, voter: bool, matched: u64, active: bool) -> Follower {
@@ -153,7 +154,14 @@ mod tests {
     }
 
     fn step(voters: &[u64], followers: &[Follower], member_table: &MemberTable) -> Option<ReconfigurationStep> {
-        let view = GroupView { own: 1, voters: voters.to_vec(), followers, committed: 1000, zones: &BTreeMap::new() };
+        let view = GroupView {
+            own: 1,
+            voters: voters.to_vec(),
+            voters_max: VOTERS_MAX,
+            followers,
+            committed: 1000,
+            zones: &BTreeMap::new(),
+        };
         view.next_step(member_table)
     }
 
@@ -166,6 +174,7 @@ mod tests {
         let view = GroupView {
             own: 1,
             voters: vec![1],
+            voters_max: VOTERS_MAX,
             followers: &[follower(2, false, 0, true)],
             committed: 9,
             zones: &BTreeMap::new(),
@@ -191,6 +200,10 @@ mod tests {
 
     /// The voters' zones once no step is left. Nodes have the letters of `zones`, and the first `voters` vote at first.
     fn spread(zones: &str, voters: u64, down: Option<u64>) -> String {
+        spread_up_to(VOTERS_MAX, zones, voters, down)
+    }
+
+    fn spread_up_to(voters_max: usize, zones: &str, voters: u64, down: Option<u64>) -> String {
         let zones: BTreeMap<u64, String> = (1..).zip(zones.chars().map(String::from)).collect();
         let member_table = MemberTable::of(&zones.keys().map(|node| (*node, false)).collect::<Vec<_>>());
         let mut voters: Vec<u64> = (1..=voters).collect();
@@ -198,8 +211,14 @@ mod tests {
             let others = zones.keys().skip(1);
             let followers: Vec<_> =
                 others.map(|node| follower(*node, voters.contains(node), 1000, Some(*node) != down)).collect();
-            let view =
-                GroupView { own: 1, voters: voters.clone(), followers: &followers, committed: 1000, zones: &zones };
+            let view = GroupView {
+                own: 1,
+                voters: voters.clone(),
+                voters_max,
+                followers: &followers,
+                committed: 1000,
+                zones: &zones,
+            };
             match view.next_step(&member_table) {
                 Some(ReconfigurationStep::Change(MembershipChange::Promote(node))) => voters.push(node),
                 Some(ReconfigurationStep::Change(MembershipChange::Demote(node))) => voters.retain(|it| *it != node),
@@ -223,6 +242,14 @@ mod tests {
         assert_eq!(spread("aaaabbbc", 7, Some(2)), "aaaabbb", "no exchange begins while a voter is down");
         assert_eq!(spread("aaaabbbc", 8, Some(5)), "aaabbbc", "one that has begun is completed");
         assert_eq!(spread("aaabbbac", 6, Some(2)), "aaabbbc", "a free seat goes to the zone with fewest");
+    }
+
+    #[test]
+    fn the_number_of_voters_follows_the_setting() {
+        assert_eq!(spread_up_to(3, "aabbcc", 6, None), "abc");
+        assert_eq!(spread_up_to(3, "aabbcc", 1, None), "abc");
+        assert_eq!(spread_up_to(5, "aabbcc", 3, None), "aabbc");
+        assert_eq!(spread_up_to(3, "abcd", 4, Some(2)), "acd", "a voter that is down goes first");
     }
 
     #[test]

@@ -4,7 +4,6 @@
 
 use super::RunningNode;
 use crate::Result;
-use crate::raft_loop::VOTERS_MAX;
 use crate::shards::{Assignment, ShardMap};
 use crate::state_machine::MemberTable;
 use std::fmt;
@@ -40,6 +39,7 @@ pub(crate) struct Readiness {
 struct View<'a> {
     id: u64,
     voters: &'a [u64],
+    voters_max: usize,
     member_table: &'a MemberTable,
     map: Option<&'a ShardMap>,
     /// The shards that are complete in its store.
@@ -55,7 +55,8 @@ impl Readiness {
         let (member_table, map) = (node.address_book.member_table(), node.address_book.shard_map());
         let (raft_status, held) = (node.raft_status.load_full(), node.shards.report()?.held);
         let (id, voters) = (node.identity.node, &raft_status.voters[..]);
-        Ok(self.observe(View { id, voters, member_table: &member_table, map: map.as_deref(), held }))
+        let voters_max = node.address_book.voters_max();
+        Ok(self.observe(View { id, voters, voters_max, member_table: &member_table, map: map.as_deref(), held }))
     }
 
     fn observe(&self, view: View<'_>) -> Option<Shortfall> {
@@ -99,7 +100,7 @@ impl View<'_> {
     fn lacks_vote(&self) -> bool {
         let staying = self.voters.iter().filter(|voter| !self.member_table.is_removed(**voter));
         // A planted bug: a learner is ready, so the next node to go takes the majority with it.
-        !self.voters.contains(&self.id) && staying.count() < VOTERS_MAX && !mutant("ready-without-vote")
+        !self.voters.contains(&self.id) && staying.count() < self.voters_max && !mutant("ready-without-vote")
     }
 
     /// The shards that too few members hold. A member that is down counts: its own readiness speaks for it.
@@ -183,7 +184,14 @@ mod tests {
 
         fn view(&self, id: u64) -> View<'_> {
             let (member_table, held) = (&self.member_table, self.map.assignment(id).holds);
-            View { id, voters: &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10], member_table, map: Some(&self.map), held }
+            View {
+                id,
+                voters: &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+                voters_max: 7,
+                member_table,
+                map: Some(&self.map),
+                held,
+            }
         }
 
         fn after_start(&self, id: u64) -> Option<Shortfall> {
@@ -238,7 +246,14 @@ mod tests {
     fn a_learner_waits_for_its_vote_unless_there_are_enough_voters() {
         let member_table = &MemberTable::of(&[(1, true), (9, false)]);
         let with = |voters: &[u64]| {
-            Readiness::default().observe(View { id: 9, voters, member_table, map: None, held: ShardSet::ALL })
+            Readiness::default().observe(View {
+                id: 9,
+                voters,
+                voters_max: 7,
+                member_table,
+                map: None,
+                held: ShardSet::ALL,
+            })
         };
         assert_eq!([with(&[2, 3]), with(&[1, 2, 3, 4, 5, 6, 7])], [Some(Shortfall::Vote); 2]);
         assert_eq!([with(&[2, 3, 9]), with(&[2, 3, 4, 5, 6, 7, 8])], [None; 2]);

@@ -35,6 +35,8 @@ pub struct Cluster {
     term: BigInt,
     /// Whether its nodes keep what they say to each other private by certificates.
     peer_tls: bool,
+    /// How many nodes vote at most, by this node's settings.
+    voters_max: usize,
     /// All nodes, in ascending order.
     members: Vec<Member>,
 }
@@ -96,6 +98,7 @@ impl Cluster {
             leader: status.leader.map(BigInt),
             term: status.term.into(),
             peer_tls: node.has_peer_tls(),
+            voters_max: node.voters_max(),
         })
     }
 }

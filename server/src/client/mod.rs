@@ -194,12 +194,13 @@ impl Client {
         fields.into_values().next().ok_or_else(|| self.not_vivarium(200))
     }
 
-    /// As [`Client::admin_field`], for a query with a new field. An earlier release is asked again without it.
+    /// As [`Client::admin_field`], for a query with new fields, separated by spaces. An earlier release is asked again
+    /// without them.
     ///
     /// # Errors
     /// As [`Client::admin`].
-    pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_field: &str) -> Result<T, CliError> {
-        self.admin_field_without(query, &serde_json::Map::new(), new_field)
+    pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_fields: &str) -> Result<T, CliError> {
+        self.admin_field_without(query, &serde_json::Map::new(), new_fields)
     }
 
     /// As [`Client::admin_query`], with variables. A mutation that names an unknown field has done nothing.
@@ -210,11 +211,12 @@ impl Client {
         &self,
         query: &str,
         variables: &impl Serialize,
-        new_field: &str,
+        new_fields: &str,
     ) -> Result<T, CliError> {
         match self.admin_field(query, variables) {
-            Err(error) if error.message.contains(new_field) => {
-                self.admin_field(&query.replace(new_field, ""), variables)
+            Err(error) if new_fields.split(' ').any(|field| error.message.contains(field)) => {
+                let query = new_fields.split(' ').fold(query.to_owned(), |query, field| query.replace(field, ""));
+                self.admin_field(&query, variables)
             }
             answer => answer,
         }

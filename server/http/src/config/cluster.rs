@@ -192,6 +192,16 @@ pub fn check_zone(zone: &str) -> Result<(), SettingsError> {
     Err(SettingsError::invalid(message))
 }
 
+/// Adds the number of voters. An even number would tolerate no more failures than the odd one below it.
+pub(super) fn with_voters(cluster: ClusterOptions, voters_max: Option<usize>) -> Result<ClusterOptions, SettingsError> {
+    match voters_max.unwrap_or(cluster.voters_max) {
+        voters_max @ (3 | 5 | 7) => Ok(ClusterOptions { voters_max, ..cluster }),
+        other => {
+            Err(SettingsError::invalid(format!("The setting cluster.voters_max is {other}. It must be 3, 5 or 7.")))
+        }
+    }
+}
+
 /// Adds the rate limit of state transfers.
 pub(super) fn with_rate_limit(
     cluster: ClusterOptions,

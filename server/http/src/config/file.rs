@@ -35,6 +35,7 @@ pub(super) struct ClusterFile {
     pub listen: Option<String>,
     pub advertise: Option<String>,
     pub zone: Option<String>,
+    pub voters_max: Option<usize>,
     pub join: Vec<String>,
     pub token_file: Option<PathBuf>,
     pub checkpoint_bytes_per_second_max: Option<u64>,

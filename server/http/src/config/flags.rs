@@ -53,6 +53,9 @@ pub struct ServeFlags {
     /// This node's failure domain, such as a rack or a data centre; replicas of a shard are placed in different zones
     #[arg(long, env = "VIVARIUM_ZONE", value_name = "NAME", help_heading = "Cluster")]
     pub zone: Option<String>,
+    /// How many nodes vote: 3, 5 or 7, the same at every node [default: 7]
+    #[arg(long, env = "VIVARIUM_VOTERS_MAX", value_name = "COUNT", help_heading = "Cluster")]
+    pub voters_max: Option<usize>,
     /// The cluster addresses of all nodes. With the join token, a new node joins them, or creates the cluster if all
     /// are new
     #[arg(long, env = "VIVARIUM_JOIN", value_name = "HOST:PORT,...", value_delimiter = ',', help_heading = "Cluster")]

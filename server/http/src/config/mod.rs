@@ -24,7 +24,7 @@ pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
 pub use sql::SqlSettings;
 
 use crate::redact;
-use cluster::{join_token, with_rate_limit, with_seeds, with_zone};
+use cluster::{join_token, with_rate_limit, with_seeds, with_voters, with_zone};
 use file::ConfigFile;
 use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -258,6 +258,8 @@ impl Settings {
             &flags.peer_tls.or(file.cluster.tls),
         )?;
         let cluster = with_zone(cluster, flags.zone.or(file.cluster.zone))?;
+        let voters_max = flags.voters_max.or(file.cluster.voters_max);
+        let cluster = cluster.map(|cluster| with_voters(cluster, voters_max)).transpose()?;
         let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);
         let seeds = if flags.join.is_empty() { file.cluster.join } else { flags.join };
         let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;

@@ -87,6 +87,16 @@ fn the_state_transfer_rate_has_a_minimum() {
 }
 
 #[test]
+fn three_five_or_seven_nodes_vote() {
+    let file = "[cluster]\nlisten = \"db-1:4100\"\nvoters_max = 5";
+    let voters = |voters_max| {
+        let settings = with_file(file, ServeFlags { voters_max, ..ServeFlags::default() });
+        settings.ok().map(|settings| settings.node().cluster.unwrap().voters_max)
+    };
+    assert_eq!([None, Some(3), Some(1), Some(4), Some(9)].map(voters), [Some(5), Some(3), None, None, None]);
+}
+
+#[test]
 fn a_zone_is_a_short_word_and_needs_a_cluster() {
     let file = "[cluster]\nlisten = \"db-1:4100\"\nzone = \"rack-1\"";
     let flag = |zone: &str| ServeFlags { zone: Some(zone.into()), ..ServeFlags::default() };

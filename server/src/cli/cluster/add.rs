@@ -6,9 +6,8 @@ use crate::cli::server_args::ServerArgs;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use std::path::{Path, PathBuf};
-use vivarium_consensus::{NODES_MAX, VOTERS_MAX};
+use vivarium_consensus::NODES_MAX;
 use vivarium_http::config::{PeerTlsFiles, check_zone};
 
 /// Print the join token and the commands that add a node to a server's cluster.
@@ -39,16 +38,13 @@ pub struct Add {
 }
 
 #[derive(Deserialize)]
-struct ClusterResponse {
-    cluster: Cluster,
-}
-
-#[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Cluster {
     id: String,
     leader: Option<String>,
     peer_tls: bool,
+    #[serde(default = "crate::cli::cluster::fixed_voters_max")]
+    voters_max: usize,
     members: Vec<Member>,
 }
 
@@ -69,7 +65,7 @@ struct AddReport<'a> {
     serve: String,
 }
 
-const CLUSTER: &str = "{ cluster { id leader peerTls members { node address part } } }";
+const CLUSTER: &str = "{ cluster { id leader peerTls votersMax members { node address part } } }";
 
 impl Add {
     /// Prints the token on standard output, and the commands beside it. Changes nothing: the node joins when they are run.
@@ -78,7 +74,7 @@ impl Add {
     /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
     pub fn run(self) -> Result<(), CliError> {
         self.zone.as_deref().map_or(Ok(()), check_zone)?;
-        let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, "votersMax")?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
                 "The server does not listen for other nodes. Restart it with --cluster-listen HOST:PORT and try again.";
@@ -186,10 +182,10 @@ fn instructions(cluster: &Cluster, commands: &NodeCommands<'_>, member: &str, ha
     } else {
         ""
     };
-    let part = if cluster.present() < VOTERS_MAX {
+    let part = if cluster.present() < cluster.voters_max {
         "votes once it has caught up".to_owned()
     } else {
-        format!("then serves without a vote, because at most {VOTERS_MAX} nodes vote")
+        format!("then serves without a vote, because at most {} nodes vote", cluster.voters_max)
     };
     format!(
         "Cluster {} has {} of at most {NODES_MAX} nodes. {token}{placeholder} and run there:\n\n    {}\n    {}\n\n{files}The node \
@@ -215,6 +211,7 @@ mod tests {
             id: "c".into(),
             leader: leader.map(str::to_owned),
             peer_tls: false,
+            voters_max: 7,
             members: vec![
                 member("1", None, "VOTER"),
                 member("3", Some("three:1"), "LEARNER"),

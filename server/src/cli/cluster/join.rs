@@ -6,7 +6,7 @@ use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{VOTERS_MAX, confirm_membership, join};
+use vivarium_consensus::{confirm_membership, join};
 use vivarium_http::config;
 use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::{Runtime, now};
@@ -75,7 +75,7 @@ impl Join {
         };
         output::print_info(&format!(
             "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt becomes a voter once it has caught up, unless \
-             {VOTERS_MAX} nodes vote already.\n",
+             enough nodes vote already.\n",
             dir = self.data.display(),
             serve = commands.serve()
         ));

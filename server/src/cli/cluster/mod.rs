@@ -16,7 +16,7 @@ use crate::serve::folder_failure;
 use crate::terminal::{CliError, Exit, sentence};
 use clap::Subcommand;
 use std::path::Path;
-use vivarium_consensus::Error;
+use vivarium_consensus::{Error, VOTERS_MAX};
 
 /// Create, inspect and change a cluster.
 #[derive(Subcommand)]
@@ -80,4 +80,9 @@ pub fn failure(dir: &Path, error: &Error) -> CliError {
         ),
         error => folder_failure(dir, error),
     }
+}
+
+/// The most voters of a release that has no setting for them.
+fn fixed_voters_max() -> usize {
+    VOTERS_MAX
 }

@@ -4,7 +4,7 @@ use crate::cli::server_args::ServerArgs;
 use crate::terminal::{self, CliError, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use vivarium_consensus::{LostMajority, VOTERS_MAX};
+use vivarium_consensus::LostMajority;
 
 /// Show the nodes of a server's cluster.
 #[derive(Args)]
@@ -22,6 +22,8 @@ struct Cluster {
     node: String,
     leader: Option<String>,
     term: String,
+    #[serde(default = "crate::cli::cluster::fixed_voters_max", rename = "votersMax")]
+    voters_max: usize,
     members: Vec<Member>,
 }
 
@@ -41,7 +43,7 @@ struct Member {
     disk_alarms: Vec<String>,
 }
 
-const CLUSTER: &str = "{ cluster { id node leader term \
+const CLUSTER: &str = "{ cluster { id node leader term votersMax \
     members { node address part replaces role matchedIndex lag reachable unreachableSince diskAlarms } } }";
 
 impl Status {
@@ -50,7 +52,7 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, "diskAlarms")?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, "votersMax diskAlarms")?;
         if self.json {
             return output::json(&cluster);
         }
@@ -86,7 +88,7 @@ fn table(cluster: &Cluster) -> String {
 }
 
 fn summary(cluster: &Cluster) -> String {
-    let Cluster { id, node, term, .. } = cluster;
+    let Cluster { id, node, term, voters_max, .. } = cluster;
     let leader = match &cluster.leader {
         Some(leader) if leader == node => format!("Connected to node {node} (leader, term {term})."),
         Some(leader) => format!(
@@ -99,8 +101,8 @@ fn summary(cluster: &Cluster) -> String {
         Some(format!(" Node {} replaced node {old}, whose log was damaged.", member.node))
     });
     let count = |part: &str| cluster.members.iter().filter(|member| member.part == part).count();
-    let learners = match count("VOTER") >= VOTERS_MAX && count("LEARNER") > 0 {
-        true => format!(" At most {VOTERS_MAX} nodes vote; learners also serve requests, and replace a removed voter."),
+    let learners = match count("VOTER") >= *voters_max && count("LEARNER") > 0 {
+        true => format!(" At most {voters_max} nodes vote; learners also serve requests, and replace a removed voter."),
         false => String::new(),
     };
     format!("Cluster {id}. {leader}{learners}{}", replaced.collect::<String>())
@@ -140,8 +142,14 @@ mod tests {
             member("2", Some("FOLLOWER"), Some("17"), Some(true)),
             member("10", None, None, Some(false)),
         ];
-        let mut cluster =
-            Cluster { id: "c".into(), node: "1".into(), leader: Some("1".into()), term: "4".into(), members };
+        let mut cluster = Cluster {
+            id: "c".into(),
+            node: "1".into(),
+            leader: Some("1".into()),
+            term: "4".into(),
+            voters_max: 7,
+            members,
+        };
         insta::assert_snapshot!(table(&cluster), @r"
         node  address          part   role      matched  lag  reachable                       disk
         1     127.0.0.1:4101   voter  leader    1200     0    yes                             -

@@ -9,7 +9,6 @@ use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use crate::client::Client;
 use crate::terminal::{CliError, Exit};
 use std::time::{Duration, Instant};
-use vivarium_consensus::VOTERS_MAX;
 use vivarium_storage::runtime::mutant;
 
 /// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
@@ -85,7 +84,7 @@ impl Check {
 
     /// A sentence for each reason not to stop a node.
     fn problems(&self) -> Vec<String> {
-        let (Membership { leader, members }, layout) = (&self.membership, &self.layout);
+        let (Membership { leader, voters_max, members }, layout) = (&self.membership, &self.layout);
         let mut problems = Vec::from_iter(leader.is_none().then(|| "No leader is known.".to_owned()));
         let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
         problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
@@ -96,7 +95,7 @@ impl Check {
             }
             match part.as_str() {
                 "VOTER" => {}
-                "LEARNER" if self.voters() >= VOTERS_MAX => {}
+                "LEARNER" if self.voters() >= *voters_max => {}
                 "LEAVING" => problems.push(format!("Node {node} is being removed.")),
                 _ => problems.push(format!("Node {node} does not vote yet.")),
             }

@@ -5,12 +5,14 @@ use crate::terminal::CliError;
 use serde::Deserialize;
 use vivarium_consensus::LostMajority;
 
-const CLUSTER: &str = "{ cluster { leader members { node part reachable diskAlarms } } }";
+const CLUSTER: &str = "{ cluster { leader votersMax members { node part reachable diskAlarms } } }";
 
 /// The control plane's `Cluster`.
 #[derive(Deserialize)]
 pub(super) struct Membership {
     pub leader: Option<String>,
+    #[serde(default = "crate::cli::cluster::fixed_voters_max", rename = "votersMax")]
+    pub voters_max: usize,
     pub members: Vec<Member>,
 }
 
@@ -26,7 +28,7 @@ pub(super) struct Member {
 impl Membership {
     /// Fetches it from a server.
     pub fn fetch(client: &Client) -> Result<Membership, CliError> {
-        client.admin_query(CLUSTER, "diskAlarms")
+        client.admin_query(CLUSTER, "votersMax diskAlarms")
     }
 
     /// Whether too few voters are reachable to elect a leader, or to remove a node.

@@ -34,7 +34,7 @@ fn membership(parts: &[&str], reachable: u8) -> Membership {
         reachable: Some(number <= reachable),
         disk_alarms: Vec::new(),
     };
-    Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() }
+    Membership { leader: Some("1".into()), voters_max: 7, members: (1..).zip(parts).map(member).collect() }
 }
 
 #[test]
