@@ -41,6 +41,8 @@ use vivarium_storage::{DataFolder, Identity, Store, Version};
 const OPEN_TIME_MAX: Duration = Duration::from_secs(30 * 60);
 /// The pause before retrying a call that was interrupted by reopening.
 const REOPEN_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// With fewer live followers, a cluster needs its leader's share of the clients' work.
+const SPARING_FOLLOWERS_MIN: usize = 4;
 
 /// One node of a cluster. Cheap to clone; the last clone does not close it, [`Node::close`] does.
 #[derive(Clone)]
@@ -333,6 +335,15 @@ impl Node {
     /// Data folder errors.
     pub fn token(&self) -> Result<Option<Token>> {
         self.handle.lifecycle.token()
+    }
+
+    /// True if clients should prefer other nodes: this one leads so many that ordering their commits is work enough.
+    pub fn should_be_spared(&self) -> bool {
+        let has_enough_followers = |running: Arc<RunningNode>| {
+            let raft_status = running.raft_status.load();
+            raft_status.followers.iter().filter(|follower| follower.active).count() >= SPARING_FOLLOWERS_MIN
+        };
+        self.handle.lifecycle.options.cluster.is_some() && self.running().is_ok_and(has_enough_followers)
     }
 
     /// How many members vote, by this node's settings.

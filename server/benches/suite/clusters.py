@@ -52,7 +52,7 @@ def beside_etcd(run: Run) -> None:
         ("put", [body(PUT, n=NUMBER, v=VALUE)], [_etcd_put(NUMBER, VALUE)], "/v3/kv/put", 2.5),
     ]
     for verb, ours, theirs, path, target in cases:
-        loads = {side: Http([_follower(nodes)], ours) for side, nodes in clusters.items()}
+        loads = {side: Http(_followers(nodes)[:1], ours) for side, nodes in clusters.items()}
         slices = run.measure({**loads, ETCD: Http([_etcd_follower(etcd)], theirs, path=path)})
         run.report(f"a lone {verb} at a follower", Unit.LATENCY_MS, slices, {ETCD: None, OLD: 1})
         loads = {side: Http(nodes, ours, 64) for side, nodes in clusters.items()}
@@ -72,9 +72,12 @@ def scale(run: Run) -> None:
         _fill(nodes[0], authors)
     idle_shares: list[float] = []
 
-    def measure(requests: list[str]) -> dict[str, list[Slice]]:
-        loads = {side: Http(nodes, requests, CONNECTIONS_EACH * len(nodes)) for side, nodes in clusters.items()}
-        return run.measure({side: Rationed(load, idle_shares) for side, load in loads.items()}, stretch=2)
+    def measure(requests: list[str], used: Mapping[str, list[Node]] = clusters) -> dict[str, list[Slice]]:
+        loads = {
+            side: Rationed(Http(used[side], requests, CONNECTIONS_EACH * len(nodes)), nodes, idle_shares)
+            for side, nodes in clusters.items()
+        }
+        return run.measure(loads, stretch=2)
 
     reads = {
         "reads by key": bodies("post(by:{number:$n}){text}", range(0, authors * POSTS_EACH, 7)),
@@ -88,6 +91,8 @@ def scale(run: Run) -> None:
     create = "mutation($post:PostCreate!){createPost(data:$post){post{id}}}"
     creates = [body(create, post=_post(NUMBER, author)) for author in range(authors)]
     run.report("6 nodes: creates", Unit.RATE, measure(creates), {THREE_NODES: 1.7})
+    spared = {side: nodes if side == THREE_NODES else _followers(nodes) for side, nodes in clusters.items()}
+    run.report("6 nodes: creates, no client at the leader", Unit.RATE, measure(creates, spared), {THREE_NODES: 1.7})
     run.notes.append(
         f"Each node had {CORE_SHARE:.0%} of a core; the busiest slice left the machine {min(idle_shares):.0%} idle."
     )
@@ -98,6 +103,8 @@ class Rationed:
     """Load on nodes that each have a share of a core. The warm-up runs at full speed."""
 
     load: Http
+    # Includes those without clients.
+    nodes: Sequence[Node]
     # Gets the idle part of the machine's time in each slice.
     idle_shares: list[float]
 
@@ -106,7 +113,7 @@ class Rationed:
 
     def send(self, seconds: float) -> Slice:
         idle, began = idle_seconds(), time.monotonic()
-        with rationed(self.load.servers, CORE_SHARE):
+        with rationed(self.nodes, CORE_SHARE):
             spent = self.load.send(seconds)
         self.idle_shares.append((idle_seconds() - idle) / (time.monotonic() - began))
         return spent
@@ -126,9 +133,12 @@ def _etcd_follower(members: Sequence[Server]) -> Server:
     return members[1] if status["header"]["member_id"] == status["leader"] else members[0]
 
 
-def _follower(nodes: Sequence[Node]) -> Node:
-    status = post(nodes[0], body("{cluster{node leader}}"), "/admin/graphql")["data"]["cluster"]
-    return nodes[1] if status["node"] == status["leader"] else nodes[0]
+def _followers(nodes: Sequence[Node]) -> list[Node]:
+    def leads(node: Node) -> bool:
+        status = post(node, body("{cluster{node leader}}"), "/admin/graphql")["data"]["cluster"]
+        return bool(status["node"] == status["leader"])
+
+    return [node for node in nodes if not leads(node)]
 
 
 def _post(number: int | str, author: int) -> dict[str, object]:

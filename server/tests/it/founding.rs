@@ -195,6 +195,32 @@ fn a_sole_voter_serves_no_clients_until_a_second_one_has_joined() {
 }
 
 #[test]
+fn five_nodes_with_three_voters_spare_their_leader_while_all_are_up() {
+    let (site, list) = (Site::new(5), [0, 1, 2, 3, 4]);
+    let mut servers = Vec::from(list.map(|place| site.try_serve(place, &list, &["--voters-max", "3"]).unwrap()));
+    servers.iter().for_each(await_ready);
+    succeed(&["cluster", "shards", "--check", "--wait", "--url", &servers[0].url]);
+    let status = succeed(&["cluster", "status", "--url", &servers[0].url]);
+    assert_eq!(status.matches("voter").count(), 3, "{status}");
+    let advises = |server: &Server, status, header| {
+        let reply = server.post("/graphql", None, &json!({ "query": COUNT }));
+        (reply.status, reply.header("vivarium-avoid")) == (200, header)
+            && server.get("/health/preferred", None).status == status
+            && server.get("/health/ready", None).status == 200
+    };
+    let leader = until("only the leader is spared", || {
+        let query = json!({ "query": "{ cluster { leader } }" });
+        let leader = servers[0].post("/admin/graphql", None, &query).json()["data"]["cluster"]["leader"].take();
+        let leader: u64 = leader.as_str()?.parse().unwrap();
+        let place = servers.iter().position(|server| node_id(server) == leader)?;
+        let preferred = servers.iter().filter(|server| advises(server, 200, None)).count();
+        (preferred == 4 && advises(&servers[place], 503, Some("leader"))).then_some(place)
+    });
+    servers.remove((leader + 1) % 5).kill();
+    until("four nodes need their leader", || servers.iter().all(|server| advises(server, 200, None)).then_some(()));
+}
+
+#[test]
 fn an_eighth_node_serves_without_a_vote_until_a_voter_is_removed() {
     let site = Site::new(8);
     let list: Vec<usize> = (0..8).collect();

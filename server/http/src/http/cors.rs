@@ -6,7 +6,7 @@ use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use poem::{Request, Response};
 
 const EXPOSED: &str = "Vivarium-Version, Vivarium-Expires, Server-Timing, X-Request-Id, Retry-After, ETag, \
-                       WWW-Authenticate, Link, Location, Preference-Applied";
+                       WWW-Authenticate, Link, Location, Preference-Applied, Vivarium-Avoid";
 /// Two hours, the longest that Chromium caches a preflight.
 const MAX_AGE_SECONDS: u32 = 7_200;
 static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");

@@ -40,6 +40,7 @@ async fn dispatch(service: &HttpService, request: &mut Request) -> Response {
     match request.uri().path() {
         "/health/live" => return health::live(),
         "/health/ready" => return health::ready(service),
+        "/health/preferred" => return health::preferred(service),
         _ => {}
     }
     let request_id =
@@ -72,6 +73,7 @@ async fn dispatch(service: &HttpService, request: &mut Request) -> Response {
         respond(&context, request).await
     };
     if route.is_for_apps() {
+        health::advise_client(service, response.headers_mut());
         cors.share(origin, response.headers_mut());
     }
     response

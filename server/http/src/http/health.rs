@@ -1,9 +1,11 @@
 //! Monitoring endpoints: liveness, readiness and metrics.
 
 use super::service::{HttpService, text};
-use poem::http::{HeaderValue, StatusCode, header};
+use poem::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use std::collections::BTreeSet;
+
+const AVOID: HeaderName = HeaderName::from_static("vivarium-avoid");
 
 /// The liveness probe, which always succeeds.
 pub fn live() -> Response {
@@ -17,6 +19,21 @@ pub fn ready(service: &HttpService) -> Response {
     match not_ready_reason.or_else(|| service.state().shortfall()) {
         None => text(StatusCode::OK, "ready\n"),
         Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
+    }
+}
+
+/// The probe for load balancers: as [`ready`], but it also fails on the leader of a large cluster.
+pub fn preferred(service: &HttpService) -> Response {
+    if service.state().node().should_be_spared() {
+        return text(StatusCode::SERVICE_UNAVAILABLE, "not preferred: this node leads a cluster of five or more\n");
+    }
+    ready(service)
+}
+
+/// Tells a client of the leader of a large cluster to use another node.
+pub fn advise_client(service: &HttpService, headers: &mut HeaderMap) {
+    if service.state().node().should_be_spared() {
+        headers.insert(AVOID, HeaderValue::from_static("leader"));
     }
 }
 
