@@ -157,3 +157,20 @@ def test_a_stream_and_a_write_go_on_across_cuts_and_a_kill(tmp_path: Path) -> No
             received += next(stream).data["tagChanges"]
         stream.close()
     assert [change["tag"]["name"] for change in received] == [*names, "end"]
+
+
+def test_the_leader_is_spared_unless_the_other_node_has_just_failed() -> None:
+    hosts: list[str] = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        hosts.append(request.url.host.removesuffix(".test"))
+        if len(hosts) == 3:
+            raise httpx.ConnectError("down")
+        headers = {"vivarium-avoid": "leader"} if hosts[-1] == "leader" else {}
+        return httpx.Response(200, json={"data": {}}, headers=headers)
+
+    http = httpx.Client(transport=httpx.MockTransport(respond))
+    db = Vivarium(["http://leader.test", "http://other.test"], http=http)
+    for _ in range(4):
+        db.graphql("{ __typename }")
+    assert hosts == ["leader", "other", "other", "leader", "leader"]

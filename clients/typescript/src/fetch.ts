@@ -61,6 +61,7 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
     if (verdict === 'absent') doubts.delete(credential);
 
     if (!answer || answer.response.status >= 500 || verdict === 'unknown') session.avoid(attempt.node);
+    else if (answer.response.headers.has('vivarium-avoid')) session.spare(attempt.node);
     if (answer && (verdict === 'committed' || !isTransient(answer.response.status, answer.errors))) return answer;
     const error = outcome instanceof NetworkError ? outcome : errorOf(outcome.response, outcome.text);
     const delayMs = session.delayMs(retries, askedDelayMs(answer?.response.headers, answer?.errors));

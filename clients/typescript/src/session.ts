@@ -33,6 +33,8 @@ const RETRY_WINDOW_MS = 60_000;
 const TIMEOUT_MS = 35_000;
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
+/** How long hints are ignored after a change of nodes: the leader may be the only one that can be reached. */
+const STAY_MS = 60_000;
 /** `setTimeout` fires immediately for longer delays. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -43,6 +45,7 @@ export class Session {
   /** The node that gets the next attempt. */
   node: string;
   version: bigint | undefined;
+  private staysUntil = 0;
 
   constructor(private readonly options: Options) {
     const [first, ...others] = [options.url].flat().map(url => baseUrl(url, options.database));
@@ -84,7 +87,18 @@ export class Session {
 
   /** Switches to the next node after a failure, unless a concurrent request has already done so. */
   avoid(node: string): void {
-    if (this.node === node) this.node = this.nodes[this.nodes.indexOf(node) + 1] ?? this.nodes[0];
+    if (this.node === node) this.advance(1);
+  }
+
+  /** Follows a node's hint to use another one. A random choice spreads its clients. */
+  spare(node: string): void {
+    if (this.node !== node || performance.now() < this.staysUntil) return;
+    this.advance(1 + Math.floor(Math.random() * (this.nodes.length - 1)));
+  }
+
+  private advance(steps: number): void {
+    this.node = this.nodes[(this.nodes.indexOf(this.node) + steps) % this.nodes.length] ?? this.nodes[0];
+    this.staysUntil = performance.now() + STAY_MS;
   }
 
   /** Exponential backoff with jitter, added to the delay that the server requested. */

@@ -288,3 +288,17 @@ test('ErrorCode has the codes of the manual', () => {
     [],
   );
 });
+
+test('the leader is spared, unless the other node has just failed', async () => {
+  const hosts: string[] = [];
+  const db = connect({
+    url: ['http://leader.test', 'http://other.test'],
+    fetch: async url => {
+      const [host = ''] = new URL(String(url)).host.split('.');
+      if (hosts.push(host) === 3) throw new TypeError('down');
+      return Response.json({ data: {} }, { headers: host === 'leader' ? { 'vivarium-avoid': 'leader' } : {} });
+    },
+  });
+  for (let nth = 0; nth < 4; nth++) await db.request('{ __typename }');
+  assert.deepEqual(hosts, ['leader', 'other', 'other', 'leader', 'leader']);
+});

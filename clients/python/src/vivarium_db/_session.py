@@ -1,8 +1,10 @@
 """State shared by the requests of one client: the nodes, the key, the retry limits and the newest version seen."""
 
 import os
+import random
 import re
 import threading
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
@@ -11,6 +13,9 @@ import httpx
 from ._call import header_value
 
 Key = str | Callable[[], str | None]
+
+STAY_SECONDS = 60
+"""How long hints are ignored after a change of nodes: the leader may be the only one that can be reached."""
 
 
 @dataclass(repr=False)
@@ -25,6 +30,7 @@ class Session:
     read_your_writes: bool
     version: int | None = None
     _current: int = 0
+    _stays_until: float = float("-inf")
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     @property
@@ -36,7 +42,17 @@ class Session:
         """Switches to the next node after a failure, unless a concurrent request has already done so."""
         with self._lock:
             if self.node == node:
-                self._current = (self._current + 1) % len(self.nodes)
+                self._advance(1)
+
+    def spare(self, node: str) -> None:
+        """Follows a node's hint to use another one. A random choice spreads its clients."""
+        with self._lock:
+            if self.node == node and len(self.nodes) > 1 and time.monotonic() >= self._stays_until:
+                self._advance(random.randrange(1, len(self.nodes)))
+
+    def _advance(self, steps: int) -> None:
+        self._current = (self._current + steps) % len(self.nodes)
+        self._stays_until = time.monotonic() + STAY_SECONDS
 
     def observe(self, version: str | None) -> None:
         if version is not None:

@@ -54,6 +54,8 @@ class AsyncTransport:
                 error = error_in(call, response)
                 if not isinstance(error, NetworkError):
                     self.session.observe(response.headers.get("vivarium-version"))
+                if "vivarium-avoid" in response.headers:
+                    self.session.spare(node)
                 if error is None:
                     return response
             await asyncio.sleep(retry.delay(node, error, response, headers.get("authorization")))

@@ -55,6 +55,8 @@ class Transport:
                 error = error_in(call, response)
                 if not isinstance(error, NetworkError):
                     self.session.observe(response.headers.get("vivarium-version"))
+                if "vivarium-avoid" in response.headers:
+                    self.session.spare(node)
                 if error is None:
                     return response
             time.sleep(retry.delay(node, error, response, headers.get("authorization")))
