@@ -1,19 +1,23 @@
 //! Reads of all shards at one version: of the local store if it holds them all, otherwise merged from replicas.
 
 use super::read_budget::ReadBudget;
+use super::scan_share;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::{LocalShards, ReadResult, Row, ScanValues, ShardRead};
 use crate::{Error, Result};
+use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard, ShardSet};
-use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant};
+use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant, now};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Snapshot, Space, Version};
 
 /// Link tombstones have the database 0.
 const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
 
 pub(super) type Rows = Vec<(Bytes, Cell)>;
+/// The shards of one member of a cover, and its scans with their indexes in the batch.
+type MemberScans = (ShardSet, Vec<(usize, Scan)>);
 
 /// The stored rows of all shards as of this node's newest version, for reads outside a transaction. Tombstones hide
 /// no links here. Drop it soon: no snapshot can be installed while it is held.
@@ -77,8 +81,7 @@ impl ClusterSnapshot {
             }
             return Ok((bytes, last.filter(|_| rows == scan.limit)));
         };
-        let read = ShardRead::Scan { space, scans: vec![(0, scan.clone())], values: ScanValues::Lengths };
-        for (key, cell) in reader.merge_scans(space, std::slice::from_ref(scan), read).await?.concat() {
+        for (key, cell) in reader.merge_scans(space, std::slice::from_ref(scan), ScanValues::Lengths).await?.concat() {
             let length = (*cell.value).try_into().map(u32::from_be_bytes).map_err(|_| malformed())?;
             (rows, bytes) = (rows + 1, bytes + key.len() as u64 + u64::from(length));
             last = Some(key);
@@ -110,7 +113,7 @@ impl<'a> RoutedReader<'a> {
             if sharded.is_empty() {
                 return Ok(cells);
             }
-            for Row { nth, cell, .. } in self.rows(ShardRead::Get { space, keys: sharded }).await? {
+            for Row { nth, cell, .. } in self.rows(self.read(ShardRead::Get { space, keys: sharded }).await?)? {
                 let key = keys.get(nth).ok_or_else(malformed)?;
                 let is_local = self.snapshot.holdings().holds(space, key);
                 cells[nth] = Some(if is_local { cell } else { self.snapshot.cache_cell(space, key, cell, self.at) });
@@ -135,9 +138,7 @@ impl<'a> RoutedReader<'a> {
         if scans.is_empty() {
             return Ok(Vec::new());
         }
-        let numbered = scans.iter().cloned().enumerate().collect();
-        let read = ShardRead::Scan { space, scans: numbered, values: ScanValues::Whole };
-        Box::pin(self.merge_scans(space, scans, read)).await
+        Box::pin(self.merge_scans(space, scans, ScanValues::Whole)).await
     }
 
     /// The caches have the rows of all shards, so a read that skips some must neither use nor fill them.
@@ -153,8 +154,7 @@ impl<'a> RoutedReader<'a> {
         visit: &'a mut (dyn FnMut(&[u8]) + Send),
     ) -> BoxFuture<'a, Result<Option<Bytes>>> {
         Box::pin(async move {
-            let read = ShardRead::Scan { space, scans: vec![(0, scan.clone())], values: ScanValues::Lengths };
-            let mut rows = self.merge_scans(space, std::slice::from_ref(scan), read).await?.concat();
+            let mut rows = self.merge_scans(space, std::slice::from_ref(scan), ScanValues::Lengths).await?.concat();
             rows.iter().for_each(|(key, _)| visit(key));
             Ok((rows.len() == scan.limit).then(|| rows.pop()).flatten().map(|(key, _)| key))
         })
@@ -232,19 +232,56 @@ impl<'a> RoutedReader<'a> {
         })
     }
 
-    async fn merge_scans(self, space: Space, scans: &[Scan], read: ShardRead) -> Result<Vec<Rows>> {
+    async fn merge_scans(self, space: Space, scans: &[Scan], values: ScanValues) -> Result<Vec<Rows>> {
         let mut found = scans.iter().map(|scan| self.unsharded_rows(space, scan)).collect::<Result<Vec<_>>>()?;
-        for Row { nth, key, cell } in self.rows(read).await? {
-            found.get_mut(nth).ok_or_else(malformed)?.push((key, cell));
-        }
-        for (rows, scan) in found.iter_mut().zip(scans) {
-            // A stable sort merges the replicas' sorted runs.
-            if !mutant("replica-rows-merged-unordered") {
-                rows.sort_by(|(one, _), (other, _)| if scan.reverse { other.cmp(one) } else { one.cmp(other) });
+        let spanned = scans.iter().fold(ShardSet::EMPTY, |all, scan| all | ShardSet::of_range(space, &scan.range));
+        let share =
+            |shards| (shards, scans.iter().map(|scan| scan_share::first(space, scan, shards)).enumerate().collect());
+        let shares: Vec<MemberScans> =
+            self.shards.divide(self.snapshot, spanned - self.skipped).into_iter().map(share).collect();
+        let mut ends = Vec::new();
+        for (answer, (shards, shares)) in self.scan_members(space, &shares, values).await?.into_iter().zip(&shares) {
+            let (mut own, mut lasts) = (vec![Rows::new(); scans.len()], Vec::new());
+            distribute(answer, &mut own)?;
+            for (mut rows, (nth, share)) in own.into_iter().zip(shares) {
+                lasts.extend(scan_share::cut(share, &mut rows).map(|last| (*nth, last)));
+                found[*nth].append(&mut rows);
             }
-            rows.truncate(scan.limit);
+            ends.push((*shards, lasts));
+        }
+        found.iter_mut().zip(scans).for_each(|(rows, scan)| scan_share::merge(scan, rows));
+        let rest = |(nth, last): (usize, Bytes)| Some((nth, scan_share::rest(&scans[nth], &found[nth], &last)?));
+        let mut rests: Vec<MemberScans> =
+            ends.into_iter().map(|(shards, lasts)| (shards, lasts.into_iter().filter_map(rest).collect())).collect();
+        rests.retain(|(_, scans)| !scans.is_empty());
+        if !rests.is_empty() {
+            for answer in self.scan_members(space, &rests, values).await? {
+                distribute(answer, &mut found)?;
+            }
+            found.iter_mut().zip(scans).for_each(|(rows, scan)| scan_share::merge(scan, rows));
         }
         Ok(found)
+    }
+
+    /// The rows of each member. The local one is the last, and reads while the others do.
+    async fn scan_members(self, space: Space, members: &[MemberScans], values: ScanValues) -> Result<Vec<Vec<Row>>> {
+        let deadline = self.budget.and_then(ReadBudget::deadline);
+        let read = |nth: usize| {
+            let (shards, scans) = members[nth].clone();
+            self.shards.read((self.snapshot, self.at), (shards, ShardRead::Scan { space, scans, values }), deadline)
+        };
+        let remote = members.partition_point(|(shards, _)| (*shards & self.snapshot.holdings().held).is_empty());
+        let local = join_all((remote..members.len()).map(read));
+        let (answers, (own, idle_since)) = join(join_all((0..remote).map(read)), async { (local.await, now()) }).await;
+        self.budget.inspect(|budget| budget.add_remote_wait(now() - idle_since));
+        let (mut all, mut unavailable) = (Vec::new(), ShardSet::EMPTY);
+        for answer in answers.into_iter().chain(own) {
+            match answer {
+                Err(Error::ShardsUnavailable(shards)) => unavailable = unavailable | shards,
+                answer => all.push(self.rows(answer?.0.into_iter().map(|(_, found)| found))?),
+            }
+        }
+        if unavailable.is_empty() { Ok(all) } else { Err(Error::ShardsUnavailable(unavailable)) }
     }
 
     /// The rows of a scan that every node has: metadata and link tombstones.
@@ -261,9 +298,9 @@ impl<'a> RoutedReader<'a> {
         Ok(self.snapshot.scan(space, &scan, self.at)?.collect::<vivarium_storage::Result<_>>()?)
     }
 
-    async fn rows(self, read: ShardRead) -> Result<Vec<Row>> {
+    fn rows(self, results: impl IntoIterator<Item = ReadResult>) -> Result<Vec<Row>> {
         let mut all = Vec::new();
-        for found in self.read(read).await? {
+        for found in results {
             let ReadResult::Rows(rows) = found else { return Err(malformed()) };
             all.extend(rows);
         }
@@ -277,6 +314,14 @@ impl<'a> RoutedReader<'a> {
         self.budget.inspect(|budget| budget.add_remote_wait(waited));
         Ok(found.into_iter().map(|(_, found)| found).collect())
     }
+}
+
+/// Appends each row to the rows of its scan.
+fn distribute(rows: Vec<Row>, found: &mut [Rows]) -> Result<()> {
+    for Row { nth, key, cell } in rows {
+        found.get_mut(nth).ok_or_else(malformed)?.push((key, cell));
+    }
+    Ok(())
 }
 
 fn malformed() -> Error {

@@ -11,6 +11,7 @@ mod metadata;
 mod read_budget;
 mod savepoint;
 mod scan;
+mod scan_share;
 mod segments;
 mod shard_map;
 mod tombstone;

@@ -298,7 +298,7 @@ fn rows_per_piece(scans: &[Scan]) -> usize {
 }
 
 /// Narrows a scan's range to the keys after `last`, in scan order.
-fn advance_past(scan: &mut Scan, last: &[u8]) {
+pub(super) fn advance_past(scan: &mut Scan, last: &[u8]) {
     if scan.reverse {
         scan.range.end = last.into();
     } else {

@@ -116,6 +116,27 @@ impl LocalShards {
         }
         Ok((found, now() - began))
     }
+
+    /// Divides `shards` into sets that one node each is likely to answer for. Those of `snapshot` come last.
+    pub fn divide(&self, snapshot: &Snapshot, shards: ShardSet) -> Vec<ShardSet> {
+        let local = shards & snapshot.holdings().held;
+        let mut sets = match self.cover(shards - local, &BTreeSet::new()) {
+            Ok(cover) => cover.into_iter().map(|(_, shards)| shards).collect(),
+            Err(_) => vec![shards - local],
+        };
+        sets.push(local);
+        sets.retain(|shards| !shards.is_empty());
+        sets
+    }
+
+    /// A cover by the peers that have not failed, without suspected ones if possible.
+    fn cover(&self, shards: ShardSet, failed: &BTreeSet<u64>) -> std::result::Result<Vec<(u64, ShardSet)>, ShardSet> {
+        let client = &self.client;
+        let map = client.address_book.shard_map().ok_or(shards)?;
+        let is_usable = |node| !failed.contains(&node);
+        map.cover(shards, client.node, |node| is_usable(node) && !client.suspects(node))
+            .or_else(|_| map.cover(shards, client.node, is_usable))
+    }
 }
 
 impl Routing<'_> {
@@ -123,7 +144,7 @@ impl Routing<'_> {
     fn assign(&self, reads: &Reads) -> std::result::Result<Vec<Call>, ShardSet> {
         let mut calls = Vec::new();
         for (shards, read) in reads {
-            for (node, shards) in self.cover(*shards)? {
+            for (node, shards) in self.local.cover(*shards, &self.failed)? {
                 calls.push(Call { node, shards, read: read.only(shards), heard_at: Mutex::new(self.heard_at) });
             }
         }
@@ -242,15 +263,6 @@ impl Routing<'_> {
                 *call.heard_at() = now();
             }
         }
-    }
-
-    /// A cover by the peers that have not failed, without suspected ones if possible.
-    fn cover(&self, shards: ShardSet) -> std::result::Result<Vec<(u64, ShardSet)>, ShardSet> {
-        let client = &self.local.client;
-        let map = client.address_book.shard_map().ok_or(shards)?;
-        let is_usable = |node| !self.failed.contains(&node);
-        map.cover(shards, client.node, |node| is_usable(node) && !client.suspects(node))
-            .or_else(|_| map.cover(shards, client.node, is_usable))
     }
 
     /// Waits before retrying the replicas, or fails the read.

@@ -1,0 +1,68 @@
+//! One member's share of scans that span a cover: a part of each limit at first, and more only where that was too little.
+//!
+//! Invariant: after the second round, the members together have returned the first `limit` rows of each scan.
+
+use super::cluster_snapshot::Rows;
+use super::scan::advance_past;
+use std::cmp::Ordering;
+use vivarium_storage::Space;
+use vivarium_storage::engine::{Bytes, Scan, ShardSet};
+use vivarium_storage::runtime::mutant;
+
+/// The margin above a member's expected rows, in standard deviations: about one in a hundred is asked again.
+const MARGIN_DEVIATIONS: u128 = 2;
+
+/// The first request of a scan to the member that reads `shards`.
+pub(super) fn first(space: Space, scan: &Scan, shards: ShardSet) -> Scan {
+    let spanned = ShardSet::of_range(space, &scan.range);
+    let (own, all, limit) = ((spanned & shards).len() as u128, spanned.len().max(1) as u128, scan.limit as u128);
+    // Rows are placed by a hash, so a member's number of them is binomial.
+    let margin = MARGIN_DEVIATIONS * (limit * own * (all - own)).isqrt();
+    let share = (limit * own + margin).div_ceil(all) + 1;
+    Scan { limit: share.min(limit) as usize, ..scan.clone() }
+}
+
+/// Orders a member's answer to `share`, which several replicas may have given. Returns its last key if more may follow.
+pub(super) fn cut(share: &Scan, rows: &mut Rows) -> Option<Bytes> {
+    merge(share, rows);
+    rows.last().filter(|_| rows.len() == share.limit).map(|(key, _)| key.clone())
+}
+
+/// The second request to a member that stopped at `last`, unless the `merged` rows of all reach the limit before that.
+pub(super) fn rest(scan: &Scan, merged: &Rows, last: &[u8]) -> Option<Scan> {
+    let settled = merged.partition_point(|(key, _)| order(scan, key, last).is_le());
+    let mut rest = Scan { limit: scan.limit - settled, ..scan.clone() };
+    advance_past(&mut rest, last);
+    if rest.limit == 0 || rest.range.is_empty() || mutant("short-share-is-not-continued") {
+        return None;
+    }
+    Some(rest)
+}
+
+/// Keeps the first rows of several sorted runs.
+pub(super) fn merge(scan: &Scan, rows: &mut Rows) {
+    // A stable sort merges runs.
+    if !mutant("replica-rows-merged-unordered") {
+        rows.sort_by(|(one, _), (other, _)| order(scan, one, other));
+    }
+    rows.truncate(scan.limit);
+}
+
+fn order(scan: &Scan, one: &[u8], other: &[u8]) -> Ordering {
+    if scan.reverse { other.cmp(one) } else { one.cmp(other) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use vivarium_storage::KeyRange;
+
+    #[test]
+    fn a_member_is_asked_for_little_more_than_its_part() {
+        let share = |limit, shards| {
+            first(Space::Document, &Scan { range: KeyRange::prefix(&[1]), reverse: false, limit }, shards).limit
+        };
+        assert_eq!([0, 1, 21, 1000].map(|limit| share(limit, ShardSet(0xFFFF))), [0, 1, 11, 279]);
+        assert_eq!([21, usize::MAX].map(|limit| share(limit, ShardSet::ALL)), [21, usize::MAX]);
+    }
+}
