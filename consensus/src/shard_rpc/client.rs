@@ -60,6 +60,11 @@ impl ShardClient {
         peers.into_iter().map(|peer| peer.node).filter(|node| !member_table.is_removed(*node)).collect()
     }
 
+    /// True if `peer` knew [`ShardRequest::HintedRead`] when it last connected.
+    pub(super) fn takes_hints(&self, peer: u64) -> bool {
+        self.address_book.transport().is_some_and(|transport| transport.protocol(peer) >= 2)
+    }
+
     /// Makes reads prefer other replicas to `peer` for a while.
     pub(super) fn suspect(&self, peer: u64) {
         self.failed().insert(peer, now());

@@ -1,6 +1,7 @@
 //! This node's shards: the state that its tasks share, and the handlers for other nodes' requests.
 
 use super::client::ShardClient;
+use super::hint::{PrefetchPauses, ReadHint};
 use super::message::{ShardRequest, ShardResponse};
 use super::pins::Pins;
 use super::read::{ReadPage, ReadResult, ShardRead};
@@ -24,6 +25,7 @@ pub(crate) struct LocalShards {
     pub client: Arc<ShardClient>,
     pub parts: Arc<PrepareLog>,
     pub pins: Pins,
+    pub prefetch_pauses: PrefetchPauses,
     /// The node's failure domain.
     pub zone: String,
     pub(super) store: Store,
@@ -43,6 +45,7 @@ impl LocalShards {
             client: Arc::new(client),
             parts: Arc::new(parts),
             pins: Pins::default(),
+            prefetch_pauses: PrefetchPauses::default(),
             zone,
             store,
             log_holds,
@@ -140,20 +143,9 @@ impl LocalShards {
                 let _ = progress.wait_for_index(index, deadline.min(now() + REPORT_WAIT_MAX)).await;
                 Ok(ShardResponse::Report(self.report()?))
             }
-            ShardRequest::Read { shards, at, read } => {
-                if !mutant("replica-reads-before-applying") {
-                    // After a short wait the reader is told `Behind`: its requests must not pile up here.
-                    match progress.wait_for_version(at, deadline.min(now() + REPORT_WAIT_MAX)).await {
-                        Ok(()) | Err(Error::DeadlineExceeded) => {}
-                        Err(error) => return Err(error),
-                    }
-                }
-                match self.answer(shards, at, &read) {
-                    Err(vivarium_storage::Error::HistoryGone { watermark, .. }) => {
-                        Ok(ShardResponse::Gone { oldest: watermark })
-                    }
-                    response => Ok(response?),
-                }
+            ShardRequest::Read { shards, at, read } => self.serve_read(shards, at, &read, None, deadline).await,
+            ShardRequest::HintedRead { shards, at, read, hint } => {
+                self.serve_read(shards, at, &read, Some(&hint), deadline).await
             }
             ShardRequest::Chunk(request) => {
                 progress.wait_for_index(request.index(), deadline).await?;
@@ -177,14 +169,47 @@ impl LocalShards {
         }
     }
 
-    fn answer(&self, shards: ShardSet, at: Version, read: &ShardRead) -> vivarium_storage::Result<ShardResponse> {
+    async fn serve_read(
+        &self,
+        shards: ShardSet,
+        at: Version,
+        read: &ShardRead,
+        hint: Option<&ReadHint>,
+        deadline: Instant,
+    ) -> Result<ShardResponse> {
+        if !mutant("replica-reads-before-applying") {
+            // After a short wait the reader is told `Behind`: its requests must not pile up here.
+            match self.client.progress.wait_for_version(at, deadline.min(now() + REPORT_WAIT_MAX)).await {
+                Ok(()) | Err(Error::DeadlineExceeded) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        match self.answer(shards, at, read, hint) {
+            Err(vivarium_storage::Error::HistoryGone { watermark, .. }) => {
+                Ok(ShardResponse::Gone { oldest: watermark })
+            }
+            response => Ok(response?),
+        }
+    }
+
+    fn answer(
+        &self,
+        shards: ShardSet,
+        at: Version,
+        read: &ShardRead,
+        hint: Option<&ReadHint>,
+    ) -> vivarium_storage::Result<ShardResponse> {
         let snapshot = self.store.snapshot();
         let answer = match read {
             ShardRead::Pin { id } => snapshot.pin_shards(shards, at)?.map(|pinned| {
                 let pin = self.pins.insert(id ^ shards.0, pinned);
                 Ok(ReadPage { found: ReadResult::Pin(pin), rest: None })
             }),
-            read => snapshot.read_shards(shards, at).map(|reader| read.only(shards).run(&reader)),
+            read => snapshot.read_shards(shards, at).map(|reader| {
+                let page = read.only(shards).run(&reader)?;
+                let Some(hint) = hint else { return Ok(page) };
+                Ok(ReadPage { found: hint.apply(page.found, &snapshot, at)?, ..page })
+            }),
         };
         answer.map_or_else(|refusal| Ok(ShardResponse::Refused(refusal)), |answer| answer.map(ShardResponse::Answer))
     }

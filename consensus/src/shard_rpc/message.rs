@@ -1,5 +1,6 @@
 //! The requests and responses about shards, and their encoding: docs/internals/wire.md, "Shards".
 
+use super::hint::ReadHint;
 use super::read::{ReadPage, ShardRead};
 use super::replica_poll::ShardReport;
 use crate::state_machine::{PreparedTransaction, PreparedWrites};
@@ -10,8 +11,9 @@ use vivarium_storage::engine::{ChunkRequest, ExportCursor, ExportPage, ShardChun
 
 /// The size of a read of about eight keys. The reads of a batch wait for the disk one after the other.
 const FEW_KEYS_BYTES_MAX: usize = 256;
-/// The positions of [`ShardRequest::Read`] and [`ShardRead::Get`] among their variants.
+/// The positions of the reads in [`ShardRequest`], and of [`ShardRead::Get`], among their variants.
 const READ: u8 = 1;
+const HINTED_READ: u8 = 7;
 const GET: u8 = 0;
 
 /// A request about the receiver's shards. All are safe to retry.
@@ -31,6 +33,8 @@ pub(crate) enum ShardRequest {
     Page { pin: u64, cursor: ExportCursor },
     /// Release a pin.
     Unpin(u64),
+    /// As `Read`. From peer protocol 2.
+    HintedRead { shards: ShardSet, at: Version, read: ShardRead, hint: ReadHint },
 }
 
 /// The response to a [`ShardRequest`].
@@ -61,7 +65,7 @@ impl ShardRequest {
     /// True if an encoded request is a short read by key.
     pub fn reads_few_keys(bytes: &[u8]) -> bool {
         let head = postcard::from_bytes::<(u8, ShardSet, Version, u8)>(bytes);
-        bytes.len() <= FEW_KEYS_BYTES_MAX && matches!(head, Ok((READ, _, _, GET)))
+        bytes.len() <= FEW_KEYS_BYTES_MAX && matches!(head, Ok((READ | HINTED_READ, _, _, GET)))
     }
 
     /// True for the requests whose responses count against the bandwidth of snapshots.
@@ -94,7 +98,7 @@ mod tests {
     use super::*;
     use crate::state_machine::PreparedValue;
     use proptest::prelude::*;
-    use vivarium_storage::Space;
+    use vivarium_storage::{CollectionId, DatabaseId, FieldId, Space};
 
     #[test]
     fn the_encodings_are_stable() {
@@ -105,8 +109,13 @@ mod tests {
             shards,
             values: vec![PreparedValue { nth: 3, shard: 2, value: [5][..].into() }],
         };
+        let hinted = |hint| ShardRequest::HintedRead { shards, at: Version(4), read: read.clone(), hint };
+        let documents = hinted(ReadHint::Documents { of: (DatabaseId(1), CollectionId(2)), shards });
+        assert!(ShardRequest::reads_few_keys(&documents.encode()));
         let requests = [
             (ShardRequest::Report { index: 5 }, &[0, 5][..]),
+            (documents, &[7, 6, 4, 0, 1, 1, 1, 2, 7, 8, 0, 1, 2, 6]),
+            (hinted(ReadHint::Fields(vec![FieldId(3)])), &[7, 6, 4, 0, 1, 1, 1, 2, 7, 8, 1, 1, 3]),
             (ShardRequest::Read { shards, at: Version(4), read }, &[1, 6, 4, 0, 1, 1, 1, 2, 7, 8]),
             (ShardRequest::Prepare(part), &[3, 0xAC, 2, 9, 6, 1, 3, 2, 1, 5]),
             (ShardRequest::Part { prepared, shards }, &[4, 0xAC, 2, 9, 6]),

@@ -4,6 +4,7 @@
 //! therefore gives up a shard, installs a snapshot or purges its log only after a [`ReplicaPoll`]: docs/decisions/0032.
 
 mod client;
+mod hint;
 mod local;
 mod message;
 mod parts;
@@ -13,6 +14,7 @@ mod replica_poll;
 mod router;
 
 pub(crate) use client::{ShardCall, ShardClient};
+pub(crate) use hint::ReadHint;
 pub(crate) use local::LocalShards;
 pub(crate) use message::{ShardRequest, ShardResponse};
 pub(crate) use read::{ReadResult, Row, ScanValues, ShardRead};

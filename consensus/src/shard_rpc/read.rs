@@ -67,6 +67,11 @@ pub(crate) enum ReadResult {
     Changes(ChangePage),
     Versions(Vec<CommitChanges>),
     Pin(u64),
+    /// Index entries, and some of their documents.
+    Entries {
+        rows: Vec<Row>,
+        documents: Vec<(Key, Cell)>,
+    },
 }
 
 /// A row that was found for the `nth` key or scan of a batch.

@@ -3,14 +3,16 @@
 use super::read_budget::ReadBudget;
 use super::scan_share;
 use crate::running_node::RunningNode;
-use crate::shard_rpc::{LocalShards, ReadResult, Row, ScanValues, ShardRead};
+use crate::shard_rpc::{LocalShards, ReadHint, ReadResult, Row, ScanValues, ShardRead};
 use crate::{Error, Result};
 use futures_util::future::{join, join_all};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard, ShardSet};
 use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant, now};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Snapshot, Space, Version};
+use vivarium_storage::{
+    Cell, CollectionId, DatabaseId, FieldId, IndexId, Key, KeyRange, Snapshot, Space, Version, key,
+};
 
 /// Link tombstones have the database 0.
 const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
@@ -36,6 +38,16 @@ pub(super) struct RoutedReader<'a> {
     pub budget: Option<&'a ReadBudget>,
     /// Shards that are not read.
     pub skipped: ShardSet,
+    pub purpose: Option<ReadPurpose<'a>>,
+}
+
+/// What rows are read for.
+#[derive(Clone, Copy)]
+pub(super) enum ReadPurpose<'a> {
+    /// The documents that the entries of this index point to.
+    Documents(IndexId, (DatabaseId, CollectionId)),
+    /// Columns of these fields. Scanned documents may lack all others.
+    Columns(&'a [FieldId]),
 }
 
 impl ClusterSnapshot {
@@ -91,7 +103,14 @@ impl ClusterSnapshot {
 
     fn routed(&self) -> Option<RoutedReader<'_>> {
         let (shards, snapshot) = (&*self.shards, &*self.snapshot);
-        let reader = RoutedReader { shards, snapshot, at: snapshot.version(), budget: None, skipped: ShardSet::EMPTY };
+        let reader = RoutedReader {
+            shards,
+            snapshot,
+            at: snapshot.version(),
+            budget: None,
+            skipped: ShardSet::EMPTY,
+            purpose: None,
+        };
         (!snapshot.holdings().is_complete()).then_some(reader)
     }
 }
@@ -266,9 +285,16 @@ impl<'a> RoutedReader<'a> {
     /// The rows of each member. The local one is the last, and reads while the others do.
     async fn scan_members(self, space: Space, members: &[MemberScans], values: ScanValues) -> Result<Vec<Vec<Row>>> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
+        let first = members.first().and_then(|(_, scans)| scans.first()).filter(|_| values == ScanValues::Whole);
+        let hint = first.and_then(|(_, scan)| self.hint(space, &scan.range.start));
         let read = |nth: usize| {
             let (shards, scans) = members[nth].clone();
-            self.shards.read((self.snapshot, self.at), (shards, ShardRead::Scan { space, scans, values }), deadline)
+            self.shards.read(
+                (self.snapshot, self.at),
+                (shards, ShardRead::Scan { space, scans, values }),
+                hint.as_ref(),
+                deadline,
+            )
         };
         let remote = members.partition_point(|(shards, _)| (*shards & self.snapshot.holdings().held).is_empty());
         let local = join_all((remote..members.len()).map(read));
@@ -301,16 +327,52 @@ impl<'a> RoutedReader<'a> {
     fn rows(self, results: impl IntoIterator<Item = ReadResult>) -> Result<Vec<Row>> {
         let mut all = Vec::new();
         for found in results {
-            let ReadResult::Rows(rows) = found else { return Err(malformed()) };
-            all.extend(rows);
+            match (found, self.purpose) {
+                (ReadResult::Rows(rows), _) => all.extend(rows),
+                (ReadResult::Entries { rows, documents }, Some(ReadPurpose::Documents(_, of))) => {
+                    self.cache_documents(of, documents);
+                    all.extend(rows);
+                }
+                _ => return Err(malformed()),
+            }
         }
         Ok(all)
+    }
+
+    /// The hint for a read that begins at `first`.
+    fn hint(self, space: Space, first: &[u8]) -> Option<ReadHint> {
+        match self.purpose? {
+            ReadPurpose::Columns(fields) => Some(ReadHint::Fields(fields.to_vec())),
+            ReadPurpose::Documents(index, of) => {
+                let is_wanted = space == Space::Index
+                    && first.starts_with(&key::index(of.0, index))
+                    && self.uses_caches()
+                    && self.shards.prefetch_pauses.admit(of);
+                is_wanted.then(|| ReadHint::Documents { of, shards: ShardSet::ALL - self.snapshot.holdings().held })
+            }
+        }
+    }
+
+    /// The reader then fetches them as usual, so they join its read set and pass its rules.
+    fn cache_documents(self, of: (DatabaseId, CollectionId), mut documents: Vec<(Key, Cell)>) {
+        let received = documents.len();
+        documents.retain(|(key, _)| self.snapshot.cached_cell(Space::Document, key, self.at).is_none());
+        self.shards.prefetch_pauses.record(of, documents.len(), received);
+        let at = if mutant("prefetched-document-counts-as-newest") { Version(u64::MAX) } else { self.at };
+        for (key, cell) in documents {
+            self.snapshot.cache_cell(Space::Document, &key, cell, at);
+        }
     }
 
     async fn read(self, read: ShardRead) -> Result<Vec<ReadResult>> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
         let shards = read.shards() - self.skipped;
-        let (found, waited) = self.shards.read((self.snapshot, self.at), (shards, read), deadline).await?;
+        let hint = match &read {
+            ShardRead::Get { space, keys } => keys.first().and_then(|(_, key)| self.hint(*space, key)),
+            _ => None,
+        };
+        let (found, waited) =
+            self.shards.read((self.snapshot, self.at), (shards, read), hint.as_ref(), deadline).await?;
         self.budget.inspect(|budget| budget.add_remote_wait(waited));
         Ok(found.into_iter().map(|(_, found)| found).collect())
     }

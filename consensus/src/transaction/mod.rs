@@ -29,13 +29,13 @@ pub use tombstone::{TombstoneId, tombstone_marker, tombstones};
 use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
-use cluster_snapshot::RoutedReader;
+use cluster_snapshot::{ReadPurpose, RoutedReader};
 use read_budget::{KEYS_AT_ONCE, ReadBudget, StartedRead};
 use std::sync::Arc;
 use tombstone::Tombstones;
 use vivarium_storage::engine::{ShardSet, catalog_key};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, IndexId, Key, Snapshot, Space, Version, key};
 
 /// A transaction. Dropping it without committing leaves nothing behind.
 pub struct Transaction {
@@ -60,6 +60,8 @@ pub struct Transaction {
     reads_earlier: bool,
     /// Shards that its reads treat as empty.
     skipped: ShardSet,
+    /// See [`Transaction::expect_documents`].
+    purpose: Option<ReadPurpose<'static>>,
 }
 
 /// An undo record: a written key, and this transaction's previous write to it.
@@ -86,6 +88,7 @@ impl Transaction {
             earlier: None,
             reads_earlier: false,
             skipped: ShardSet::EMPTY,
+            purpose: None,
         }
     }
 
@@ -175,6 +178,12 @@ impl Transaction {
     pub fn skip_shards(&mut self, shards: ShardSet) {
         assert!(!self.recording, "nothing is committed on the strength of a partial read");
         self.skipped = shards;
+    }
+
+    /// Announces that the documents of the entries that it reads of `index` will be fetched too, so that other nodes
+    /// send both in one round. It changes no result, and replaces an earlier announcement.
+    pub fn expect_documents(&mut self, index: IndexId, of: (DatabaseId, CollectionId)) {
+        self.purpose = Some(ReadPurpose::Documents(index, of));
     }
 
     /// Ends the transaction and returns its recorded reads, for [`crate::Node::changed`].
@@ -303,7 +312,9 @@ impl Transaction {
 
     fn reader(&self) -> RoutedReader<'_> {
         let (shards, snapshot) = (&*self.node.shards, &*self.snapshot);
-        RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget), skipped: self.skipped }
+        // The cache admits no documents of the past.
+        let purpose = self.purpose.filter(|_| !self.is_historical());
+        RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget), skipped: self.skipped, purpose }
     }
 
     fn routed_error(&self, error: Error) -> Error {

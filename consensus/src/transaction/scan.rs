@@ -1,7 +1,7 @@
 //! Range reads: read in bounded pieces, merged with the transaction's writes, and added to its read set.
 
 use super::Transaction;
-use super::cluster_snapshot::{RoutedReader, Rows};
+use super::cluster_snapshot::{ReadPurpose, RoutedReader, Rows};
 use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, StartedRead, VISITED_AT_ONCE};
 use super::tombstone::{self, Tombstones};
 use crate::{Error, Result};
@@ -189,11 +189,13 @@ impl Transaction {
         loop {
             let scans = std::slice::from_ref(&rest);
             let rows = match self.routed(Space::Index) {
-                Some(reader) => match (RoutedReader { at, ..reader }).scan_many(Space::Index, scans).await {
-                    // A replica's watermark is ahead of the local one.
-                    Err(Error::VersionGone { .. }) => return Err(Error::Reopened),
-                    found => found.map_err(|error| self.routed_error(error))?.concat(),
-                },
+                Some(reader) => {
+                    match (RoutedReader { at, purpose: None, ..reader }).scan_many(Space::Index, scans).await {
+                        // A replica's watermark is ahead of the local one.
+                        Err(Error::VersionGone { .. }) => return Err(Error::Reopened),
+                        found => found.map_err(|error| self.routed_error(error))?.concat(),
+                    }
+                }
                 None => {
                     self.snapshot.scan_many(Space::Index, scans, at).map_err(|error| self.read_error(error))?.concat()
                 }
@@ -277,17 +279,22 @@ impl Transaction {
         if scan.limit == 0 || scan.range.is_empty() {
             return Ok(Vec::new());
         }
-        let stored = self.stored_rows(space, &self.writes.widened(space, scan)).await?;
+        let stored = self.stored_rows(space, &self.writes.widened(space, scan), None).await?;
         let rows: vivarium_storage::Result<Vec<_>> = self.writes.merge(space, scan, stored).take(scan.limit).collect();
         rows.map_err(|error| self.read_error(error))
     }
 
     /// The rows of a scan without own writes. Those of the local store are read lazily.
-    pub(super) async fn stored_rows(&self, space: Space, scan: &Scan) -> Result<ScanRows<'_>> {
+    pub(super) async fn stored_rows(
+        &self,
+        space: Space,
+        scan: &Scan,
+        purpose: Option<ReadPurpose<'_>>,
+    ) -> Result<ScanRows<'_>> {
         let Some(reader) = self.routed(space) else {
             return self.snapshot.scan(space, scan, self.version).map_err(|error| self.read_error(error));
         };
-        let found = reader.scan_many(space, std::slice::from_ref(scan)).await;
+        let found = RoutedReader { purpose, ..reader }.scan_many(space, std::slice::from_ref(scan)).await;
         Ok(Box::new(found.map_err(|error| self.routed_error(error))?.into_iter().flatten().map(Ok)))
     }
 }

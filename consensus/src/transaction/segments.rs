@@ -3,6 +3,7 @@
 //! Invariant: a segment joins the read set and counts against the limit like a scan of its range, cached or not.
 
 use super::Transaction;
+use super::cluster_snapshot::ReadPurpose;
 use super::read_budget::ROWS_AT_ONCE;
 use crate::Result;
 use std::sync::Arc;
@@ -102,11 +103,12 @@ impl Transaction {
         let rows_max = self.snapshot.segments().segment_rows();
         let mut builder = SegmentBuilder::new(range, fields, rows_max);
         let (mut scan, mut read) = (Scan { range: range.keys(of), reverse: false, limit: 0 }, 0);
+        let purpose = Some(ReadPurpose::Columns(fields));
         loop {
             // One more row shows where the next segment begins. Replicas would send rows that long values leave no room
             // for, so pieces grow with the segment.
             scan.limit = (rows_max + 1 - read).min(ROWS_AT_ONCE).min(4 * (read + 4));
-            let last = builder.push_rows(self.stored_rows(Space::Document, &scan).await?, scan.limit);
+            let last = builder.push_rows(self.stored_rows(Space::Document, &scan, purpose).await?, scan.limit);
             let Some(last) = last.map_err(|error| self.read_error(error))? else { return Ok(builder.finish()) };
             (scan.range.start, read) = (key::successor(&last), read + scan.limit);
             self.budget.charge(0).await?;

@@ -293,6 +293,11 @@ impl Transport {
         self.peers().iter().any(|peer| peer.connected && peer.node == node)
     }
 
+    /// The protocol of the latest connection to `node`; 0 before the first.
+    pub fn protocol(&self, node: u64) -> u16 {
+        self.inner.peers.get(node).map_or(0, |peer| peer.queue.protocol())
+    }
+
     /// The status of every peer, by ascending id.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.inner.peers.statuses()

@@ -43,8 +43,8 @@ struct State {
     message_bytes: usize,
     dropped: u64,
     lanes: [LaneQueue; Lane::ALL.len()],
-    /// The peer admits [`COMMITS_IN_FLIGHT_MAX`].
-    has_commit_slots: bool,
+    /// That of the latest connection.
+    protocol: u16,
     waiting_bytes: usize,
     written: BTreeMap<u64, (Lane, usize, Responder)>,
     written_bytes: usize,
@@ -133,7 +133,7 @@ impl State {
     fn has_room(&self, lane: Lane) -> bool {
         let commits = self.lanes[Lane::Commits as usize].in_flight;
         let has_slot = match lane {
-            _ if !self.has_commit_slots => self.written.len() < IN_FLIGHT_MAX,
+            _ if self.protocol < 2 => self.written.len() < IN_FLIGHT_MAX,
             Lane::Commits => commits < COMMITS_IN_FLIGHT_MAX,
             Lane::Single | Lane::Reads => self.written.len() - commits < IN_FLIGHT_MAX,
         };
@@ -168,7 +168,11 @@ impl SendQueue {
 
     /// Adopts the limits of a new connection's protocol.
     pub fn set_protocol(&self, protocol: u16) {
-        self.locked().has_commit_slots = protocol >= 2;
+        self.locked().protocol = protocol;
+    }
+
+    pub fn protocol(&self) -> u16 {
+        self.locked().protocol
     }
 
     /// Queues a Raft message, or drops it if the queue is full.

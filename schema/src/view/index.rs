@@ -68,6 +68,7 @@ impl View<'_> {
     ) -> Result<Vec<Option<DocumentId>>, TransactionError> {
         debug_assert!(index.is_declared(self.catalog), "{index:?} is in the catalog");
         assert!(keys.iter().all(|key| key::index_id(key).is_ok_and(|id| id == index.id)), "keys lie in their index");
+        self.transaction.expect_documents(index.id, (self.database, index.target));
         let cells = self.transaction.get_many(Space::Index, keys).await?;
         let holders = cells.into_iter().map(|cell| cell.map(|cell| key::document_id(&cell.value)).transpose());
         let mut found = holders.collect::<Result<Vec<_>, _>>()?;

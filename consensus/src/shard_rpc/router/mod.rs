@@ -3,6 +3,7 @@
 //! Invariant: every row is returned by exactly one replica, even if another takes over midway.
 //! Reads are hedged: another replica is asked beside one that is slow, and the first complete answer is used.
 
+use crate::shard_rpc::hint::ReadHint;
 use crate::shard_rpc::local::LocalShards;
 use crate::shard_rpc::message::{ShardRequest, ShardResponse};
 use crate::shard_rpc::read::{ReadPage, ReadResult, ShardRead};
@@ -37,6 +38,7 @@ type Reads = Vec<(ShardSet, ShardRead)>;
 struct Routing<'a> {
     local: &'a LocalShards,
     at: Version,
+    hint: Option<&'a ReadHint>,
     /// The position of the reader's snapshot. A replica that has applied it has `at`.
     index: u64,
     deadline: Option<Instant>,
@@ -80,6 +82,7 @@ impl LocalShards {
         &self,
         (snapshot, at): (&Snapshot, Version),
         (shards, read): (ShardSet, ShardRead),
+        hint: Option<&ReadHint>,
         deadline: Option<Instant>,
     ) -> Result<(Found, Duration)> {
         let (mut found, local) = (Vec::new(), shards & snapshot.holdings().held);
@@ -99,6 +102,7 @@ impl LocalShards {
         let mut routing = Routing {
             local: self,
             at,
+            hint,
             index: snapshot.position().index,
             deadline,
             answered_at: began,
@@ -228,7 +232,11 @@ impl Routing<'_> {
 
     /// Waits for the response of a replica for as long as it shows that it can answer.
     async fn ask(&self, call: &Call) -> Outcome {
-        let request = ShardRequest::Read { shards: call.shards, at: self.at, read: call.read.clone() };
+        let (shards, at, read) = (call.shards, self.at, call.read.clone());
+        let request = match self.hint.filter(|_| self.local.client.takes_hints(call.node)) {
+            Some(hint) => ShardRequest::HintedRead { shards, at, read, hint: hint.clone() },
+            None => ShardRequest::Read { shards, at, read },
+        };
         let deadline = self.deadline.unwrap_or_else(|| now() + PAGE_TIME_MAX);
         let response = async {
             loop {

@@ -7,5 +7,6 @@ mod fixture;
 mod forwarding;
 mod lost_majority;
 mod membership;
+mod shard_reads;
 mod shards;
 mod state_transfer;

@@ -11,7 +11,7 @@ const SEGMENT_BYTES: u64 = 64 << 10;
 const KEYS: usize = 100;
 const HOLDER: LogHolder = LogHolder { database: None, id: 1 };
 
-async fn spread(nodes: u64, replicas: Replicas) -> Cluster {
+pub async fn spread(nodes: u64, replicas: Replicas) -> Cluster {
     let mut cluster = Cluster::of_one(SEGMENT_BYTES).await;
     for _ in 1..nodes {
         cluster.grow().await;

@@ -1,0 +1,129 @@
+//! What reads of other nodes' shards return, and how many calls they cost.
+
+use super::fixture::soon;
+use super::shards::spread;
+use vivarium_consensus::shards::Replicas;
+use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
+use vivarium_storage::engine::{Scan, Shard};
+use vivarium_storage::key::{self, Direction};
+use vivarium_storage::{
+    CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, KeyRange, Space, Value,
+    ValueRef,
+};
+
+const OF: (DatabaseId, CollectionId) = (DatabaseId(1), CollectionId(1));
+const INDEX: IndexId = IndexId(2);
+const NUMBER: FieldId = FieldId(1);
+const TEXT: FieldId = FieldId(2);
+const PAGE: usize = 20;
+
+fn ids() -> impl Iterator<Item = DocumentId> {
+    (1u128..).map(|nth| DocumentId(nth.to_be_bytes()))
+}
+
+fn document_key(id: DocumentId) -> Key {
+    key::document(OF.0, OF.1, id)
+}
+
+fn page_prefix(page: usize) -> Vec<u8> {
+    let mut prefix = key::index(OF.0, INDEX);
+    key::encode(ValueRef::Int(page as i64), Direction::Ascending, &mut prefix);
+    prefix
+}
+
+async fn begin(node: &Node) -> Transaction {
+    node.begin(Consistency::Strong, soon()).await.unwrap()
+}
+
+/// Writes long documents that are numbered from `first`, with an index entry for each under its page.
+async fn put(node: &Node, ids: &[DocumentId], first: i64) {
+    loop {
+        let mut transaction = begin(node).await;
+        for (nth, id) in ids.iter().enumerate() {
+            let mut document = DocumentBuilder::new();
+            document.set(NUMBER, Value::Int(first + nth as i64));
+            document.set(TEXT, Value::String("x".repeat(300)));
+            transaction.put(Space::Document, document_key(*id), document.finish(1, None).unwrap());
+            transaction.put(Space::Index, [&page_prefix(nth / PAGE), &id.0[..]].concat().into(), Vec::new());
+        }
+        match transaction.commit(CommitOptions::default(), soon()).await {
+            Err(Error::Conflict) => {}
+            committed => return committed.map(drop).unwrap(),
+        }
+    }
+}
+
+async fn assert_page(transaction: &mut Transaction, page: usize, first: i64) {
+    let scan = Scan { range: KeyRange::prefix(&page_prefix(page)), reverse: false, limit: PAGE };
+    let entries = transaction.scan_many(Space::Index, &[scan]).await.unwrap().concat();
+    let keys = Vec::from_iter(entries.iter().map(|(key, _)| document_key(key::document_id(key).unwrap())));
+    let cells = transaction.get_many(Space::Document, &keys).await.unwrap();
+    let numbers = cells.iter().flatten().map(|cell| Document::trusted(&cell.value).field(NUMBER).to_value());
+    assert_eq!(Vec::from_iter(numbers), Vec::from_iter((first..).skip(page * PAGE).take(PAGE).map(Value::Int)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_page_and_its_documents_take_one_call() {
+    let cluster = spread(2, Replicas::One).await;
+    let (node, ids) = (&cluster.nodes[&2], Vec::from_iter(ids().take(9 * PAGE)));
+    put(node, &ids, 0).await;
+    // Periodic polls of replicas may fall into a read.
+    let mut calls_min = [u64::MAX; 2];
+    for page in 0..8 {
+        let mut transaction = begin(node).await;
+        if page % 2 == 1 {
+            transaction.expect_documents(INDEX, OF);
+        }
+        let before = node.shard_calls().unwrap();
+        assert_page(&mut transaction, page, 0).await;
+        calls_min[page % 2] = calls_min[page % 2].min(node.shard_calls().unwrap() - before);
+    }
+    assert_eq!(calls_min, [2, 1]);
+
+    let mut earlier = begin(node).await;
+    earlier.expect_documents(INDEX, OF);
+    put(node, &ids, 1000).await;
+    assert_page(&mut earlier, 8, 0).await;
+    assert_page(&mut begin(node).await, 8, 1000).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
+    let cluster = spread(2, Replicas::One).await;
+    let held = cluster.nodes[&1].store().unwrap().snapshot().holdings().held;
+    // Forty on the first node, forty on either, and forty on the second.
+    let mut all = ids();
+    let mut ids = Vec::from_iter(all.by_ref().filter(|id| held.contains(Shard::of_record(*id))).take(40));
+    ids.extend(all.by_ref().take(40));
+    ids.extend(all.filter(|id| !held.contains(Shard::of_record(*id))).take(40));
+    put(&cluster.nodes[&1], &ids, 0).await;
+    for node in cluster.nodes.values() {
+        let mut transaction = begin(node).await;
+        for (reverse, expected) in [(false, ids.clone()), (true, ids.iter().rev().copied().collect())] {
+            let limits = [0, 1, 7, 20, 40, 41, 60, 119, 120, usize::MAX];
+            let scans = limits.map(|limit| Scan { range: key::documents(OF.0, OF.1), reverse, limit });
+            for (rows, limit) in transaction.scan_many(Space::Document, &scans).await.unwrap().iter().zip(limits) {
+                let found = Vec::from_iter(rows.iter().map(|(key, _)| key::document_id(key).unwrap()));
+                assert_eq!(found, expected[..limit.min(ids.len())]);
+            }
+        }
+        let segment = transaction.segment(OF, DocumentId::MIN, &[NUMBER]).await.unwrap();
+        let column = segment.column(NUMBER);
+        assert!(column.codes().iter().map(|code| column.value(*code).to_value()).eq((0..120).map(Value::Int)));
+        let keys = Vec::from_iter(ids.iter().copied().map(document_key));
+        let cells = transaction.get_many(Space::Document, &keys).await.unwrap();
+        assert!(cells.into_iter().all(|cell| cell.unwrap().value.len() > 300), "no projected document is cached");
+    }
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_detected() {
+    for (bug, test) in [
+        ("prefetched-document-counts-as-newest", "a_page_and_its_documents_take_one_call"),
+        ("short-share-is-not-continued", "scans_and_columns_are_complete_however_the_rows_are_spread"),
+        ("replica-omits-a-field", "scans_and_columns_are_complete_however_the_rows_are_spread"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("cluster::shard_reads::{test}"));
+    }
+}
