@@ -167,7 +167,7 @@ def test_the_leader_is_spared_unless_the_other_node_has_just_failed() -> None:
         if len(hosts) == 3:
             raise httpx.ConnectError("down")
         headers = {"vivarium-avoid": "leader"} if hosts[-1] == "leader" else {}
-        return httpx.Response(200, json={"data": {}}, headers=headers)
+        return httpx.Response(200, json={"data": {}}, headers=headers | {"vivarium-version": "1"})
 
     http = httpx.Client(transport=httpx.MockTransport(respond))
     db = Vivarium(["http://leader.test", "http://other.test"], http=http)
