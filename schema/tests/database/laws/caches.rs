@@ -2,7 +2,9 @@
 
 use crate::fixtures::rng::Rng;
 use crate::fixtures::server::{Server, json, request, run};
+use crate::schema_change::cluster::{Cluster, soon, until};
 use serde_json::{Value, json};
+use vivarium_consensus::shards::Replicas;
 use vivarium_schema::Session;
 use vivarium_schema::access::Principal;
 use vivarium_schema::database::ApplyOptions;
@@ -122,6 +124,40 @@ fn caches_change_no_answer() {
     law_seeds(1, STEPS).for_each(|seed| run(check(seed)));
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_apply_to_what_replicas_send() {
+    let schema = SCHEMA.replace("size: Int", "size: Int text: String");
+    let (cluster, plain) = (Cluster::of(2).await, Server::with_cache(&schema, Limits::default(), 0).await);
+    let sharded = &cluster.nodes[&1];
+    sharded.apply_schema(&schema, ApplyOptions::default()).await.unwrap();
+    sharded.node().set_replicas(Replicas::One, soon()).await.unwrap();
+    let lacks_shards = || async { !sharded.node().store().unwrap().snapshot().holdings().is_complete() };
+    until("the node gives up shards", lacks_shards).await;
+    let agree = async |operation: String, session: &Session| {
+        let mut answers = Vec::new();
+        for database in [sharded, &plain.database] {
+            let response = database.execute(request(&operation, json!({})).into(), session).await;
+            assert!(response.errors.is_empty(), "{operation}\n{:#}", json(&response));
+            answers.push(json(&response)["data"].take());
+        }
+        assert_eq!(answers[0], answers[1], "{operation}");
+    };
+    // So long that a replica sends only the fields of a scan.
+    let (mut rng, text, public) = (Rng::new(1), "x".repeat(300), Session::assume(Principal::default()));
+    let shelves =
+        String::from_iter((0..3).map(|n| format!("s{n}: createShelf(data: {{ number: {n} }}) {{ __typename }} ")));
+    let items = String::from_iter((0..ITEMS).map(|n| format!("{{ number: {n} text: {text:?} {} }}", item(&mut rng))));
+    agree(format!("mutation {{ {shelves} createItems(data: [{items}]) {{ affectedCount }} }}"), &Session::admin())
+        .await;
+    // Its first field is the one that the rule tests.
+    agree("{ items { aggregate { count weight { min } } } }".to_owned(), &public).await;
+    for n in 0..40 {
+        let page = format!("items(where: {{ kind: {{ eq: {} }} }} orderBy: {{ price: ASC }} first: {n})", n % 4);
+        let indexed = format!("item(by: {{ number: {n} }}) {{ text }} page: {page} {{ nodes {{ number text }} }}");
+        agree(format!("{{ {indexed} {} }}", selection(&mut rng)), &public).await;
+    }
+}
+
 #[test]
 fn a_nested_list_follows_its_variables_and_its_schema() {
     run(async {
@@ -157,4 +193,5 @@ fn planted_bugs_are_detected() {
         assert_killed(bug, "laws::caches::caches_change_no_answer");
     }
     assert_killed("cached-select-keeps-variables", "laws::caches::a_nested_list_follows_its_variables_and_its_schema");
+    assert_killed("replica-omits-a-field", "laws::caches::rules_apply_to_what_replicas_send");
 }
