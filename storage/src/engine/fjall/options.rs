@@ -3,7 +3,7 @@
 use super::{JOURNAL_BYTES_MAX, Table, TableOptions, translate};
 use crate::Result;
 use crate::runtime::mutant;
-use fjall::config::{CompressionPolicy, HashRatioPolicy, PartitioningPolicy};
+use fjall::config::{BlockSizePolicy, CompressionPolicy, HashRatioPolicy, PartitioningPolicy};
 use fjall::{AbstractTree, CompressionType, KeyspaceCreateOptions, SeqNo};
 use lsm_tree::{Guard, SequenceNumberCounter};
 use std::path::Path;
@@ -15,6 +15,8 @@ const UPGRADED: [&[u8]; 3] =
     [b"data_block_compression_policy", b"filter_block_partitioning_policy", b"index_block_partitioning_policy"];
 /// A policy with one entry, which holds for all levels: LZ4, or true.
 const ON_ALL_LEVELS: &[u8] = &[1, 1];
+/// Four times fjall's default: scans read fewer blocks, and those compress better (docs/decisions/0064).
+const DOCUMENT_BLOCK_BYTES: u32 = 16 << 10;
 
 /// The options of a new keyspace.
 pub(super) fn of(table: Table, options: &TableOptions) -> KeyspaceCreateOptions {
@@ -29,6 +31,9 @@ pub(super) fn of(table: Table, options: &TableOptions) -> KeyspaceCreateOptions 
             .filter_block_partitioning_policy(PartitioningPolicy::all(true))
             .index_block_partitioning_policy(PartitioningPolicy::all(true))
             .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
+    }
+    if table == Table::Document {
+        keyspace = keyspace.data_block_size_policy(BlockSizePolicy::all(DOCUMENT_BLOCK_BYTES));
     }
     match table {
         // Mostly point reads: a hash index within blocks avoids the binary search.
