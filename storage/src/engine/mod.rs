@@ -19,6 +19,7 @@ mod keyspaces;
 mod link_changes;
 mod live_rows;
 mod lost;
+mod new_records;
 mod pending;
 mod ranges;
 mod retention;

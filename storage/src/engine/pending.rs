@@ -5,6 +5,7 @@ use super::changes::ChangeRows;
 use super::counts::CountDeltas;
 use super::fjall::{Batch, Table};
 use super::header::{FORMAT_SHARDS, REQUIRED_LEVEL_KEY, format_for};
+use super::new_records::NewRecords;
 use super::retention::Retained;
 use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
@@ -46,9 +47,9 @@ impl<'a> PendingWrites<'a> {
 
     /// Adds the writes of one entry on top of the earlier ones.
     pub fn add(&mut self, mutations: &'a [Mutation], version: Version) -> Result<()> {
-        let holdings = &self.before.holdings;
+        let (holdings, mut created) = (&self.before.holdings, NewRecords::default());
         for mutation in mutations.iter().filter(|mutation| holdings.applies(mutation.space, &mutation.key)) {
-            self.add_write(mutation, version)?;
+            self.add_write(mutation, version, &mut created)?;
             self.before.engine.tables.activity.advance();
         }
         // A planted bug: the changes of a whole batch get the version of its last entry.
@@ -72,14 +73,19 @@ impl<'a> PendingWrites<'a> {
         }
     }
 
-    fn add_write(&mut self, mutation: &'a Mutation, version: Version) -> Result<()> {
+    fn add_write(&mut self, mutation: &'a Mutation, version: Version, created: &mut NewRecords) -> Result<()> {
         let (space, key) = (mutation.space, &*mutation.key);
         assert!(space != Space::Meta || key >= META_INTERNAL_END, "keys of meta that begin with 0 are the store's own");
         let slot = self.newest.entry((space, key));
         let old = match &slot {
             Entry::Occupied(written) => written.get().clone(),
+            Entry::Vacant(_) if created.has_entry(mutation) => {
+                debug_assert_eq!(self.before.newest_for_apply(space, key)?, None, "a new record has no entries yet");
+                None
+            }
             Entry::Vacant(_) => self.before.newest_for_apply(space, key)?,
         };
+        created.record(self.before, mutation, old.is_some());
         if space == Space::Index && old.as_ref().map(|cell| &*cell.value) == mutation.value.as_deref() {
             return Ok(());
         }

@@ -8,6 +8,7 @@ use super::fjall::{Bytes, Rows, Table, Tables, View};
 use super::gaps::Gaps;
 use super::header::Header;
 use super::live_rows::{LiveRows, ScanSamples};
+use super::new_records::TombstonesSeen;
 use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
 use super::shards::{Holdings, PairHistory, Shard};
 use super::{META_INTERNAL_END, Position, Scan, Space};
@@ -24,6 +25,7 @@ pub(super) struct Engine {
     pub base_counts: BaseCounts,
     pub pair_history: PairHistory,
     pub scan_samples: ScanSamples,
+    pub tombstones_seen: TombstonesSeen,
     /// Declared last, so that it drops after the tables close: see [`super::Store::closed`].
     pub closed: watch::Sender<()>,
 }

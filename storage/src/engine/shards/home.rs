@@ -12,7 +12,7 @@ const INDEX_BYTES: usize = 8;
 /// The tag and the bytes of a UUID element.
 const UUID_ELEMENT_BYTES: usize = 17;
 /// The key prefix of link tombstones.
-const NO_DATABASE: [u8; DATABASE_BYTES] = [0; DATABASE_BYTES];
+pub(in crate::engine) const NO_DATABASE: [u8; DATABASE_BYTES] = [0; DATABASE_BYTES];
 /// The zero and the time that precede the name of a pair in its row of the expiry queue.
 const QUEUE_HEAD_BYTES: usize = 9;
 

@@ -21,6 +21,7 @@ mod tests;
 pub use copy::{ChunkOutcome, ChunkRequest, ShardChunk};
 pub use gather::{ExportCursor, ExportPage, GatheringExport, PinnedShards};
 pub use holdings::Holdings;
+pub(super) use home::NO_DATABASE;
 pub use reader::{ScanPage, ShardReader, ShardRefusal};
 pub use set::{Shard, ShardSet};
 

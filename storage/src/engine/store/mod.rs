@@ -13,6 +13,7 @@ use super::fjall::{Table, TableOptions, Tables, View};
 use super::gaps::{Committed, GapFinder, Gaps};
 use super::header::{Header, put_position, write_format};
 use super::live_rows::ScanSamples;
+use super::new_records::TombstonesSeen;
 use super::pending::PendingWrites;
 use super::retention::Retained;
 use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
@@ -84,6 +85,7 @@ impl Store {
         tables.allow_dropping(header.watermark, retained.clone());
         let size = Size::of(&tables);
         let engine = Arc::new(Engine {
+            tombstones_seen: TombstonesSeen::load(&tables, &view),
             tables,
             caches: Caches::new(options.cache_bytes, header.position.version),
             base_counts: BaseCounts::default(),

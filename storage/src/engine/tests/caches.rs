@@ -133,6 +133,26 @@ fn a_collection_beyond_the_cache_keeps_its_beginning_until_another_needs_the_roo
 }
 
 #[test]
+fn a_dead_link_keeps_its_history_when_its_record_returns() {
+    let put = |space, key: &[u8], value: &[u8]| Mutation { space, key: key.into(), value: Some(value.into()) };
+    let link = [Key::from([entries_of(1), id(1).0.to_vec()].concat())];
+    for reopens in [false, true] {
+        let dir = scratch();
+        let open = || Store::open(&dir.path().join("store"), options()).unwrap();
+        let mut store = open();
+        write(&store, &[put(Space::Index, &[0, 0, 0, 0, 1], b"tombstone"), put(Space::Index, &link[0], b"dead")]);
+        if reopens {
+            drop(store);
+            store = open();
+        }
+        let record = put(Space::Document, &key::document(DATABASE, CollectionId(1), id(1)), &document(1));
+        write(&store, &[record, put(Space::Index, &link[0], b"")]);
+        let then = store.snapshot().get_many(Space::Index, &link, Version(1)).unwrap().remove(0);
+        assert_eq!(&*then.unwrap().value, b"dead");
+    }
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
     for bug in [
@@ -146,4 +166,8 @@ fn planted_bugs_are_detected() {
     ] {
         assert_killed(bug, "engine::tests::caches::cached_scans_and_segments_equal_the_tables");
     }
+    assert_killed(
+        "dead-link-counts-as-new",
+        "engine::tests::caches::a_dead_link_keeps_its_history_when_its_record_returns",
+    );
 }
