@@ -30,9 +30,9 @@ pub(super) struct AggregateBudget {
 }
 
 impl AggregateBudget {
-    /// The budget for so many groups, or else for the most.
+    /// The budget for as many groups as the caller has reserved memory for. Default: those of a GraphQL operation.
     pub(super) fn new(groups_max: Option<usize>) -> AggregateBudget {
-        let groups = groups_max.map_or(GROUPS_MAX, |groups| groups.min(GROUPS_MAX));
+        let groups = groups_max.unwrap_or(GROUPS_MAX);
         AggregateBudget { distinct: DISTINCT_MAX, groups, group_bytes: GROUP_BYTES_MAX * groups / GROUPS_MAX }
     }
 

@@ -7,14 +7,16 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use super::{Env, Pushdown, Reservation, optional};
 use crate::{
-    GroupSummary, Measure, Result, Summarized, Summary, Table, Value, deeper,
+    GroupSummary, MEMORY_BYTES_MAX, Measure, Result, Summarized, Summary, Table, Value, deeper,
     function::{Body, Fold},
     plan::{Aggregate, Aggregation, Expr, Join, JoinKind, JoinMethod, Node, Plan},
 };
 
-/// The groups of the first attempt, which needs little memory, and of the second.
+/// The groups of the first attempt, which needs little memory, and the factor by which each further one allows more.
 const FEW_GROUPS: usize = 256;
-const GROUPS_MAX: usize = 32_768;
+const GROWTH: usize = 64;
+/// Leaves some of a statement's memory to its other operators.
+const GROUPS_BYTES_MAX: usize = MEMORY_BYTES_MAX / 8 * 7;
 /// With smaller groups, making them costs more than it saves.
 const GROUP_ROWS_MIN: usize = 4;
 /// An estimate of what the source holds for the keys of a group, and for each of its measures.
@@ -96,21 +98,22 @@ impl Env {
     }
 
     fn groups(&self, table: &Table, mut summary: Summary) -> Result<Option<Vec<GroupSummary>>> {
-        let source = &self.context.source;
+        let (source, group_bytes) = (&self.context.source, (1 + summary.measures.len()) * PART_BYTES);
         loop {
             let mut memory = self.context.reserve();
-            if optional(memory.grow(summary.groups_max * (1 + summary.measures.len()) * PART_BYTES))?.is_none() {
+            if optional(memory.grow(summary.groups_max * group_bytes))?.is_none() {
                 return Ok(None);
             }
             let rows = match source.summarize(table, &summary)? {
                 Summarized::Groups(groups) => return Ok(Some(groups)),
-                Summarized::TooMany if summary.groups_max == FEW_GROUPS => source.estimate(table).unwrap_or(0),
+                Summarized::TooMany if !summary.keys.is_empty() => source.estimate(table).unwrap_or(0),
                 Summarized::TooMany | Summarized::Unsupported => return Ok(None),
             };
-            summary.groups_max = GROUPS_MAX.min(rows as usize / GROUP_ROWS_MIN);
-            if summary.groups_max <= FEW_GROUPS {
+            let useful = (GROUPS_BYTES_MAX / group_bytes).min(rows as usize / GROUP_ROWS_MIN);
+            if useful <= summary.groups_max {
                 return Ok(None);
             }
+            summary.groups_max = useful.min(GROWTH * summary.groups_max);
         }
     }
 }
