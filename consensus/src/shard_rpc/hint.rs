@@ -4,7 +4,6 @@
 
 use super::read::{ReadResult, Row};
 use serde::{Deserialize, Serialize};
-use std::sync::atomic::{AtomicU8, Ordering};
 use vivarium_storage::engine::{Shard, ShardSet};
 use vivarium_storage::runtime::{buggify, mutant, sometimes};
 use vivarium_storage::{
@@ -16,25 +15,17 @@ const ENTRIES_MAX: usize = 128;
 const DOCUMENT_BYTES_MAX: usize = 256 << 10;
 /// A shorter document is sent as it is, which saves encoding it again.
 const PROJECTED_BYTES_MIN: usize = 256;
-/// Reads that ask for no documents after one that brought mostly cached ones.
-const PAUSED_READS: u8 = 15;
-/// Collections that share a slot pause each other, which costs only rounds.
-const PAUSE_SLOTS: usize = 32;
 
 type Collection = (DatabaseId, CollectionId);
 
 /// What a reader needs of the rows of a read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ReadHint {
-    /// They are index entries, and it will fetch their documents. It lacks those of these shards.
+    /// They are unique entries, and it will fetch their documents. It lacks those of these shards.
     Documents { of: Collection, shards: ShardSet },
     /// They are documents, and it reads only these fields.
     Fields(Vec<FieldId>),
 }
-
-/// Keeps a node from asking again and again for documents that it has: a write evicts a page, but not its records.
-#[derive(Default)]
-pub(crate) struct PrefetchPauses([AtomicU8; PAUSE_SLOTS]);
 
 impl ReadHint {
     /// Adapts what a replica has found in `snapshot` as of `at`.
@@ -56,25 +47,6 @@ impl ReadHint {
     }
 }
 
-impl PrefetchPauses {
-    /// Counts a read. True if it should ask for documents.
-    pub fn admit(&self, of: Collection) -> bool {
-        self.slot(of).fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_err()
-    }
-
-    /// Records how many of the documents in an answer were not cached yet.
-    pub fn record(&self, of: Collection, new: usize, received: usize) {
-        // One or two may be cached by chance.
-        if received > 2 && 4 * new < received {
-            self.slot(of).store(PAUSED_READS, Ordering::Relaxed);
-        }
-    }
-
-    fn slot(&self, (database, collection): Collection) -> &AtomicU8 {
-        &self.0[(database.0 ^ collection.0) as usize % PAUSE_SLOTS]
-    }
-}
-
 /// The documents in `shards` that the first entries point to.
 fn documents(
     entries: &[Row],
@@ -84,9 +56,9 @@ fn documents(
     at: Version,
 ) -> Result<Vec<(Key, Cell)>> {
     let (mut documents, mut bytes) = (Vec::new(), 0);
-    for Row { key, cell, .. } in entries.iter().take(ENTRIES_MAX) {
-        // Unique entries have the id in their value. The reader judges an entry that has none.
-        let id = key::document_id(if cell.value.is_empty() { key } else { &cell.value }).ok();
+    for Row { cell, .. } in entries.iter().take(ENTRIES_MAX) {
+        // The reader judges an entry that has no id.
+        let id = key::document_id(&cell.value).ok();
         let Some(id) = id.filter(|id| shards.contains(Shard::of_record(*id))) else { continue };
         let key = key::document(of.0, of.1, id);
         let Some(cell) = snapshot.get_many(Space::Document, std::slice::from_ref(&key), at)?.pop().flatten() else {

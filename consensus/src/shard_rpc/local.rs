@@ -1,7 +1,7 @@
 //! This node's shards: the state that its tasks share, and the handlers for other nodes' requests.
 
 use super::client::ShardClient;
-use super::hint::{PrefetchPauses, ReadHint};
+use super::hint::ReadHint;
 use super::message::{ShardRequest, ShardResponse};
 use super::pins::Pins;
 use super::read::{ReadPage, ReadResult, ShardRead};
@@ -25,7 +25,6 @@ pub(crate) struct LocalShards {
     pub client: Arc<ShardClient>,
     pub parts: Arc<PrepareLog>,
     pub pins: Pins,
-    pub prefetch_pauses: PrefetchPauses,
     /// The node's failure domain.
     pub zone: String,
     pub(super) store: Store,
@@ -45,7 +44,6 @@ impl LocalShards {
             client: Arc::new(client),
             parts: Arc::new(parts),
             pins: Pins::default(),
-            prefetch_pauses: PrefetchPauses::default(),
             zone,
             store,
             log_holds,

@@ -44,7 +44,7 @@ pub(super) struct RoutedReader<'a> {
 /// What rows are read for.
 #[derive(Clone, Copy)]
 pub(super) enum ReadPurpose<'a> {
-    /// The documents that the entries of this index point to.
+    /// The documents that the unique entries of this index point to.
     Documents(IndexId, (DatabaseId, CollectionId)),
     /// Columns of these fields. Scanned documents may lack all others.
     Columns(&'a [FieldId]),
@@ -285,8 +285,10 @@ impl<'a> RoutedReader<'a> {
     /// The rows of each member. The local one is the last, and reads while the others do.
     async fn scan_members(self, space: Space, members: &[MemberScans], values: ScanValues) -> Result<Vec<Vec<Row>>> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
-        let first = members.first().and_then(|(_, scans)| scans.first()).filter(|_| values == ScanValues::Whole);
-        let hint = first.and_then(|(_, scan)| self.hint(space, &scan.range.start));
+        let hint = match self.purpose {
+            Some(ReadPurpose::Columns(fields)) => Some(ReadHint::Fields(fields.to_vec())),
+            Some(ReadPurpose::Documents(..)) | None => None,
+        };
         let read = |nth: usize| {
             let (shards, scans) = members[nth].clone();
             self.shards.read(
@@ -327,10 +329,10 @@ impl<'a> RoutedReader<'a> {
     fn rows(self, results: impl IntoIterator<Item = ReadResult>) -> Result<Vec<Row>> {
         let mut all = Vec::new();
         for found in results {
-            match (found, self.purpose) {
-                (ReadResult::Rows(rows), _) => all.extend(rows),
-                (ReadResult::Entries { rows, documents }, Some(ReadPurpose::Documents(_, of))) => {
-                    self.cache_documents(of, documents);
+            match found {
+                ReadResult::Rows(rows) => all.extend(rows),
+                ReadResult::Entries { rows, documents } => {
+                    self.cache_documents(documents);
                     all.extend(rows);
                 }
                 _ => return Err(malformed()),
@@ -339,25 +341,15 @@ impl<'a> RoutedReader<'a> {
         Ok(all)
     }
 
-    /// The hint for a read that begins at `first`.
-    fn hint(self, space: Space, first: &[u8]) -> Option<ReadHint> {
-        match self.purpose? {
-            ReadPurpose::Columns(fields) => Some(ReadHint::Fields(fields.to_vec())),
-            ReadPurpose::Documents(index, of) => {
-                let is_wanted = space == Space::Index
-                    && first.starts_with(&key::index(of.0, index))
-                    && self.uses_caches()
-                    && self.shards.prefetch_pauses.admit(of);
-                is_wanted.then(|| ReadHint::Documents { of, shards: ShardSet::ALL - self.snapshot.holdings().held })
-            }
-        }
+    /// The hint for a read of keys that begins with `first`.
+    fn documents_hint(self, space: Space, first: &[u8]) -> Option<ReadHint> {
+        let ReadPurpose::Documents(index, of) = self.purpose? else { return None };
+        let is_wanted = space == Space::Index && first.starts_with(&key::index(of.0, index)) && self.uses_caches();
+        is_wanted.then(|| ReadHint::Documents { of, shards: ShardSet::ALL - self.snapshot.holdings().held })
     }
 
     /// The reader then fetches them as usual, so they join its read set and pass its rules.
-    fn cache_documents(self, of: (DatabaseId, CollectionId), mut documents: Vec<(Key, Cell)>) {
-        let received = documents.len();
-        documents.retain(|(key, _)| self.snapshot.cached_cell(Space::Document, key, self.at).is_none());
-        self.shards.prefetch_pauses.record(of, documents.len(), received);
+    fn cache_documents(self, documents: Vec<(Key, Cell)>) {
         let at = if mutant("prefetched-document-counts-as-newest") { Version(u64::MAX) } else { self.at };
         for (key, cell) in documents {
             self.snapshot.cache_cell(Space::Document, &key, cell, at);
@@ -368,7 +360,7 @@ impl<'a> RoutedReader<'a> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
         let shards = read.shards() - self.skipped;
         let hint = match &read {
-            ShardRead::Get { space, keys } => keys.first().and_then(|(_, key)| self.hint(*space, key)),
+            ShardRead::Get { space, keys } => keys.first().and_then(|(_, key)| self.documents_hint(*space, key)),
             _ => None,
         };
         let (found, waited) =

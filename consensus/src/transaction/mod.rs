@@ -180,7 +180,7 @@ impl Transaction {
         self.skipped = shards;
     }
 
-    /// Announces that the documents of the entries that it reads of `index` will be fetched too, so that other nodes
+    /// Announces that the documents of the keys that it gets from `index` will be fetched too, so that other nodes
     /// send both in one round. It changes no result, and replaces an earlier announcement.
     pub fn expect_documents(&mut self, index: IndexId, of: (DatabaseId, CollectionId)) {
         self.purpose = Some(ReadPurpose::Documents(index, of));

@@ -190,7 +190,7 @@ impl Transaction {
             let scans = std::slice::from_ref(&rest);
             let rows = match self.routed(Space::Index) {
                 Some(reader) => {
-                    match (RoutedReader { at, purpose: None, ..reader }).scan_many(Space::Index, scans).await {
+                    match (RoutedReader { at, ..reader }).scan_many(Space::Index, scans).await {
                         // A replica's watermark is ahead of the local one.
                         Err(Error::VersionGone { .. }) => return Err(Error::Reopened),
                         found => found.map_err(|error| self.routed_error(error))?.concat(),

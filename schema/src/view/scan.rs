@@ -94,13 +94,6 @@ impl ScanSource {
 }
 
 impl RangeScan {
-    /// Announces that the records of its rows will be read, which saves a round to other nodes.
-    pub(crate) fn expect_records(&self, view: &mut View<'_>) {
-        if let ScanSource::Index(index) = self.source {
-            view.transaction.expect_documents(index.id, (view.database, index.target));
-        }
-    }
-
     /// The next rows, at most `limit`; none at the end.
     pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let source = self.source;

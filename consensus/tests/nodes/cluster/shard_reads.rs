@@ -4,18 +4,16 @@ use super::fixture::soon;
 use super::shards::spread;
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
-use vivarium_storage::engine::{Scan, Shard};
+use vivarium_storage::engine::{ReadAhead, Scan, Shard};
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{
-    CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, KeyRange, Space, Value,
-    ValueRef,
+    CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Space, Value, ValueRef,
 };
 
 const OF: (DatabaseId, CollectionId) = (DatabaseId(1), CollectionId(1));
 const INDEX: IndexId = IndexId(2);
 const NUMBER: FieldId = FieldId(1);
 const TEXT: FieldId = FieldId(2);
-const PAGE: usize = 20;
 
 fn ids() -> impl Iterator<Item = DocumentId> {
     (1u128..).map(|nth| DocumentId(nth.to_be_bytes()))
@@ -25,17 +23,17 @@ fn document_key(id: DocumentId) -> Key {
     key::document(OF.0, OF.1, id)
 }
 
-fn page_prefix(page: usize) -> Vec<u8> {
-    let mut prefix = key::index(OF.0, INDEX);
-    key::encode(ValueRef::Int(page as i64), Direction::Ascending, &mut prefix);
-    prefix
+fn entry_key(nth: usize) -> Key {
+    let mut key = key::index(OF.0, INDEX);
+    key::encode(ValueRef::Int(nth as i64), Direction::Ascending, &mut key);
+    key.into()
 }
 
 async fn begin(node: &Node) -> Transaction {
     node.begin(Consistency::Strong, soon()).await.unwrap()
 }
 
-/// Writes long documents that are numbered from `first`, with an index entry for each under its page.
+/// Writes long documents that are numbered from `first`, with a unique entry for each.
 async fn put(node: &Node, ids: &[DocumentId], first: i64) {
     loop {
         let mut transaction = begin(node).await;
@@ -44,7 +42,7 @@ async fn put(node: &Node, ids: &[DocumentId], first: i64) {
             document.set(NUMBER, Value::Int(first + nth as i64));
             document.set(TEXT, Value::String("x".repeat(300)));
             transaction.put(Space::Document, document_key(*id), document.finish(1, None).unwrap());
-            transaction.put(Space::Index, [&page_prefix(nth / PAGE), &id.0[..]].concat().into(), Vec::new());
+            transaction.put(Space::Index, entry_key(nth), id.0.to_vec());
         }
         match transaction.commit(CommitOptions::default(), soon()).await {
             Err(Error::Conflict) => {}
@@ -53,38 +51,41 @@ async fn put(node: &Node, ids: &[DocumentId], first: i64) {
     }
 }
 
-async fn assert_page(transaction: &mut Transaction, page: usize, first: i64) {
-    let scan = Scan { range: KeyRange::prefix(&page_prefix(page)), reverse: false, limit: PAGE };
-    let entries = transaction.scan_many(Space::Index, &[scan]).await.unwrap().concat();
-    let keys = Vec::from_iter(entries.iter().map(|(key, _)| document_key(key::document_id(key).unwrap())));
-    let cells = transaction.get_many(Space::Document, &keys).await.unwrap();
-    let numbers = cells.iter().flatten().map(|cell| Document::trusted(&cell.value).field(NUMBER).to_value());
-    assert_eq!(Vec::from_iter(numbers), Vec::from_iter((first..).skip(page * PAGE).take(PAGE).map(Value::Int)));
+async fn assert_number(transaction: &mut Transaction, nth: usize, first: i64) {
+    let entry = transaction.get_many(Space::Index, &[entry_key(nth)]).await.unwrap().remove(0).unwrap();
+    let key = document_key(key::document_id(&entry.value).unwrap());
+    let cell = transaction.get_many(Space::Document, &[key]).await.unwrap().remove(0).unwrap();
+    assert_eq!(Document::trusted(&cell.value).field(NUMBER).to_value(), Value::Int(first + nth as i64));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_page_and_its_documents_take_one_call() {
+async fn a_unique_entry_and_its_document_take_one_call() {
     let cluster = spread(2, Replicas::One).await;
-    let (node, ids) = (&cluster.nodes[&2], Vec::from_iter(ids().take(9 * PAGE)));
+    let (node, ids) = (&cluster.nodes[&2], Vec::from_iter(ids().take(120)));
     put(node, &ids, 0).await;
+    let snapshot = node.store().unwrap().snapshot();
+    let is_remote = |space, key: Key| !snapshot.holdings().holds(space, &key);
+    let both =
+        |nth: &usize| is_remote(Space::Index, entry_key(*nth)) && is_remote(Space::Document, document_key(ids[*nth]));
+    let remote = Vec::from_iter((0..ids.len()).filter(both));
     // Periodic polls of replicas may fall into a read.
     let mut calls_min = [u64::MAX; 2];
-    for page in 0..8 {
+    for (turn, nth) in remote[..8].iter().enumerate() {
         let mut transaction = begin(node).await;
-        if page % 2 == 1 {
+        if turn % 2 == 1 {
             transaction.expect_documents(INDEX, OF);
         }
         let before = node.shard_calls().unwrap();
-        assert_page(&mut transaction, page, 0).await;
-        calls_min[page % 2] = calls_min[page % 2].min(node.shard_calls().unwrap() - before);
+        assert_number(&mut transaction, *nth, 0).await;
+        calls_min[turn % 2] = calls_min[turn % 2].min(node.shard_calls().unwrap() - before);
     }
     assert_eq!(calls_min, [2, 1]);
 
     let mut earlier = begin(node).await;
     earlier.expect_documents(INDEX, OF);
     put(node, &ids, 1000).await;
-    assert_page(&mut earlier, 8, 0).await;
-    assert_page(&mut begin(node).await, 8, 1000).await;
+    assert_number(&mut earlier, remote[8], 0).await;
+    assert_number(&mut begin(node).await, remote[8], 1000).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -107,7 +108,7 @@ async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
                 assert_eq!(found, expected[..limit.min(ids.len())]);
             }
         }
-        let segment = transaction.segment(OF, DocumentId::MIN, &[NUMBER]).await.unwrap();
+        let segment = transaction.segment(OF, DocumentId::MIN, &[NUMBER], &mut ReadAhead::default()).await.unwrap();
         let column = segment.column(NUMBER);
         assert!(column.codes().iter().map(|code| column.value(*code).to_value()).eq((0..120).map(Value::Int)));
         let keys = Vec::from_iter(ids.iter().copied().map(document_key));
@@ -120,7 +121,7 @@ async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
 #[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
-        ("prefetched-document-counts-as-newest", "a_page_and_its_documents_take_one_call"),
+        ("prefetched-document-counts-as-newest", "a_unique_entry_and_its_document_take_one_call"),
         ("short-share-is-not-continued", "scans_and_columns_are_complete_however_the_rows_are_spread"),
         ("replica-omits-a-field", "scans_and_columns_are_complete_however_the_rows_are_spread"),
     ] {

@@ -202,7 +202,6 @@ impl Reader<'_> {
         if let Some(id_scan) = id_scan {
             return self.slice_of_ids(stream, access_path.collection, id_scan, slice).await;
         }
-        stream.expect_records(&mut self.view);
         let Slice { offset, count, more: more_wanted } = slice;
         let Some(filter) = &access_path.residual else {
             let skipped = stream.skip(&mut self.view, offset).await?;
