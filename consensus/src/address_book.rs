@@ -28,6 +28,8 @@ struct Network {
     folder: Arc<DataFolder>,
     own: u64,
     voters_max: usize,
+    /// A term, and the same setting of its leader.
+    leaders_voters_max: ArcSwapOption<(u64, usize)>,
     /// Addresses that the local member table lacks or has out of date.
     learned: Mutex<BTreeMap<u64, LearnedAddress>>,
     /// The zones that members have reported to this node, while there is no shard map to record them.
@@ -64,6 +66,7 @@ impl AddressBook {
                 folder,
                 own,
                 voters_max,
+                leaders_voters_max: ArcSwapOption::empty(),
                 learned: Mutex::default(),
                 reported_zones: ArcSwap::default(),
             }),
@@ -83,6 +86,19 @@ impl AddressBook {
     /// How many members vote, by this node's settings.
     pub fn voters_max(&self) -> usize {
         self.network.as_ref().map_or(VOTERS_MAX, |network| network.voters_max)
+    }
+
+    /// The same by the settings of the leader of `term`, if that is another node and has told.
+    pub fn leaders_voters_max(&self, term: u64) -> Option<usize> {
+        let (told_in, voters_max) = *self.network.as_ref()?.leaders_voters_max.load_full()?;
+        (told_in == term).then_some(voters_max)
+    }
+
+    /// Records what the leader of `term` has told.
+    pub fn learn_voters_max(&self, term: u64, voters_max: usize) {
+        if let Some(network) = &self.network {
+            network.leaders_voters_max.store(Some(Arc::new((term, voters_max))));
+        }
     }
 
     /// The zones of the members, as far as they are known.

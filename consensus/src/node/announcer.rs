@@ -18,6 +18,8 @@ use vivarium_storage::runtime::{self, now, sometimes};
 /// The timeout of one announcement, and the interval between announcements.
 const ANNOUNCE_TIME_MAX: Duration = Duration::from_secs(5);
 const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
+/// So many members vote under any setting.
+const VOTERS_MIN: usize = 3;
 
 /// Keeps this node's address current in the member table, and stops the node if it turns out to have been removed.
 /// While no leader is known, also probes the seed addresses in `others`.
@@ -67,6 +69,7 @@ pub(super) async fn run(
                 if let Err(error) = poll_zones(&node).await {
                     tracing::debug!(%error, "the zones of the members are not known");
                 }
+                poll_voters_max(&node).await;
             }
         }
         runtime::sleep(ANNOUNCE_EVERY).await;
@@ -81,6 +84,25 @@ async fn poll_zones(node: &RunningNode) -> Result<()> {
         node.address_book.learn_zones(poll.0.into_iter().map(|(id, report)| (id, report.zone)).collect());
     }
     Ok(())
+}
+
+/// The leader's setting applies, so it decides whether a learner waits for a vote. It is asked once in each term.
+async fn poll_voters_max(node: &RunningNode) {
+    let (book, term) = (&node.address_book, node.raft_status.load().term);
+    if let LeaderLocation::Remote(leader) = node.leader.location()
+        && book.member_table().present().count() > VOTERS_MIN
+        && book.leaders_voters_max(term).is_none()
+        && let Some(leaders) = node.leader.probe_voters_max(leader).await
+    {
+        book.learn_voters_max(term, leaders);
+        if leaders != book.voters_max() {
+            tracing::warn!(
+                own = book.voters_max(),
+                leaders,
+                "cluster.voters_max differs from the leader's, which applies"
+            );
+        }
+    }
 }
 
 /// Connected followers that send nothing, possibly because they lack this leader's address.

@@ -346,9 +346,9 @@ impl Node {
         self.handle.lifecycle.options.cluster.is_some() && self.running().is_ok_and(has_enough_followers)
     }
 
-    /// How many members vote, by this node's settings.
+    /// How many members vote: by the leader's settings, or by this node's until it has heard those.
     pub fn voters_max(&self) -> usize {
-        self.handle.lifecycle.options.cluster.as_ref().map_or(VOTERS_MAX, |cluster| cluster.voters_max)
+        self.running().map_or(VOTERS_MAX, |running| running.voters_max())
     }
 
     /// Whether peer connections use TLS.

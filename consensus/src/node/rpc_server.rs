@@ -208,6 +208,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
         | Request::Disk(_) => {
             unreachable!("handled by the caller")
         }
+        Request::VotersMax => Ok(Response::VotersMax(node.address_book.voters_max())),
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {

@@ -229,6 +229,16 @@ impl LeaderClient {
         }
     }
 
+    /// Requests how many members vote while a peer leads; `None` if it does not respond.
+    pub async fn probe_voters_max(&self, peer: u64) -> Option<usize> {
+        match self.call(peer, Request::VotersMax.encode(PEER_CALL_TIME_MAX), now() + PEER_CALL_TIME_MAX).await {
+            Ok(Response::VotersMax(voters)) => Some(voters),
+            // A release without the setting.
+            Err(CallError::NotExecuted(Error::Refused(_))) => Some(crate::VOTERS_MAX),
+            Ok(_) | Err(_) => None,
+        }
+    }
+
     /// Reads the wall clock of a peer; `None` if it does not respond within `wait`, or runs an older release.
     pub(super) async fn probe_clock(&self, peer: u64, wait: Duration) -> Option<u64> {
         match self.call(peer, Request::Clock.encode(wait), now() + wait).await {

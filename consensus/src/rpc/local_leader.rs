@@ -43,6 +43,7 @@ impl LeaderClient {
             | Request::Disk(_)
             | Request::Standing(_)
             | Request::FeatureLevel
+            | Request::VotersMax
             | Request::Clock => {
                 unreachable!("these requests are handled elsewhere")
             }

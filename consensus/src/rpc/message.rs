@@ -62,6 +62,8 @@ pub(crate) enum Request {
     Standing(u64),
     /// Report the end of the log and the time (leader only).
     LogEnd,
+    /// Report how many members vote while the receiver leads.
+    VotersMax,
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -99,6 +101,7 @@ pub(crate) enum Response {
     /// Microseconds since 1970.
     Clock(u64),
     LogEnd(LogEnd),
+    VotersMax(usize),
 }
 
 /// The wire form of an [`Error`].
@@ -138,6 +141,7 @@ enum RequestKind {
     Disk(DiskState),
     Standing(u64),
     LogEnd,
+    VotersMax,
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -178,6 +182,7 @@ impl Request {
             Request::FeatureLevel => (RequestKind::FeatureLevel, &[]),
             Request::Disk(state) => (RequestKind::Disk(*state), &[]),
             Request::LogEnd => (RequestKind::LogEnd, &[]),
+            Request::VotersMax => (RequestKind::VotersMax, &[]),
             Request::Clock => (RequestKind::Clock, &[]),
             Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
             Request::Standing(node) => (RequestKind::Standing(*node), &[]),
@@ -220,6 +225,7 @@ impl Request {
             RequestKind::FeatureLevel => Request::FeatureLevel,
             RequestKind::Disk(state) => Request::Disk(state),
             RequestKind::LogEnd => Request::LogEnd,
+            RequestKind::VotersMax => Request::VotersMax,
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
@@ -385,6 +391,8 @@ mod tests {
         assert_eq!(Request::Disk(disk).encode(Duration::ZERO), [1, 0, 13, 1, 0, 2]);
         assert_eq!(Request::Standing(3).encode(Duration::ZERO), [1, 0, 14, 3]);
         assert_eq!(Request::LogEnd.encode(Duration::ZERO), [1, 0, 15]);
+        assert_eq!(Request::VotersMax.encode(Duration::ZERO), [1, 0, 16]);
+        assert_eq!(Response::VotersMax(5).encode(), [1, 9, 5]);
         assert_eq!(Response::LogEnd(LogEnd { index: 5, term: 2, micros: 300 }).encode(), [1, 8, 5, 2, 0xAC, 2]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);

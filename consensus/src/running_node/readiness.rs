@@ -46,6 +46,13 @@ struct View<'a> {
     held: ShardSet,
 }
 
+impl RunningNode {
+    /// See [`crate::Node::voters_max`].
+    pub(crate) fn voters_max(&self) -> usize {
+        self.address_book.leaders_voters_max(self.raft_status.load().term).unwrap_or(self.address_book.voters_max())
+    }
+}
+
 impl Readiness {
     /// See [`crate::Node::shortfall`].
     pub fn shortfall(&self, node: &RunningNode) -> Result<Option<Shortfall>> {
@@ -55,7 +62,7 @@ impl Readiness {
         let (member_table, map) = (node.address_book.member_table(), node.address_book.shard_map());
         let (raft_status, held) = (node.raft_status.load_full(), node.shards.report()?.held);
         let (id, voters) = (node.identity.node, &raft_status.voters[..]);
-        let voters_max = node.address_book.voters_max();
+        let voters_max = node.voters_max();
         Ok(self.observe(View { id, voters, voters_max, member_table: &member_table, map: map.as_deref(), held }))
     }
 

@@ -35,7 +35,7 @@ pub struct Cluster {
     term: BigInt,
     /// Whether its nodes keep what they say to each other private by certificates.
     peer_tls: bool,
-    /// How many nodes vote at most, by this node's settings.
+    /// How many nodes vote at most, by the leader's settings.
     voters_max: usize,
     /// All nodes, in ascending order.
     members: Vec<Member>,

@@ -216,8 +216,14 @@ fn five_nodes_with_three_voters_spare_their_leader_while_all_are_up() {
         let preferred = servers.iter().filter(|server| advises(server, 200, None)).count();
         (preferred == 4 && advises(&servers[place], 503, Some("leader"))).then_some(place)
     });
-    servers.remove((leader + 1) % 5).kill();
+    let place = (leader + 1) % 5;
+    servers.remove(place).kill();
     until("four nodes need their leader", || servers.iter().all(|server| advises(server, 200, None)).then_some(()));
+
+    // A rolling restart towards more voters goes on, although the leader has the old value.
+    let raised = site.try_serve(place, &list, &["--voters-max", "5"]).unwrap();
+    await_ready(&raised);
+    succeed(&["cluster", "shards", "--check", "--wait", "--timeout", "60s", "--url", &raised.url]);
 }
 
 #[test]
