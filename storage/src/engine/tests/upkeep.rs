@@ -138,11 +138,12 @@ fn a_quiet_store_gives_space_back_once_history_has_ended() {
     for is_reopened in [false, true] {
         let dir = scratch();
         let (mut store, bytes) = (open_at(dir.path(), 0), || allocated_bytes(dir.path()));
-        write(&store, Space::Document, 0..100, Some(&noise(4_096)));
+        // One row to a block: they are equal, and would compress each other.
+        write(&store, Space::Document, 0..25, Some(&noise(16_384)));
         assert_eq!(tick(&store, 20), Some(Shrunk::ByItself));
         let full = bytes();
         assert!((400_000..500_000).contains(&full), "the journal is emptied: {full}");
-        write(&store, Space::Document, 0..100, None);
+        write(&store, Space::Document, 0..25, None);
         if is_reopened {
             store.close().unwrap();
             drop(store);
@@ -150,7 +151,7 @@ fn a_quiet_store_gives_space_back_once_history_has_ended() {
         }
         tick(&store, 20);
         let earlier = store.snapshot().scan(Space::Document, &all_rows(1_000), Version(1)).unwrap().count();
-        assert!(earlier == 100 && bytes() < full + full / 4, "only history is left: {} of {full}", bytes());
+        assert!(earlier == 25 && bytes() < full + full / 4, "only history is left: {} of {full}", bytes());
         end_history(&store);
         assert_eq!(tick(&store, 20), Some(Shrunk::ByItself));
         assert!(bytes() < full / 10, "{} of {full}", bytes());
