@@ -42,7 +42,8 @@ impl Transaction {
             && usage.disk_bytes - usage.journal_bytes <= STORED_FACTOR * bytes_max
     }
 
-    /// The segment that covers the id `from`, with a column for each of `fields`. Requires [`Transaction::segment_rows`].
+    /// The segment that covers the id `from`, with a column for each of `fields`. Requires [`Transaction::segment_rows`],
+    /// and a collection without sealed documents.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -92,6 +93,11 @@ impl Transaction {
             SegmentLookup::Missing(range, fields) => {
                 let built = self.build_segment(of, range, &fields).await?;
                 ahead.advance(&self.snapshot, of, &built, range);
+                // Simulated cores share one thread, on which the scan would end before any worker begins.
+                #[cfg(madsim)]
+                if built.range().end.is_some() {
+                    tokio::task::yield_now().await;
+                }
                 built
             }
         });
