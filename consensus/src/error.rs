@@ -2,6 +2,7 @@
 
 use crate::disk_health::DiskSpace;
 use std::time::Duration;
+use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{Space, Version};
 
@@ -32,6 +33,9 @@ pub enum Error {
         /// How little that is.
         space: DiskSpace,
     },
+    /// The data is encrypted under a master key that this node lacks. Nothing was written.
+    #[error("this node lacks the master key {0}")]
+    KeyMissing(Fingerprint),
     /// The node reopened to install a snapshot, or the replicas no longer have its snapshot's key-value pairs. Nothing was written: retry the transaction.
     #[error("the node was reopened meanwhile")]
     Reopened,

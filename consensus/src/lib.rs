@@ -3,13 +3,14 @@
 //! A commit is one log entry. It is acknowledged once a majority has it on disk and this node has applied it. Each
 //! folder uses only those after it: `node`, `rebalance`, `membership`, `transaction`, `running_node`, `rpc`,
 //! `recovery`, `raft_loop`, `shard_rpc`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `shards`, `raft`,
-//! `transport`, `disk_health`.
+//! `transport`, `disk_health`, `keyring`.
 
 mod address_book;
 mod conflict_check;
 mod disk_health;
 mod error;
 mod events;
+mod keyring;
 mod log_holds;
 mod membership;
 mod node;
@@ -36,13 +37,14 @@ pub use error::{Error, Result};
 pub use events::RaftEvent;
 #[cfg(madsim)]
 pub use events::set_listener;
+pub use keyring::{KEYRING_PREFIX, Keyring, StoredKeyring};
 pub use log_holds::LogHolder;
 pub use membership::{
     Connection, LoggedCommit, Member, MemberState, NODES_MAX, REMOVED, RecoveryReport, Restored, Token, found_or_join,
     initialise, is_replicated, join, recover, restore, restore_and_replay, token,
 };
 pub use membership::{LostMajority, SurvivorReport, confirm_membership, recover_with};
-pub use node::{ClusterExport, LogGap, LogPage, Moves, Node, NodeCompaction};
+pub use node::{ClusterExport, LogGap, LogPage, MemberKeys, Moves, Node, NodeCompaction, Remnant};
 pub use options::{
     CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions, VOTERS_MAX,
 };

@@ -4,8 +4,10 @@
 //! transaction. The catalog, the SDL and the API are in `vivarium-catalog`, and are re-exported here.
 
 pub mod auth;
+mod blind_keys;
 mod cache;
 pub mod database;
+mod erasure;
 pub mod execute;
 mod feature_level;
 pub mod kv;

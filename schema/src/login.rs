@@ -1,9 +1,9 @@
 //! Logins: their normal form, and the stored spellings of one login.
 //!
 //! Invariant: a write stores a login in its normal form, or leaves it as it is. Other spellings are older than this
-//! rule, or than the collection's `@account`.
+//! rule, or than the collection's `@account`. An encrypted login has no other spellings.
 
-use crate::Catalog;
+use crate::catalog::{Catalog, IndexElement};
 use std::collections::BTreeSet;
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::engine::Scan;
@@ -20,26 +20,27 @@ pub fn normalize_login(login: &str) -> String {
 
 /// The unique index over one text field of the users.
 #[derive(Clone, Copy)]
-pub(crate) struct UserIndex {
+pub(crate) struct UserIndex<'c> {
     database: DatabaseId,
     pub(crate) id: IndexId,
+    element: &'c IndexElement,
 }
 
-impl UserIndex {
-    pub(crate) fn of(catalog: &Catalog, database: DatabaseId, field: FieldId) -> Option<UserIndex> {
+impl UserIndex<'_> {
+    pub(crate) fn of(catalog: &Catalog, database: DatabaseId, field: FieldId) -> Option<UserIndex<'_>> {
         let mut unique = catalog.users()?.indexes.iter().filter(|index| index.unique && index.ready);
         let index = unique.find(|index| matches!(&index.elements[..], [element] if element.path == [field]))?;
-        Some(UserIndex { database, id: index.id })
+        Some(UserIndex { database, id: index.id, element: &index.elements[0] })
     }
 
-    pub(crate) fn of_logins(catalog: &Catalog, database: DatabaseId) -> Option<UserIndex> {
+    pub(crate) fn of_logins(catalog: &Catalog, database: DatabaseId) -> Option<UserIndex<'_>> {
         UserIndex::of(catalog, database, catalog.account?.login?)
     }
 
-    /// The key of a text; `None` if it is too long to have one.
+    /// The key of a text; `None` if it is too long to have one, or the index is locked.
     pub(crate) fn entry(self, text: &str) -> Option<Key> {
         let mut bytes = key::index(self.database, self.id);
-        key::encode(ValueRef::String(text), Direction::Ascending, &mut bytes);
+        self.element.encoder().ok()?.encode(ValueRef::String(text), &mut bytes);
         key::finish(bytes).ok()
     }
 
@@ -53,7 +54,7 @@ impl UserIndex {
         transaction: &mut Transaction,
         normal: &str,
     ) -> Result<Vec<DocumentId>, Error> {
-        if self.entry(normal).is_none() {
+        if self.element.blind.is_some() || self.entry(normal).is_none() {
             return Ok(Vec::new());
         }
         let letters = Vec::from_iter(normal.chars());

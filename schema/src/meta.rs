@@ -93,6 +93,11 @@ pub(crate) fn put(transaction: &mut Transaction, key: Key, value: &impl Serializ
     transaction.put(Space::Meta, key, serde_json::to_vec(value).expect("metadata has a JSON form"));
 }
 
+/// As [`put`], for a cell that may quote the values of records. Only [`get`] and [`peek`] can read it.
+pub(crate) fn put_confidential(transaction: &mut Transaction, key: Key, value: &impl Serialize) {
+    transaction.put_confidential(key, serde_json::to_vec(value).expect("metadata has a JSON form"));
+}
+
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     serde_json::from_slice(bytes).map_err(|error| {
         // The parser's message could quote a password hash.

@@ -8,8 +8,7 @@ use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
 use crate::login::normalize_login;
 use crate::{ApiError, Code, GlobalId, Input, scalar};
-use vivarium_storage::key::{self, encode_value};
-use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value};
+use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value, key};
 
 /// The key of one record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,21 +113,20 @@ impl RecordKey {
             several.as_deref_mut()
         };
         let Some(values) = values else { return Ok(RecordKey::NoMatch) };
-        let encode = |values: &[Value]| {
+        let encode = |values: &[Value]| -> Result<Option<Key>, ApiError> {
             let mut bytes = key::index(database, index.id);
-            values
-                .iter()
-                .zip(&index.elements)
-                .for_each(|(value, element)| encode_value(value, element.direction, &mut bytes));
-            key::finish(bytes).ok()
+            for (value, element) in values.iter().zip(&index.elements) {
+                element.encoder()?.encode_value(value, &mut bytes);
+            }
+            Ok(key::finish(bytes).ok())
         };
-        let Some(as_given) = encode(values) else { return Ok(RecordKey::NoMatch) };
+        let Some(as_given) = encode(values)? else { return Ok(RecordKey::NoMatch) };
         let login = catalog.login_of(collection.id);
         if let Some(at) = login.and_then(|login| index.elements.iter().position(|element| element.path == [login]))
             && let Value::String(login) = &mut values[at]
         {
             *login = normalize_login(login);
-            if let Some(normal) = encode(values).filter(|normal| *normal != as_given) {
+            if let Some(normal) = encode(values)?.filter(|normal| *normal != as_given) {
                 return Ok(RecordKey::Login(Box::new([as_given, normal])));
             }
         }

@@ -37,6 +37,7 @@ impl StartError {
             database::Error::Consensus(
                 below @ (NodeError::Unavailable { .. }
                 | NodeError::ShardsUnavailable(_)
+                | NodeError::KeyMissing(_)
                 | NodeError::Reopened
                 | NodeError::DeadlineExceeded
                 | NodeError::Conflict

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 use vivarium_admin::MailWarning;
 use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
 use vivarium_http::config::Settings;
+use vivarium_http::master_keys::KeyLoader;
 use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, Providers, ServiceOptions, Tls};
 use vivarium_schema::Database;
 use vivarium_schema::database;
@@ -124,14 +125,15 @@ async fn serve(
     }
     let (opening, opened) = oneshot::channel();
     let signals = tokio::spawn(exit_on_signal(signals, opened));
-    let node = listener.refuse_during(open(&settings, options), &settings.http).await?;
+    let keys = KeyLoader::new(settings.key_source.clone());
+    let node = listener.refuse_during(open(&settings, options, &keys), &settings.http).await?;
     drop(opening);
     if let Some(mode) = DataFolder::exposed_mode(&settings.data) {
         let (path, mode) = (settings.data.display(), format!("{mode:o}"));
         tracing::warn!(%path, mode, "other users of this machine can read the data folder: close it with `chmod 700`");
     }
     let signals = signals.await.expect("waiting for a signal does not panic");
-    let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
+    let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data, keys);
     let metrics = listener.metrics();
     // Both go on while the node closes, on threads that no read can block.
     let (threads, stall_max) =
@@ -175,6 +177,7 @@ async fn serve_node(
     tasks.spawn(service.clone().maintain());
     tasks.spawn(supervise(state.node().clone(), settings.data.clone(), signals, stop.clone()));
     tasks.spawn(service.metrics().shards.watch(state.clone()));
+    tasks.spawn(state.keys().clone().watch(state.databases().clone()));
     tasks.spawn(vivarium_admin::audit_members(state.clone()));
     let registration = local_servers::register(address, &settings.data);
     let shutdown_requested = Box::pin(shutdown_requested(stopping.clone(), service.clone(), registration));
@@ -338,7 +341,7 @@ async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, CliErr
     })
 }
 
-async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliError> {
+async fn open(settings: &Settings, options: NodeOptions, keys: &KeyLoader) -> Result<Node, CliError> {
     if let Some((cluster, token)) = options.cluster.as_ref().zip(settings.join_token.as_ref()) {
         let joined = found_or_join(&options.dir, cluster, token, &options.runtime).await;
         joined.map_err(|error| folder_failure(&settings.data, &error))?;
@@ -361,6 +364,8 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliErro
     if settings.cluster.is_none() && node.token().is_ok_and(|token| token.is_some()) {
         tracing::warn!("other nodes cannot join: --cluster-listen is not set");
     }
+    // Without its keys the node still replicates and votes. The loader has logged the error, and tries again.
+    let _ = keys.load(&node).await;
     Ok(node)
 }
 

@@ -3,6 +3,7 @@
 //! This crate is independent of Raft, GraphQL and the catalog. All formats are specified in `docs/internals/format.md`.
 
 mod activity;
+pub mod cipher;
 mod disk;
 pub mod document;
 pub mod engine;

@@ -81,6 +81,11 @@ impl WriteSet {
         all.flat_map(|(space, writes)| writes.iter().map(move |(key, value)| (space, key, value.as_deref())))
     }
 
+    /// The values that are written in one space, by key.
+    pub fn puts(&self, space: Space) -> impl Iterator<Item = (&Key, &[u8])> {
+        self.spaces[space_index(space)].iter().filter_map(|(key, value)| Some((key, value.as_deref()?)))
+    }
+
     /// The keys of all writes, by space and key.
     pub fn into_keys(self) -> Vec<(Space, Key)> {
         let spaces = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];

@@ -3,6 +3,7 @@
 //! A node is open, reopening or stopped. Closing and reopening exclude each other.
 
 use crate::disk_health::DiskHealth;
+use crate::keyring::NodeKeys;
 use crate::membership::Token;
 use crate::options::NodeOptions;
 use crate::progress::{Progress, RETRY_WHILE_REOPENING, Termination};
@@ -67,6 +68,11 @@ impl NodeLifecycle {
     /// What the node knows of disks.
     pub fn disks(&self) -> &DiskHealth {
         &self.access.disks
+    }
+
+    /// Its master keys.
+    pub fn keys(&self) -> &NodeKeys {
+        &self.access.keys
     }
 
     /// The current running node.

@@ -4,6 +4,7 @@ mod announcer;
 mod backup_log;
 mod compaction;
 mod disks;
+mod encryption;
 mod export;
 mod lifecycle;
 mod rpc_server;
@@ -13,7 +14,8 @@ mod shards;
 mod tests;
 
 pub use backup_log::{LogGap, LogPage};
-pub use compaction::NodeCompaction;
+pub use compaction::{NodeCompaction, Remnant};
+pub use encryption::MemberKeys;
 pub use export::ClusterExport;
 pub use shards::Moves;
 
@@ -126,6 +128,7 @@ impl Node {
             )),
             client: Some(snapshot_client(transport.clone())),
             disks: Arc::default(),
+            keys: Arc::default(),
         };
         let opened = Node::open_and_attach(folder.clone(), identity, options.clone(), access, |lifecycle, tasks| {
             server.attach(lifecycle);

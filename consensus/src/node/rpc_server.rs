@@ -15,6 +15,7 @@ use crate::state_machine::FeatureLevel;
 use crate::state_transfer::{RateLimiter, SnapshotSender};
 use crate::transport::{InboundHandler, Lane, ResponseFuture};
 use crate::{Error, Result};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_storage::engine::ShardSet;
@@ -209,6 +210,10 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             unreachable!("handled by the caller")
         }
         Request::VotersMax => Ok(Response::VotersMax(node.address_book.voters_max())),
+        Request::MasterKeys => {
+            node.keys.is_inquired.store(true, Ordering::Relaxed);
+            Ok(Response::MasterKeys(node.keys.masters().fingerprints()))
+        }
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use vivarium_storage::engine::Shrunk;
 use vivarium_storage::runtime::{DiskWriter, Instant, buggify, disk_latency, mutant, now, sleep, timeout};
+use vivarium_storage::wal::GROUP;
 use vivarium_storage::{Store, Wal};
 
 /// Bytes of entries per store batch, which is one write to the store's journal.
@@ -143,6 +144,7 @@ impl Applier {
     /// Drives the store's compactions. After one, the log is purged too if it dwarfs the store, or if it was requested.
     /// Otherwise it stays as long as usual, since a complete log can rebuild a damaged store.
     fn tick(&mut self) -> Result<()> {
+        self.purge_retired()?;
         let Some(shrunk) = self.config.store.tick()? else { return Ok(()) };
         let kept_bytes = u64::from(self.config.segments_kept.max(1)) * self.config.segment_bytes;
         let bytes_max = match shrunk {
@@ -150,6 +152,17 @@ impl Applier {
             Shrunk::OnRequest => kept_bytes,
         };
         if self.config.wal.disk_bytes() > bytes_max { self.checkpoint() } else { Ok(()) }
+    }
+
+    /// Asks again and again for the purge of retired segments, which backups and lagging shards hold up.
+    fn purge_retired(&mut self) -> Result<()> {
+        let Some(retired) = self.config.wal.retired_index(GROUP) else { return Ok(()) };
+        let (index, version) = self.config.progress.checkpoint_with_version();
+        if index < retired || version < self.config.shards.parts.retired_expiry() {
+            return self.checkpoint();
+        }
+        self.request_purge();
+        Ok(())
     }
 
     /// Applies a batch once this node has the parts of its decisions, for the shards that it has at that moment.
@@ -222,12 +235,17 @@ impl Applier {
         };
         self.bytes_since_checkpoint = 0;
         self.config.progress.checkpointed(durable);
+        self.request_purge();
+        Ok(())
+    }
+
+    fn request_purge(&self) {
+        let (index, version) = self.config.progress.checkpoint_with_version();
         // Without a floor, parts are left over from a larger cluster.
         if !self.config.address_book.has_floor() {
-            self.config.shards.parts.purge(durable.version);
+            self.config.shards.parts.purge(version);
         }
-        self.config.driver_handle.notify(DriverMessage::Purge(durable.index));
-        Ok(())
+        self.config.driver_handle.notify(DriverMessage::Purge(index));
     }
 }
 

@@ -7,6 +7,7 @@ use crate::raft_loop::DriverMessage;
 use crate::running_node::RunningNode;
 use vivarium_storage::engine::ShardSet;
 use vivarium_storage::runtime::sometimes;
+use vivarium_storage::wal::PARTS;
 
 /// The size of the log from which writes are refused while the floor does not move.
 const LOG_BYTES_MAX: u64 = 8 << 30;
@@ -20,7 +21,8 @@ const HELD_LOG_BYTES_MAX: u64 = 1 << 30;
 pub(crate) async fn advance_floor(node: &RunningNode) -> Result<NextRound> {
     node.shards.pins.expire();
     let (checkpoint, version) = node.progress.checkpoint_with_version();
-    let Some(map) = node.address_book.shard_map().filter(|_| checkpoint > node.log_holds.floor()) else {
+    let is_due = checkpoint > node.log_holds.floor() || node.wal.retired_index(PARTS).is_some();
+    let Some(map) = node.address_book.shard_map().filter(|_| is_due) else {
         return Ok(NextRound::AfterPause);
     };
     let poll = node.shards.poll_replicas(checkpoint, None, |_| false).await?;

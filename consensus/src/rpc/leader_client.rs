@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_storage::Version;
+use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant, now};
 
 /// How long a request waits for a leader before it fails with a retry hint.
@@ -235,6 +236,14 @@ impl LeaderClient {
             Ok(Response::VotersMax(voters)) => Some(voters),
             // A release without the setting.
             Err(CallError::NotExecuted(Error::Refused(_))) => Some(crate::VOTERS_MAX),
+            Ok(_) | Err(_) => None,
+        }
+    }
+
+    /// Requests the fingerprints of a peer's master keys; `None` if it does not respond, or runs an older release.
+    pub async fn probe_master_keys(&self, peer: u64) -> Option<Vec<Fingerprint>> {
+        match self.call(peer, Request::MasterKeys.encode(PEER_CALL_TIME_MAX), now() + PEER_CALL_TIME_MAX).await {
+            Ok(Response::MasterKeys(fingerprints)) => Some(fingerprints),
             Ok(_) | Err(_) => None,
         }
     }

@@ -44,6 +44,7 @@ impl LeaderClient {
             | Request::Standing(_)
             | Request::FeatureLevel
             | Request::VotersMax
+            | Request::MasterKeys
             | Request::Clock => {
                 unreachable!("these requests are handled elsewhere")
             }

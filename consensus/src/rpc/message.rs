@@ -12,6 +12,7 @@ use crate::transport::Lane;
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::{Key, Space, Version};
 
 const FORMAT: u8 = 1;
@@ -64,6 +65,8 @@ pub(crate) enum Request {
     LogEnd,
     /// Report how many members vote while the receiver leads.
     VotersMax,
+    /// Report the fingerprints of the receiver's master keys.
+    MasterKeys,
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -102,6 +105,7 @@ pub(crate) enum Response {
     Clock(u64),
     LogEnd(LogEnd),
     VotersMax(usize),
+    MasterKeys(Vec<Fingerprint>),
 }
 
 /// The wire form of an [`Error`].
@@ -142,6 +146,7 @@ enum RequestKind {
     Standing(u64),
     LogEnd,
     VotersMax,
+    MasterKeys,
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -183,6 +188,7 @@ impl Request {
             Request::Disk(state) => (RequestKind::Disk(*state), &[]),
             Request::LogEnd => (RequestKind::LogEnd, &[]),
             Request::VotersMax => (RequestKind::VotersMax, &[]),
+            Request::MasterKeys => (RequestKind::MasterKeys, &[]),
             Request::Clock => (RequestKind::Clock, &[]),
             Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
             Request::Standing(node) => (RequestKind::Standing(*node), &[]),
@@ -226,6 +232,7 @@ impl Request {
             RequestKind::Disk(state) => Request::Disk(state),
             RequestKind::LogEnd => Request::LogEnd,
             RequestKind::VotersMax => Request::VotersMax,
+            RequestKind::MasterKeys => Request::MasterKeys,
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
@@ -298,6 +305,7 @@ impl From<Error> for RpcError {
             | Error::Peer { .. }
             | Error::ShardsUnavailable(_)
             | Error::DiskFull { .. }
+            | Error::KeyMissing(_)
             | Error::ReadsTooMuch { .. }
             | Error::NotRetained { .. }
             | Error::VersionLost { .. }) => RpcError::Broken(error.to_string()),
@@ -393,6 +401,8 @@ mod tests {
         assert_eq!(Request::LogEnd.encode(Duration::ZERO), [1, 0, 15]);
         assert_eq!(Request::VotersMax.encode(Duration::ZERO), [1, 0, 16]);
         assert_eq!(Response::VotersMax(5).encode(), [1, 9, 5]);
+        assert_eq!(Request::MasterKeys.encode(Duration::ZERO), [1, 0, 17]);
+        assert_eq!(Response::MasterKeys(Vec::new()).encode(), [1, 10, 0]);
         assert_eq!(Response::LogEnd(LogEnd { index: 5, term: 2, micros: 300 }).encode(), [1, 8, 5, 2, 0xAC, 2]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);

@@ -2,6 +2,7 @@
 
 use crate::address_book::AddressBook;
 use crate::disk_health::DiskHealth;
+use crate::keyring::NodeKeys;
 use crate::options::NodeOptions;
 use crate::raft_loop::{MessageSink, NoPeers};
 use crate::state_transfer::{SnapshotClient, SnapshotFetcher};
@@ -19,6 +20,7 @@ pub(crate) struct ClusterAccess {
     /// Requests snapshots from peers.
     pub client: Option<SnapshotClient>,
     pub disks: Arc<DiskHealth>,
+    pub keys: Arc<NodeKeys>,
 }
 
 impl ClusterAccess {
@@ -29,6 +31,7 @@ impl ClusterAccess {
             address_book: Arc::new(AddressBook::standalone()),
             client: None,
             disks: Arc::default(),
+            keys: Arc::default(),
         }
     }
 

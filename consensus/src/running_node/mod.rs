@@ -10,6 +10,7 @@ pub use status::NodeStatus;
 
 use crate::address_book::AddressBook;
 use crate::conflict_check::RetryQueues;
+use crate::keyring::NodeKeys;
 use crate::log_holds::LogHolds;
 use crate::options::{NodeOptions, TwoPhaseOptions, transaction_bytes_max};
 use crate::progress::Progress;
@@ -30,7 +31,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
-use vivarium_storage::runtime::{self, Instant, Task};
+use vivarium_storage::runtime::{self, Instant, Runtime, Task};
 use vivarium_storage::{DataFolder, Identity, Store, Wal};
 
 /// How long a closing leader waits for its successor: about one election.
@@ -58,6 +59,8 @@ pub(crate) struct RunningNode {
     /// The peers' addresses.
     pub address_book: Arc<AddressBook>,
     pub identity: Identity,
+    pub keys: Arc<NodeKeys>,
+    pub runtime: Runtime,
     /// The maximum size of a transaction's writes.
     pub transaction_bytes_max: usize,
     pub two_phase: TwoPhaseOptions,
@@ -204,6 +207,8 @@ impl RunningNode {
             store_repair,
 
             identity,
+            keys: access.keys.clone(),
+            runtime: options.runtime.clone(),
             transaction_bytes_max: transaction_bytes_max(&options.wal),
             two_phase: options.cluster.as_ref().map(|cluster| cluster.two_phase).unwrap_or_default(),
             committed_before,

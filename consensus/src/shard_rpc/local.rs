@@ -13,7 +13,7 @@ use crate::state_machine::PrepareLog;
 use crate::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use vivarium_storage::engine::{ChunkOutcome, Holdings, ShardChunk, ShardSet};
+use vivarium_storage::engine::{ChunkOutcome, Holdings, ShardChunk, ShardRefusal, ShardSet};
 use vivarium_storage::runtime::{Instant, buggify, mutant, now};
 use vivarium_storage::{Store, Version};
 
@@ -141,9 +141,12 @@ impl LocalShards {
                 let _ = progress.wait_for_index(index, deadline.min(now() + REPORT_WAIT_MAX)).await;
                 Ok(ShardResponse::Report(self.report()?))
             }
-            ShardRequest::Read { shards, at, read } => self.serve_read(shards, at, &read, None, deadline).await,
+            ShardRequest::Read { shards, at, read } => self.serve_read(shards, (at, at), &read, None, deadline).await,
             ShardRequest::HintedRead { shards, at, read, hint } => {
-                self.serve_read(shards, at, &read, Some(&hint), deadline).await
+                self.serve_read(shards, (at, at), &read, Some(&hint), deadline).await
+            }
+            ShardRequest::ErasingRead { shards, at, read, hint, erased } => {
+                self.serve_read(shards, (at, erased), &read, hint.as_ref(), deadline).await
             }
             ShardRequest::Chunk(request) => {
                 progress.wait_for_index(request.index(), deadline).await?;
@@ -167,22 +170,23 @@ impl LocalShards {
         }
     }
 
+    /// The read obeys exactly the erasures up to `erased`, which is not before `at`.
     async fn serve_read(
         &self,
         shards: ShardSet,
-        at: Version,
+        (at, erased): (Version, Version),
         read: &ShardRead,
         hint: Option<&ReadHint>,
         deadline: Instant,
     ) -> Result<ShardResponse> {
         if !mutant("replica-reads-before-applying") {
             // After a short wait the reader is told `Behind`: its requests must not pile up here.
-            match self.client.progress.wait_for_version(at, deadline.min(now() + REPORT_WAIT_MAX)).await {
+            match self.client.progress.wait_for_version(erased, deadline.min(now() + REPORT_WAIT_MAX)).await {
                 Ok(()) | Err(Error::DeadlineExceeded) => {}
                 Err(error) => return Err(error),
             }
         }
-        match self.answer(shards, at, read, hint) {
+        match self.answer(shards, (at, erased), read, hint) {
             Err(vivarium_storage::Error::HistoryGone { watermark, .. }) => {
                 Ok(ShardResponse::Gone { oldest: watermark })
             }
@@ -193,11 +197,16 @@ impl LocalShards {
     fn answer(
         &self,
         shards: ShardSet,
-        at: Version,
+        (at, erased): (Version, Version),
         read: &ShardRead,
         hint: Option<&ReadHint>,
     ) -> vivarium_storage::Result<ShardResponse> {
         let snapshot = self.store.snapshot();
+        if erased > at.max(snapshot.version()) {
+            return Ok(ShardResponse::Refused(ShardRefusal::Behind));
+        }
+        let last = snapshot.last_erasure();
+        let Some(snapshot) = snapshot.with_erasures_through(erased) else { return Ok(ShardResponse::Erased { last }) };
         let answer = match read {
             ShardRead::Pin { id } => snapshot.pin_shards(shards, at)?.map(|pinned| {
                 let pin = self.pins.insert(id ^ shards.0, pinned);

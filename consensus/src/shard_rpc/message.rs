@@ -35,6 +35,8 @@ pub(crate) enum ShardRequest {
     Unpin(u64),
     /// As `Read`. From peer protocol 2.
     HintedRead { shards: ShardSet, at: Version, read: ShardRead, hint: ReadHint },
+    /// As `Read`, without the records that were erased after `at` and up to `erased`. From feature level 6.
+    ErasingRead { shards: ShardSet, at: Version, read: ShardRead, hint: Option<ReadHint>, erased: Version },
 }
 
 /// The response to a [`ShardRequest`].
@@ -51,6 +53,10 @@ pub(crate) enum ShardResponse {
     Chunk(ShardChunk),
     Part(PreparedWrites),
     Page(ExportPage),
+    /// The receiver may have dropped rows of an erasure that the reader does not know.
+    Erased {
+        last: Version,
+    },
 }
 
 impl ShardRequest {
@@ -116,6 +122,16 @@ mod tests {
             (ShardRequest::Report { index: 5 }, &[0, 5][..]),
             (documents, &[7, 6, 4, 0, 1, 1, 1, 2, 7, 8, 0, 1, 2, 6]),
             (hinted(ReadHint::Fields(vec![FieldId(3)])), &[7, 6, 4, 0, 1, 1, 1, 2, 7, 8, 1, 1, 3]),
+            (
+                ShardRequest::ErasingRead {
+                    shards,
+                    at: Version(4),
+                    read: read.clone(),
+                    hint: None,
+                    erased: Version(9),
+                },
+                &[8, 6, 4, 0, 1, 1, 1, 2, 7, 8, 0, 9],
+            ),
             (ShardRequest::Read { shards, at: Version(4), read }, &[1, 6, 4, 0, 1, 1, 1, 2, 7, 8]),
             (ShardRequest::Prepare(part), &[3, 0xAC, 2, 9, 6, 1, 3, 2, 1, 5]),
             (ShardRequest::Part { prepared, shards }, &[4, 0xAC, 2, 9, 6]),
@@ -131,7 +147,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_decoded_or_refused(kind in 0..8u8, bytes: Vec<u8>) {
+        fn any_bytes_are_decoded_or_refused(kind in 0..9u8, bytes: Vec<u8>) {
             let bytes = [&[kind][..], &bytes].concat();
             let _ = (ShardRequest::decode(&bytes), ShardResponse::decode(&bytes));
         }

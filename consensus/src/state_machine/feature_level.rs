@@ -31,8 +31,10 @@ impl FeatureLevel {
     pub const SHARDS: FeatureLevel = FeatureLevel(4);
     /// Adds schemas with `@deprecated`, type extensions, or the `length` of a text in a check or a rule.
     pub const EXTENDED_SDL: FeatureLevel = FeatureLevel(5);
+    /// Adds erasures and encrypted fields.
+    pub const PRIVACY: FeatureLevel = FeatureLevel(6);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::EXTENDED_SDL;
+    pub const CURRENT: FeatureLevel = FeatureLevel::PRIVACY;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub(crate) fn running() -> FeatureLevel {

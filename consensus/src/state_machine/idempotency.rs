@@ -4,18 +4,20 @@
 
 use crate::conflict_check::WriteSet;
 use std::path::PathBuf;
-use vivarium_storage::engine::{Bytes, Scan, Snapshot};
+use vivarium_storage::engine::{Bytes, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX, Quoted, Scan, Snapshot};
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Error, Key, KeyRange, Mutation, Result, Space, Version};
 
 /// The first byte of the keys of outcomes in [`Space::Meta`].
-const PREFIX: u8 = 2;
+const PREFIX: u8 = OUTCOME_PREFIX;
 const FORMAT: u8 = 1;
 /// Format, version, expiry.
-const HEADER_BYTES: usize = 17;
+const HEADER_BYTES: usize = OUTCOME_HEADER_BYTES;
 /// Records that each insert checks for expiry. One would not keep up with the inserts.
 const SWEEP_ROWS: usize = 4;
+/// Records that one commit of the periodic sweep examines.
+const PAGE_ROWS: usize = 1_000;
 /// The maximum length of an idempotency key.
 pub(crate) const KEY_BYTES_MAX: usize = 64;
 
@@ -34,7 +36,7 @@ pub struct IdempotencyKey(
 pub struct CommitOutcome {
     /// The commit version.
     pub version: Version,
-    /// See [`crate::CommitOptions::answer`].
+    /// See [`crate::CommitOptions::answer`]. Empty once a record that it quotes was erased.
     pub answer: Vec<u8>,
 }
 
@@ -74,7 +76,8 @@ impl IdempotencyRecord {
                 detail: format!("{} bytes in format {:?}", bytes.len(), bytes.first()),
             })?;
         let number = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("the header is complete"));
-        let outcome = CommitOutcome { version: Version(number(1)), answer: answer.to_vec() };
+        let mut outcome = CommitOutcome { version: Version(number(1)), answer: answer.to_vec() };
+        Quoted::strip(&mut outcome.answer);
         Ok(IdempotencyRecord { outcome, expiry: Version(number(9)) })
     }
 }
@@ -99,10 +102,7 @@ pub(crate) fn deduplicate(
     outcome: CommitOutcome,
 ) -> Result<Deduplication> {
     let stored_key = key_of(key);
-    let earlier = match pending.get(Space::Meta, &stored_key) {
-        Some(written) => written.map(IdempotencyRecord::decode).transpose()?,
-        None => find(snapshot, key)?,
-    };
+    let earlier = newest(snapshot, pending, key)?;
     let now = outcome.version;
     if let Some(earlier) = earlier
         && earlier.expiry > now
@@ -121,6 +121,55 @@ pub(crate) fn deduplicate(
     pending.write(Space::Meta, stored_key.clone(), Some(record.clone()));
     mutations.push(Mutation { space: Space::Meta, key: stored_key, value: Some(record.into()) });
     Ok(Deduplication::First(mutations))
+}
+
+/// The records that have expired by `now` in one page after the key `after`, and the page's last key if more may follow.
+///
+/// # Errors
+/// Storage errors.
+pub(crate) fn expired_page(snapshot: &Snapshot, after: Option<&Key>, now: Version) -> Result<(Vec<Key>, Option<Key>)> {
+    let range = KeyRange { start: after.map_or([PREFIX].into(), |key| successor(key)), end: [PREFIX + 1].into() };
+    let (scan, mut expired, mut last) = (Scan { range, reverse: false, limit: PAGE_ROWS }, Vec::new(), None);
+    for (nth, row) in snapshot.scan(Space::Meta, &scan, snapshot.version())?.enumerate() {
+        let (key, cell) = row?;
+        expired.extend((IdempotencyRecord::decode(&cell.value)?.expiry <= now).then(|| Key::from(&*key)));
+        last = (nth + 1 == PAGE_ROWS).then(|| Key::from(&*key));
+    }
+    Ok((expired, last))
+}
+
+/// Drops a sweep's deletions of records that are valid at its commit `now`: their keys may have been used again.
+///
+/// # Errors
+/// Storage errors.
+pub(crate) fn confirm_sweep(
+    snapshot: &Snapshot,
+    pending: &mut WriteSet,
+    writes: &mut Vec<Mutation>,
+    now: Version,
+) -> Result<()> {
+    let is_swept =
+        |write: &Mutation| write.space == Space::Meta && write.key.first() == Some(&PREFIX) && write.value.is_none();
+    if !writes.first().is_some_and(is_swept) {
+        return Ok(());
+    }
+    for write in std::mem::take(writes) {
+        if is_swept(&write) {
+            if newest(snapshot, pending, &IdempotencyKey(write.key[1..].to_vec()))?.is_some_and(|it| it.expiry > now) {
+                continue;
+            }
+            pending.write(Space::Meta, write.key.clone(), None);
+        }
+        writes.push(write);
+    }
+    Ok(())
+}
+
+fn newest(snapshot: &Snapshot, pending: &WriteSet, key: &IdempotencyKey) -> Result<Option<IdempotencyRecord>> {
+    match pending.get(Space::Meta, &key_of(key)) {
+        Some(written) => written.map(IdempotencyRecord::decode).transpose(),
+        None => find(snapshot, key),
+    }
 }
 
 /// Deletes all records; used only by a planted bug.

@@ -209,6 +209,7 @@ fn commit_mutations(
 ) -> Result<(Vec<Mutation>, CommitOutcome)> {
     let Commit { version, mut mutations, idempotency, .. } = commit;
     let Some((key, answer)) = idempotency else {
+        idempotency::confirm_sweep(snapshot, records, &mut mutations, version)?;
         return Ok((mutations, CommitOutcome { version, answer: Vec::new() }));
     };
     let outcome = CommitOutcome { version, answer };

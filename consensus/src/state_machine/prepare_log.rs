@@ -129,6 +129,13 @@ impl PrepareLog {
         }
     }
 
+    /// The version by which all parts in the log's retired segments have expired.
+    pub fn retired_expiry(&self) -> Version {
+        let (last, index) = (self.wal.retired_index(PARTS).unwrap_or(0), self.index());
+        let retired = index.records.iter().take(last.saturating_sub(index.purged) as usize);
+        retired.map(|prepared| prepared.expires).max().unwrap_or_default()
+    }
+
     fn append(&self, record: Record, done: impl FnOnce(vivarium_storage::Result<()>) + Send + 'static) {
         let on_failure = self.on_failure.clone();
         let done = move |written: vivarium_storage::Result<()>| done(written.inspect_err(&*on_failure));

@@ -57,6 +57,20 @@ fn entries(case: &[(Option<u8>, u8)]) -> Vec<Entry> {
     log
 }
 
+#[test]
+fn a_sweep_spares_a_key_that_was_used_again() {
+    for batch in [1, 4] {
+        let (mut fixture, mut log) = (fixture(), entries(&[(Some(1), 0), (Some(2), 2), (Some(1), 23)]));
+        let writes = [&[2, 1], &[2, 2]].map(|key| Write { space: Space::Meta, key, value: None });
+        let sweep = EncodedCommit::commit(Version(0), &writes, None).finish(Version(27 * HOUR_MICROS));
+        log.push(Entry::without_waiter(4, 1, Payload::Command(sweep.into())));
+        while !log.is_empty() {
+            fixture.apply(log.drain(..batch).collect()).unwrap();
+        }
+        assert_eq!(Vec::from_iter(fixture.rows().into_iter().map(|(key, ..)| key).filter(|key| key[0] == 2)), [[2, 1]]);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -9,6 +9,7 @@ use crate::{Error, Result};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use vivarium_storage::Space;
+use vivarium_storage::engine::Quoted;
 use vivarium_storage::key::KEY_BYTES_MAX;
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sleep, sometimes, spawn};
 
@@ -20,7 +21,8 @@ const CONFLICT_PAUSE: Duration = Duration::from_millis(1);
 pub struct CommitOptions {
     /// Makes a second commit under the same key return the first one's outcome.
     pub idempotency: Option<IdempotencyKey>,
-    /// Opaque bytes that are stored with the key for [`crate::IDEMPOTENCY_MINUTES`].
+    /// Opaque bytes that are stored with the key for [`crate::IDEMPOTENCY_MINUTES`]. They may end with
+    /// [`Quoted::append`], which outcomes omit.
     pub answer: Vec<u8>,
 }
 
@@ -34,8 +36,8 @@ impl Transaction {
     /// # Errors
     /// `Conflict` and `Reopened` (nothing written: retry), `Unavailable` and `DeadlineExceeded` (nothing written),
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
-    /// [`crate::Node::outcome`]), `TooLarge`, `DiskFull`, `Stopped` (nothing written), `Storage` for a key that is too
-    /// long.
+    /// [`crate::Node::outcome`]), `TooLarge`, `DiskFull`, `KeyMissing`, `Stopped` (nothing written), `Storage` for a
+    /// key that is too long.
     pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<CommitOutcome>> {
         Box::pin(async move {
             let outcome = self.commit_as(None, options, deadline).await;
@@ -81,6 +83,7 @@ impl Transaction {
             sometimes("a retry finds its first outcome");
             return Ok(earlier);
         }
+        self.seal_writes()?;
         let bytes = self.writes.bytes() + answer.len();
         let limit = self.node.transaction_bytes_max;
         if bytes > limit {
@@ -110,10 +113,11 @@ impl Transaction {
             read_set.forget(&written);
         }
         let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
-        let outcome = match two_phase {
+        let mut outcome = match two_phase {
             Some(two_phase) => two_phase.commit(&node, commit, deadline).await?,
             None => node.leader.commit(commit, deadline).await?,
         };
+        Quoted::strip(&mut outcome.answer);
         // Without a key the answer is not stored, so return the caller's own.
         Ok(if keyed { outcome } else { CommitOutcome { answer, ..outcome } })
     }

@@ -4,6 +4,7 @@ use super::{Transaction, tombstone};
 use crate::Result;
 use crate::conflict_check::uncommitted_cell;
 use crate::state_machine::FeatureLevel;
+use vivarium_storage::cipher::{SEALED_DOCUMENT_OVERHEAD, Sealed};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
 
@@ -11,11 +12,11 @@ impl Transaction {
     /// One cell of [`Space::Meta`], own writes included, without adding it to the read set.
     ///
     /// # Errors
-    /// `Storage`, `Reopened`.
+    /// `Storage`, `Reopened`, `KeyMissing`.
     pub fn peek(&self, key: &Key) -> Result<Option<Cell>> {
         match self.writes.get(Space::Meta, key) {
             Some(written) => Ok(written.map(uncommitted_cell)),
-            None => self.peek_stored(key),
+            None => self.peek_stored(key)?.map(|cell| self.open_confidential(key, cell)).transpose(),
         }
     }
 
@@ -27,7 +28,10 @@ impl Transaction {
     pub async fn peek_in(&self, space: Space, key: &Key) -> Result<Option<Cell>> {
         match self.writes.get(space, key) {
             Some(written) => Ok(written.map(uncommitted_cell)),
-            None => Ok(self.peek_many(space, std::slice::from_ref(key)).await?.pop().flatten()),
+            None => {
+                let keys = std::slice::from_ref(key);
+                Ok(self.open_cells(space, keys, self.peek_many(space, keys).await?)?.pop().flatten())
+            }
         }
     }
 
@@ -60,7 +64,7 @@ impl Transaction {
                 keys.retain(|key| !(space == Space::Index && tombstone::is_tombstone(key)));
                 for (key, stored) in keys.iter().zip(self.peek_many(space, &keys).await?) {
                     added += self.writes.get(space, key).flatten().map_or(0, |value| key.len() + value.len());
-                    removed += stored.map_or(0, |cell| key.len() + cell.value.len());
+                    removed += stored.map_or(0, |cell| key.len() + plain_length(space, &cell.value));
                 }
             }
             Ok((added, removed))
@@ -106,4 +110,10 @@ impl Transaction {
             None => self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error)),
         }
     }
+}
+
+/// The length that a stored value had among the buffered writes.
+fn plain_length(space: Space, stored: &[u8]) -> usize {
+    let is_sealed = space == Space::Document && Sealed::document(stored).is_some();
+    stored.len() - if is_sealed { SEALED_DOCUMENT_OVERHEAD } else { 0 }
 }

@@ -6,12 +6,14 @@ mod begin;
 mod cluster_snapshot;
 mod commit;
 mod disk_space;
+mod erasure;
 mod history;
 mod metadata;
 mod read_budget;
 mod savepoint;
 mod scan;
 mod scan_share;
+mod sealing;
 mod segments;
 mod shard_map;
 mod tombstone;
@@ -31,6 +33,7 @@ use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use cluster_snapshot::{ReadPurpose, RoutedReader};
 use read_budget::{KEYS_AT_ONCE, ReadBudget, StartedRead};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tombstone::Tombstones;
 use vivarium_storage::engine::{ShardSet, catalog_key};
@@ -62,6 +65,10 @@ pub struct Transaction {
     skipped: ShardSet,
     /// See [`Transaction::expect_documents`].
     purpose: Option<ReadPurpose<'static>>,
+    /// The keys of [`Transaction::put_confidential`].
+    confidential: BTreeSet<Key>,
+    /// False after [`Transaction::leave_sealed`].
+    opens_documents: bool,
 }
 
 /// An undo record: a written key, and this transaction's previous write to it.
@@ -89,6 +96,8 @@ impl Transaction {
             reads_earlier: false,
             skipped: ShardSet::EMPTY,
             purpose: None,
+            confidential: BTreeSet::new(),
+            opens_documents: true,
         }
     }
 
@@ -205,8 +214,8 @@ impl Transaction {
     /// A cell that this transaction wrote itself has version [`Transaction::OWN`].
     ///
     /// # Errors
-    /// `VersionGone`, `Storage`, `ShardsUnavailable`, `Reopened` (retry); `ReadsTooMuch`, `DeadlineExceeded` where its
-    /// reads have a limit.
+    /// `VersionGone`, `Storage`, `ShardsUnavailable`, `KeyMissing`, `Reopened` (retry); `ReadsTooMuch`,
+    /// `DeadlineExceeded` where its reads have a limit.
     pub async fn get_many(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         match self.start_get(space, keys)? {
             StartedRead::Done(cells) => Ok(cells),
@@ -226,7 +235,8 @@ impl Transaction {
                 Ok(cells)
             })));
         }
-        let mut cells = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
+        let cells = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
+        let mut cells = self.open_cells(space, keys, cells)?;
         self.hide_dead_links(space, keys, &mut cells);
         self.apply_writes(space, keys, &mut cells);
         self.budget.charge_for(keys.len(), cells)
@@ -267,7 +277,7 @@ impl Transaction {
     async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         let mut cells = Vec::new();
         for keys in keys.chunks(self.keys_at_once(space)) {
-            let found = self.get_piece(space, keys).await?;
+            let found = self.open_cells(space, keys, self.get_piece(space, keys).await?)?;
             // Usually there is only one chunk.
             if cells.is_empty() {
                 cells = found

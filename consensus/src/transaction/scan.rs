@@ -33,7 +33,8 @@ impl Transaction {
         if !is_one_local_piece {
             return Ok(StartedRead::Waiting(Box::pin(self.scan_in_pieces(space, scans))));
         }
-        let all = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
+        let mut all = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
+        all.iter_mut().try_for_each(|rows| self.open_rows(space, rows))?;
         self.record_scans(space, scans, &all);
         self.budget.charge_for(all.iter().map(Vec::len).sum(), all)
     }
@@ -79,7 +80,8 @@ impl Transaction {
             self.node.progress.check_reads()?;
             self.batches += 1;
             self.prepare_reads(space, Some(&scan.range.start))?;
-            let rows = self.scan_visible(space, scan).await?;
+            let mut rows = self.scan_visible(space, scan).await?;
+            self.open_rows(space, &mut rows)?;
             if self.recording {
                 rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
             }
@@ -168,16 +170,19 @@ impl Transaction {
     /// Runs scans that each fit into one piece.
     async fn scan_chunks(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
         if self.writes.is_untouched(space) && !scans.iter().any(|scan| self.may_hide(space, scan)) {
-            let found = match self.routed(space) {
+            let mut found = match self.routed(space) {
                 Some(reader) => reader.scan_many(space, scans).await.map_err(|error| self.routed_error(error))?,
                 None => self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?,
             };
+            found.iter_mut().try_for_each(|rows| self.open_rows(space, rows))?;
             self.budget.charge(found.iter().map(Vec::len).sum()).await?;
             return Ok(found);
         }
         let mut found = Vec::with_capacity(scans.len());
         for scan in scans {
-            found.push(self.scan_visible(space, scan).await?);
+            let mut rows = self.scan_visible(space, scan).await?;
+            self.open_rows(space, &mut rows)?;
+            found.push(rows);
         }
         Ok(found)
     }

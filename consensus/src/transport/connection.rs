@@ -162,6 +162,8 @@ impl Outgoing {
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), DisconnectReason> {
         let broken = |error: std::io::Error| DisconnectReason::Broken(error.to_string());
         self.last_heard.wrote(bytes.len());
+        #[cfg(madsim)]
+        vivarium_storage::runtime::note_sent(bytes);
         self.half.write_all(bytes).await.map_err(broken)?;
         self.half.flush().await.map_err(broken)
     }

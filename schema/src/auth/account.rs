@@ -185,6 +185,15 @@ impl Account {
         Ok(())
     }
 
+    /// Writes a user's account again if it has one, so that it is sealed as its record is.
+    pub(crate) fn reseal(transaction: &mut Transaction, user: User) -> Result<(), Error> {
+        let account = Account::of(transaction, user)?;
+        if transaction.peek(&account.key())?.is_some() {
+            account.save(transaction);
+        }
+        Ok(())
+    }
+
     pub(super) async fn by_id(
         transaction: &mut Transaction,
         database: DatabaseId,
@@ -216,7 +225,7 @@ impl Account {
     }
 
     pub(crate) fn save(&self, transaction: &mut Transaction) {
-        meta::put(transaction, self.key(), &self.state);
+        meta::put_confidential(transaction, self.key(), &self.state);
     }
 
     pub(crate) fn stored_password(self) -> Option<StoredPassword> {

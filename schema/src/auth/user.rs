@@ -1,7 +1,7 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
 use crate::login::{UserIndex, normalize_login};
-use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
+use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, blind_keys};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::{Cell, DatabaseId, Document, FieldId, Key, Space, ValueRef, Version, key};
 
@@ -97,6 +97,7 @@ impl Directory<'_> {
 
     /// The user of a login in any spelling. Among users whose logins collide, only the spelling decides.
     pub(crate) async fn by_login(self, transaction: &mut Transaction, login: &str) -> Result<Option<User>, Error> {
+        self.unlock(transaction)?;
         // The second is what sign-up stored in earlier releases.
         let mut spellings = vec![login.to_owned(), login.trim().to_ascii_lowercase(), normalize_login(login)];
         spellings.dedup();
@@ -123,6 +124,7 @@ impl Directory<'_> {
     }
 
     pub(crate) async fn by_subject(self, transaction: &mut Transaction, subject: &str) -> Result<Option<User>, Error> {
+        self.unlock(transaction)?;
         let index =
             self.catalog.account.and_then(|account| UserIndex::of(self.catalog, self.database, account.subject?));
         self.by_entry(transaction, index.and_then(|index| index.entry(subject))).await
@@ -141,6 +143,11 @@ impl Directory<'_> {
     /// The key of a login in its unique index.
     pub(crate) fn login_entry(self, login: &str) -> Option<Key> {
         UserIndex::of_logins(self.catalog, self.database)?.entry(login)
+    }
+
+    /// Without this, a locked index would find nobody.
+    fn unlock(self, transaction: &Transaction) -> Result<(), Error> {
+        self.catalog.users().map_or(Ok(()), |users| blind_keys::unlock(transaction, self.database, users))
     }
 
     async fn with_capitals(self, transaction: &mut Transaction, login: &str) -> Result<Vec<GlobalId>, Error> {

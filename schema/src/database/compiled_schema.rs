@@ -3,10 +3,10 @@
 use super::authorize::Restriction;
 use super::compiled_api::CompiledApi;
 use super::past::PastSchemas;
-use crate::Catalog;
 use crate::access::{Roles, role_catalog};
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
+use crate::{Catalog, blind_keys};
 use quick_cache::UnitWeighter;
 use std::sync::Arc;
 use vivarium_storage::Version;
@@ -21,6 +21,8 @@ pub(super) struct CompiledSchema {
     /// The commit that wrote the catalog; 0 before the first.
     pub(super) version: Version,
     pub(super) catalog: Arc<Catalog>,
+    /// A blind index lacked its key, so the plans that are cached here may avoid it.
+    pub(super) is_locked: bool,
     pub(super) admin_api: Arc<CompiledApi>,
     role_apis: BoundedCache<Roles, Arc<CompiledApi>, UnitWeighter>,
     /// By the principal's name. An entry is checked against the principal and its record on every use.
@@ -33,6 +35,7 @@ impl CompiledSchema {
         let catalog = Arc::new(catalog);
         CompiledSchema {
             version,
+            is_locked: blind_keys::is_locked(&catalog),
             admin_api: Arc::new(CompiledApi::new(catalog.clone(), limits)),
             catalog,
             role_apis: bounded_cache(ROLE_APIS_MAX, UnitWeighter),

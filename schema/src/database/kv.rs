@@ -146,6 +146,7 @@ impl Call<'_> {
 
     /// The response to the first request under an idempotency key.
     fn replay(&self, write: &Write, outcome: &consensus::CommitOutcome) -> Result<Response, TransactionError> {
+        mutate::check_not_erased(outcome)?;
         let (fingerprint, mut written): (Fingerprint, Written) =
             postcard::from_bytes(&outcome.answer).map_err(|error| mutate::unreadable(&error))?;
         if fingerprint != self.fingerprint(write) {

@@ -12,6 +12,8 @@ mod compiled_schema;
 mod control;
 mod counters;
 mod databases;
+mod encryption;
+mod erasure;
 mod expiry;
 mod fingerprint;
 mod freshness;
@@ -45,7 +47,7 @@ use crate::memory::MemoryBudget;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
-use crate::{ApiError, Catalog, Session, TransactionError};
+use crate::{ApiError, Catalog, Session, TransactionError, blind_keys};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
@@ -64,6 +66,7 @@ pub use access_report::AccessReport;
 pub use cancellation::Cancellation;
 pub use counters::Counters;
 pub use databases::Databases;
+pub use encryption::EncryptionStatus;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use index_usage::IndexUse;
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
@@ -73,7 +76,8 @@ pub use request::{Explain, Request, Response, Timing};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
-    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaChangeStep, SchemaVersion, apply, resume,
+    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaChangeStep, SchemaVersion, apply,
+    first_schema_of, resume,
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
@@ -264,7 +268,8 @@ impl Database {
     async fn compiled_schema(&self, transaction: &mut Transaction) -> vivarium_consensus::Result<Arc<CompiledSchema>> {
         let current = self.inner.compiled_schema.load_full();
         let version = transaction.catalog_version(self.id());
-        if version == current.version {
+        let has_key_arrived = || blind_keys::unlock_available(transaction, self.id(), &current.catalog);
+        if version == current.version && !(current.is_locked && has_key_arrived()?) {
             return Ok(current);
         }
         if version < current.version {
@@ -276,6 +281,7 @@ impl Database {
             None => (version, Catalog::default()),
             Some(cell) => (cell.version, read_catalog(&cell.value)?),
         };
+        blind_keys::unlock_available(transaction, self.id(), &catalog)?;
         let compiled_schema = Arc::new(CompiledSchema::new(version, catalog, &self.inner.limits));
         if current.catalog.version == 0 {
             for warning in crate::sdl::stored_warnings(&compiled_schema.catalog) {

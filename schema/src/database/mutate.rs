@@ -20,6 +20,7 @@ use crate::{ApiError, Code, Input, Session, TransactionError};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{CommitOutcome, IdempotencyKey, ReadLimit, Transaction};
 use vivarium_storage::IndexId;
+use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// Maximum characters in an idempotency key.
@@ -39,7 +40,7 @@ pub(super) async fn remembered(
     let (caller, _) = database.authorize_newest(session, deadline).await?;
     let Ok(key) = scoped(database, &caller, text) else { return Ok(None) };
     let Some(earlier) = database.node().outcome(&key, deadline).await? else { return Ok(None) };
-    match replayed(request, &earlier) {
+    match replayed(request, &database.open_answer(Some(&key), earlier)?) {
         Ok(response) => {
             runtime::sometimes("a mutation that the schema forbids by now is answered as it was");
             Ok(Some(response))
@@ -53,8 +54,8 @@ pub(super) async fn remembered(
 /// A response as it is stored under an idempotency key, with placeholders for the commit's version and time.
 #[derive(Serialize, Deserialize)]
 struct StoredResponse {
-    /// Covers the request as sent: a different request under the same key is an error. If the canonical fingerprint
-    /// differs, it follows the encoded struct, where older releases ignore it.
+    /// Covers the request as sent: a different request under the same key is an error. The canonical fingerprint
+    /// follows the encoded struct, where older releases ignore it. They omit it if it is the same.
     fingerprint: Fingerprint,
     data: Vec<u8>,
     versions: Vec<u32>,
@@ -181,16 +182,17 @@ impl<'a> Mutation<'a> {
             attempt.use_key(key.clone())?;
         }
         attempt.has_diagnostics = self.ready.caller.has_diagnostics();
-        let answer = self.execute(&mut attempt.transaction).await?;
+        let (answer, quoted) = self.execute(&mut attempt.transaction).await?;
         let extensions = self.ready.extensions(self.request);
         if self.key.is_some() {
             attempt.store_answer(self.remembered(&answer, &extensions)?);
+            attempt.quoted = quoted;
         }
         self.request.cancellation.begin_commit(self.key.is_some())?;
         Ok(Some((answer, extensions)))
     }
 
-    async fn execute(&self, transaction: &mut Transaction) -> Result<ResponseData, TransactionError> {
+    async fn execute(&self, transaction: &mut Transaction) -> Result<(ResponseData, Quoted), TransactionError> {
         let (database, ready) = (self.database, self.ready);
         if let Some(analysis) = &ready.bound.analysis {
             analysis.clear();
@@ -200,6 +202,9 @@ impl<'a> Mutation<'a> {
         transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline: self.deadline });
         let mut out = new_json_writer(&ready.bound, transaction.version(), &introspection, limits);
         out.shown = Transaction::OWN;
+        if self.key.is_some() {
+            out.quoted = Quoted::NOTHING;
+        }
         let (runtime, sequences) = (database.node().runtime(), &database.inner.sequences);
         #[cfg(madsim)]
         let witnessed = self.request.witness.as_ref().map(|witness| witness.begin(database, self.key.as_ref()));
@@ -214,13 +219,14 @@ impl<'a> Mutation<'a> {
             deadline: self.deadline,
             memory_bytes_max: limits.memory_bytes_max,
             deferred: Deferred::default(),
+            actor: &ready.caller.principal.name,
         };
         let ran = attempt.run(&ready.plan.roots, &self.writes, &mut out).await;
         if out.too_large {
             return Err(too_large(limits).into());
         }
         ran.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
-        Ok(out.answer)
+        Ok((out.answer, out.quoted))
     }
 
     /// The indexes that it used to find records.
@@ -245,10 +251,8 @@ impl<'a> Mutation<'a> {
             warnings: extensions.warnings.clone(),
         };
         let mut bytes = postcard::to_stdvec(&remembered).map_err(|error| unreadable(&error))?;
-        let canonical = fingerprint::of(self.request);
-        if canonical != remembered.fingerprint {
-            bytes.extend(canonical);
-        }
+        // Always, or an older release would take the list of quoted records for it.
+        bytes.extend(fingerprint::of(self.request));
         #[cfg(madsim)]
         if let Some(witness) = &self.request.witness {
             witness.sign(&mut bytes);
@@ -264,6 +268,7 @@ impl<'a> Mutation<'a> {
 
 /// The response to the first request with a key.
 pub(super) fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
+    check_not_erased(outcome)?;
     let (remembered, rest) =
         postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
     if !fingerprint::is_of(rest.first_chunk().unwrap_or(&remembered.fingerprint), request) {
@@ -278,6 +283,17 @@ pub(super) fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Res
     let answer = ResponseData { data: remembered.data, patches, failures: Vec::new() };
     let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, ..Extensions::default() };
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
+}
+
+pub(super) fn check_not_erased(outcome: &CommitOutcome) -> Result<(), ApiError> {
+    if !outcome.answer.is_empty() {
+        return Ok(());
+    }
+    let message = "A request with this idempotency key has committed, and an erasure has removed its response. Do not \
+                   send it again.";
+    // Clients take the codes of constraints and preconditions as proof that nothing has committed.
+    let failure = ApiError::new(Code::NotFound, message).with("outcome", "COMMITTED");
+    Err(failure.with("version", outcome.version.to_string()))
 }
 
 pub(super) fn unreadable(error: &postcard::Error) -> TransactionError {

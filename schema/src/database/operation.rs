@@ -22,6 +22,7 @@ use std::time::Duration;
 use tracing::Instrument;
 use vivarium_consensus::{Error, ReadLimit, Transaction};
 use vivarium_storage::Version;
+use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
 /// The time to parse, validate and plan one byte of a document, or to read one byte of variables.
@@ -176,6 +177,7 @@ pub(super) fn new_json_writer<'a>(
         introspection,
         bytes_max: limits.answer_bytes_max,
         too_large: false,
+        quoted: Quoted::Any,
     }
 }
 

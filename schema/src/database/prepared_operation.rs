@@ -166,6 +166,7 @@ pub(super) fn binder<'a>(
         statistics,
         gather_max: limits.gather_max,
         lists_are_keys: false,
+        is_past: caller.as_of.is_some(),
         policy: caller.planner_policy(),
     };
     Binder { catalog: &caller.api.catalog, planner, limits, variables }

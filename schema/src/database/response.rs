@@ -208,6 +208,7 @@ pub(super) fn write_failure(abort: TransactionError) -> ApiError {
             Error::Conflict
                 | Error::Unavailable { .. }
                 | Error::ShardsUnavailable(_)
+                | Error::KeyMissing(_)
                 | Error::Reopened
                 | Error::DeadlineExceeded
                 | Error::ReadsTooMuch { .. }
@@ -240,6 +241,7 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
             format!("Too few replicas of {shards} can be reached now. Try again later."),
         )
         .with("retryAfterMs", REOPENING_MS),
+        Error::KeyMissing(master) => ApiError::key_missing(master),
         Error::Reopened => ApiError::new(Code::Unavailable, "This node is catching up. Try again later.")
             .with("retryAfterMs", REOPENING_MS),
         Error::DiskFull { node, space: vivarium_consensus::DiskSpace::Exhausted } => ApiError::new(

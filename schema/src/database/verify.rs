@@ -9,7 +9,7 @@ use crate::field_path::collect;
 use crate::write::conformance::fits;
 use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
-use crate::{GlobalId, kv};
+use crate::{GlobalId, blind_keys, kv};
 use serde::Serialize;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
@@ -30,6 +30,8 @@ pub struct VerifyReport {
     pub entries: u64,
     /// One message per problem, at most 100.
     pub problems: Vec<String>,
+    /// One message for each collection that was not verified, because its master key is missing.
+    pub skipped: Vec<String>,
 }
 
 /// An index, for the control plane.
@@ -126,11 +128,15 @@ pub fn verify(node: &Node, database: DatabaseId) -> BoxFuture<'_, Result<VerifyR
         let catalog = catalog(&mut transaction, database).await?;
         let mut check = Verification { catalog: &catalog, database, transaction, report: VerifyReport::default() };
         for collection in &catalog.collections {
-            check.documents(collection).await?;
-            for index in collection.indexes.iter().filter(|index| index.ready) {
-                check.entries(collection, index).await?;
+            match check.records(collection).await {
+                Err(Error::Consensus(NodeError::KeyMissing(master))) => check.report.skipped.push(format!(
+                    "The records and indexes of {} were not compared: that needs the master key {master}.",
+                    collection.name
+                )),
+                checked => checked?,
             }
         }
+        check.transaction.leave_sealed();
         for side in link_sides(&catalog) {
             check.links(&side).await?;
         }
@@ -171,6 +177,15 @@ impl<'c> Verification<'c> {
         if self.report.problems.len() < PROBLEMS_MAX {
             self.report.problems.push(sentence);
         }
+    }
+
+    async fn records(&mut self, collection: &'c Collection) -> Result<(), Error> {
+        blind_keys::unlock(&self.transaction, self.database, collection)?;
+        self.documents(collection).await?;
+        for index in collection.indexes.iter().filter(|index| index.ready) {
+            self.entries(collection, index).await?;
+        }
+        Ok(())
     }
 
     /// Reads the next rows of a range, and advances the range. Corrupt bytes are reported and end the range.

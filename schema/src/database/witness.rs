@@ -82,6 +82,7 @@ impl Database {
         let Some(seen) = request.witness.as_ref().map(|witness| witness.seen()) else { return Ok(None) };
         let Some(key) = &seen.key else { return Ok(None) };
         let Some(outcome) = self.node().local_outcome(key)? else { return Ok(None) };
+        let outcome = self.open_answer(Some(key), outcome)?;
         match seen.executions.iter().find(|draws| outcome.answer.ends_with(&draws.seed.to_be_bytes())) {
             Some(draws) => {
                 Ok(Some(WitnessedCommit { response: mutate::replayed(request, &outcome)?, draws: draws.clone() }))

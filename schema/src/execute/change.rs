@@ -10,7 +10,7 @@ use crate::filter::Filter;
 use crate::plan::change::{ChangeField, ChangePlan};
 use crate::plan::tree::{RecordPlan, Root, Selected};
 use crate::query::Reader;
-use crate::view::Record;
+use crate::view::{ErasedRecords, Record};
 use crate::{PathItem, TransactionError};
 use vivarium_consensus::{ChangeKind as WriteKind, CommitChanges};
 use vivarium_storage::runtime::{self, mutant};
@@ -132,7 +132,10 @@ impl Resolver<'_> {
         for ((&(id, write), mut old), new) in writes.iter().zip(old).zip(new) {
             let is_due =
                 |record: &Record| collection.expiry(record.document()).is_some_and(|at| at <= runtime::micros(version));
+            let is_erased = self.reader.view.is_erased_since(plan.collection, id, version);
             let kind = match (&old, &new) {
+                _ if is_erased && self.leaves_erased(write, [&old, &new]) => ChangeKind::Deleted,
+                _ if is_erased => continue,
                 (None, Some((_, true))) => ChangeKind::Created,
                 (Some((_, false)), Some((_, true))) => ChangeKind::Entered,
                 // Without a write, the two differ only if the rule of a field has begun or ceased to mask it.
@@ -149,6 +152,10 @@ impl Resolver<'_> {
             if matches!(purpose, Purpose::Stream { kinds, .. } if !kinds.contains(&kind)) {
                 continue;
             }
+            if is_erased {
+                changes.push(Change { kind, id, before: None, after: None });
+                continue;
+            }
             // A record that a rule now hides is reported without its content.
             old.take_if(|_| new.is_none() && write != Some(WriteKind::Deleted));
             changes.push(Change { kind, id, before: before.push(old), after: after.push(new) });
@@ -157,6 +164,14 @@ impl Resolver<'_> {
         self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose).await?;
         self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose).await?;
         Ok(CommitLevel { version, changes, before, after })
+    }
+
+    /// Whether a commit takes a record that has since been erased out of the stream. Nothing else of it is reported.
+    fn leaves_erased(&self, write: Option<WriteKind>, states: [&Seen; 2]) -> bool {
+        match self.reader.view.includes_erased() {
+            true => states.map(|state| matches!(state, Some((_, true)))) == [true, false],
+            false => write == Some(WriteKind::Deleted),
+        }
     }
 
     /// The record of each given id, at a version.
@@ -204,6 +219,7 @@ impl Resolver<'_> {
         }
         let Reader { view, analysis, deadline, memory } = &mut self.reader;
         memory.keep(&state.records, &[])?;
+        let mut view = view.reborrow().with_erased(ErasedRecords::Omitted);
         let mut then = view.fork(version)?;
         let view = match purpose {
             Purpose::Stream { .. } => view.through(&mut then),

@@ -12,6 +12,7 @@ use crate::query::{Cursor, Order, Page};
 use crate::view::Record;
 use crate::{ApiError, Code, GlobalId, PathItem, filter, scalar};
 use vivarium_storage::document::FieldTable;
+use vivarium_storage::engine::Quoted;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef, Version};
 
@@ -52,6 +53,8 @@ pub(crate) struct JsonWriter<'a> {
     pub(crate) introspection: &'a [(String, Vec<u8>)],
     pub(crate) bytes_max: usize,
     pub(crate) too_large: bool,
+    /// What it has shown so far. Only for a response that will be stored does it begin as nothing.
+    pub(crate) quoted: Quoted,
 }
 
 /// Where a field's value comes from.
@@ -155,6 +158,7 @@ impl JsonWriter<'_> {
     /// Writes a record as an object. `at` is its index in its level.
     pub(super) fn record(&mut self, plan: &RecordPlan, record: &Record, children: &[Child], at: usize) -> Written {
         self.check_size()?;
+        self.quoted.add(record.id);
         let source = Source::Record { record, at, collection: plan.collection };
         let scope = Scope { source, fields: record.document().table(), plans: &plan.children, children };
         self.object(&plan.fields, |out, _, field| out.field(field, &scope))
@@ -357,6 +361,8 @@ impl JsonWriter<'_> {
     }
 
     pub(super) fn cursor(&mut self, order: &Order, position: &[u8]) -> Written {
+        // A position has the values that it is sorted by, also those of related records.
+        self.quoted = Quoted::Any;
         let version = if self.bound.keeps_version { self.version } else { Version(0) };
         self.answer.data.push(b'"');
         Cursor::write(order, version, self.bound.signature, position, &mut self.answer.data);

@@ -9,6 +9,7 @@ use crate::query::AggregateRow;
 use crate::query::read::accumulator::Total;
 use crate::{ApiError, Code, scalar};
 use vivarium_storage::Value;
+use vivarium_storage::engine::Quoted;
 
 impl JsonWriter<'_> {
     /// Writes the one row of the parent at `parent`.
@@ -19,6 +20,7 @@ impl JsonWriter<'_> {
         level: &AggregateLevel,
         parent: usize,
     ) -> Written {
+        self.quoted = Quoted::Any;
         let row = level.aggregated[level.of[parent]].first().expect("an aggregate is one row");
         self.aggregated(plan, fields, row)
     }
@@ -31,6 +33,7 @@ impl JsonWriter<'_> {
         level: &AggregateLevel,
         parent: usize,
     ) -> Written {
+        self.quoted = Quoted::Any;
         let rows = level.aggregated[level.of[parent]].iter();
         self.list(rows, |out, row| {
             if out.answer.data.len() > out.bytes_max {

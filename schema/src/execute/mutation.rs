@@ -29,6 +29,8 @@ pub(crate) struct MutationAttempt<'a> {
     pub(crate) deadline: Instant,
     pub(crate) memory_bytes_max: usize,
     pub(crate) deferred: Deferred,
+    /// The caller's name in the audit log.
+    pub(crate) actor: &'a str,
 }
 
 impl MutationAttempt<'_> {
@@ -117,13 +119,14 @@ impl MutationAttempt<'_> {
             Action::CreateMany => {
                 let conflict = bound.conflict.as_ref();
                 let created = self.writer().create_unless(collection, &bound.data, conflict, &path("data")).await?;
-                AffectedRecords { ids: created.ids, affected: created.affected, created: true }
+                AffectedRecords { ids: created.ids, affected: created.affected, created: true, along: Vec::new() }
             }
             Action::Restore => {
                 let (ids, version) = bound.restore.as_ref().expect("a restore has its arguments");
                 let restored = self.writer().restore(collection, ids, *version).await?;
-                AffectedRecords { ids: restored.ids, affected: restored.affected, created: false }
+                AffectedRecords { ids: restored.ids, affected: restored.affected, created: false, along: Vec::new() }
             }
+            Action::Erase => self.erase(collection, &bound.erased).await?,
             Action::Upsert => match self.find_target(collection, bound).await? {
                 Some(record) => {
                     let touched = AffectedRecords::existing(vec![record.id]);
@@ -161,6 +164,18 @@ impl MutationAttempt<'_> {
         };
         let levels = self.levels(plan, &touched.ids).await?;
         self.write_payload(plan, &touched, levels, out).await
+    }
+
+    async fn erase(
+        &mut self,
+        collection: &Collection,
+        ids: &[DocumentId],
+    ) -> Result<AffectedRecords, TransactionError> {
+        let actor = self.actor;
+        let mut along = self.writer().erase(collection.id, ids, actor).await?;
+        let affected = along.len();
+        let ids = along.extract_if(.., |id| id.collection == collection.id).map(|id| id.document).collect();
+        Ok(AffectedRecords { ids, affected, created: false, along })
     }
 
     /// The record that a write's key identifies, if there is one.
@@ -286,7 +301,7 @@ impl MutationAttempt<'_> {
     async fn write_payload(
         &mut self,
         plan: &WritePlan,
-        AffectedRecords { ids, affected, created }: &AffectedRecords,
+        AffectedRecords { ids, affected, created, along }: &AffectedRecords,
         mut levels: Vec<PayloadLevel>,
         out: &mut JsonWriter<'_>,
     ) -> Result<Result<(), Null>, TransactionError> {
@@ -317,7 +332,10 @@ impl MutationAttempt<'_> {
             (PayloadField::Created, _) => out.boolean(*created),
             (PayloadField::AffectedCount, _) => out.raw(affected.to_string().as_bytes()),
             (PayloadField::DeletedId, _) => out.id(plan.collection, ids.first().copied().ok_or(Null)?),
-            (PayloadField::DeletedIds, _) => out.list(ids.iter(), |out, id| out.id(plan.collection, *id)),
+            (PayloadField::DeletedIds, _) => {
+                let own = ids.iter().map(|id| GlobalId { collection: plan.collection, document: *id });
+                out.list(own.chain(along.iter().copied()), |out, id| out.id(id.collection, id.document))
+            }
             (PayloadField::Commit(fields), _) => out.commit(fields, UNCOMMITTED),
             (PayloadField::Query(roots), PayloadLevel::Query(levels)) => out.query(roots, levels),
             _ => unreachable!("each field was read as it was planned"),
@@ -351,15 +369,17 @@ struct AffectedRecords {
     affected: usize,
     /// They were newly created.
     created: bool,
+    /// The records of other collections that an erasure took along.
+    along: Vec<GlobalId>,
 }
 
 impl AffectedRecords {
     fn created(id: DocumentId) -> AffectedRecords {
-        AffectedRecords { ids: vec![id], affected: 1, created: true }
+        AffectedRecords { ids: vec![id], affected: 1, created: true, along: Vec::new() }
     }
 
     fn existing(ids: Vec<DocumentId>) -> AffectedRecords {
-        AffectedRecords { affected: ids.len(), ids, created: false }
+        AffectedRecords { affected: ids.len(), ids, created: false, along: Vec::new() }
     }
 }
 

@@ -24,7 +24,7 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, IndexId, Version};
 
 /// Maximum ids in one `nodes(ids:)`. The page limit applies if it is lower.
-const IDS_MAX: usize = 1_000;
+pub(crate) const IDS_MAX: usize = 1_000;
 
 /// The maximum offset in a list of an abstract type: every member reads that many records.
 const ABSTRACT_TYPE_OFFSET_MAX: usize = 10_000;
@@ -60,9 +60,11 @@ impl Binder<'_> {
             signature: None,
             keeps_version: matches!(level.as_deref(), Some(Input::Enum(level)) if matches!(level.as_str(), "SNAPSHOT" | "STALE")),
         };
-        let mut failures = Vec::new();
+        // A cursor may lead to an earlier version.
+        let is_past = self.planner.is_past || bound.keeps_version;
+        let (own, mut failures) = (Binder { planner: Planner { is_past, ..self.planner }, ..*self }, Vec::new());
         for (at, slot) in plan.slots.iter().enumerate() {
-            let binder = if plan.past_slots.iter().any(|slots| slots.contains(&at)) { &self.for_past() } else { self };
+            let binder = if plan.past_slots.iter().any(|slots| slots.contains(&at)) { &self.for_past() } else { &own };
             let filled = binder.slot(plan, slot, &bound.slots, &mut bound.warnings);
             bound.slots.push(filled.unwrap_or_else(|failure| {
                 failures.push(failure);
@@ -82,7 +84,8 @@ impl Binder<'_> {
     }
 
     fn for_past(&self) -> Self {
-        Binder { planner: Planner { policy: self.planner.policy.map(Policy::past), ..self.planner }, ..*self }
+        let policy = self.planner.policy.map(Policy::past);
+        Binder { planner: Planner { policy, is_past: true, ..self.planner }, ..*self }
     }
 
     /// Binds the slot that follows those in `earlier`.

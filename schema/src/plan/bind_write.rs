@@ -30,6 +30,8 @@ pub(crate) struct BoundWrite<'a> {
     pub(crate) since: Option<Version>,
     /// The records of a restore, and the version to restore.
     pub(crate) restore: Option<(Vec<DocumentId>, Version)>,
+    /// The records of an erasure.
+    pub(crate) erased: Vec<DocumentId>,
 }
 
 /// Binds a root field's arguments, with all checks that need no reads.
@@ -95,7 +97,8 @@ pub(crate) fn bind<'a>(
     let version = binder.version(plan.version.as_ref(), "ifVersion")?;
     let since = binder.version(plan.since.as_ref(), "ifUnchangedSince")?;
     let restore = plan.restore.as_ref().map(|arguments| restore(binder, collection, arguments)).transpose()?;
-    Ok(BoundWrite { data, edit, conflict, by, key, condition, version, since, restore })
+    let erased = plan.erased.as_ref().map(|ids| own_ids(binder, collection, ids)).transpose()?.unwrap_or_default();
+    Ok(BoundWrite { data, edit, conflict, by, key, condition, version, since, restore, erased })
 }
 
 /// Binds `onConflict`; `None` if a conflict is an error.
@@ -159,6 +162,12 @@ fn restore(
     collection: &Collection,
     (ids, version): &(Template, Template),
 ) -> Result<(Vec<DocumentId>, Version), ApiError> {
+    let ids = own_ids(binder, collection, ids)?;
+    let version = binder.version(Some(version), "version")?;
+    Ok((ids, version.ok_or_else(|| bad_argument("version", "A restore needs a version."))?))
+}
+
+fn own_ids(binder: &Binder<'_>, collection: &Collection, ids: &Template) -> Result<Vec<DocumentId>, ApiError> {
     let own = |(at, id): (usize, Option<GlobalId>)| match id {
         Some(id) if id.collection == collection.id => Ok(id.document),
         _ => {
@@ -166,9 +175,7 @@ fn restore(
             Err(bad_input(&format!("This is not an id of {}.", collection.name), &path))
         }
     };
-    let ids = binder.ids(ids)?.into_iter().enumerate().map(own).collect::<Result<_, _>>()?;
-    let version = binder.version(Some(version), "version")?;
-    Ok((ids, version.ok_or_else(|| bad_argument("version", "A restore needs a version."))?))
+    binder.ids(ids)?.into_iter().enumerate().map(own).collect()
 }
 
 fn json(input: &Input) -> serde_json::Value {

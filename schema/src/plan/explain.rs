@@ -112,6 +112,7 @@ impl Explainer<'_> {
             Action::Delete => "delete",
             Action::DeleteMany => "delete many",
             Action::Restore => "restore",
+            Action::Erase => "erase",
         };
         let detail = format!("{key}: {action} {}", self.collection(write.collection).name);
         let mut node = PlanNode::new("Write", detail);

@@ -26,6 +26,8 @@ pub(super) fn action_named<'a>(catalog: &'a Catalog, name: &str) -> Option<(&'a 
             Action::DeleteMany
         } else if name == collection.restore_field() {
             Action::Restore
+        } else if name == collection.erase_field() {
+            Action::Erase
         } else {
             return None;
         };
@@ -54,6 +56,7 @@ impl<'d> Builder<'d> {
         };
         let conflict = argument("onConflict");
         let restore = argument("ids").zip(argument("version"));
+        let erased = argument("ids").filter(|_| action == Action::Erase);
         let bulk_targets = argument("where").map(|filter| BulkWriteSlot {
             operation: if action == Action::DeleteMany { AccessOperation::Delete } else { AccessOperation::Update },
             collection: collection.id,
@@ -77,6 +80,7 @@ impl<'d> Builder<'d> {
             version,
             since,
             restore,
+            erased,
             bulk_targets,
             payload,
         })

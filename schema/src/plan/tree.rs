@@ -325,6 +325,8 @@ pub(crate) struct WritePlan {
     pub(crate) since: Option<Template>,
     /// `ids` and `version` of a restore.
     pub(crate) restore: Option<(Template, Template)>,
+    /// `ids` of an erasure.
+    pub(crate) erased: Option<Template>,
     /// The slot of a bulk write's targets.
     pub(crate) bulk_targets: Option<usize>,
     pub(crate) payload: Vec<Selected<PayloadField>>,
@@ -352,6 +354,7 @@ pub(crate) enum Action {
     Delete,
     DeleteMany,
     Restore,
+    Erase,
 }
 
 /// A field of a payload.

@@ -49,6 +49,7 @@ impl<'a> View<'a> {
         let rule = policy.and_then(|policy| policy.read.as_ref()).filter(|_| !mutant("columns-ignore-rules"));
         let predicates = Vec::from_iter(rule.into_iter().chain(filter).map(|filter| &filter.root));
         let needs_records = self.segment_rows().is_none()
+            || self.collection(collection).sealed.is_some()
             || predicates.iter().any(|predicate| predicate.follows_relations())
             || policy.is_some() && filter.is_some_and(|filter| filter.requires.is_some());
         if needs_records || self.screens(collection).await? {
@@ -81,7 +82,8 @@ impl<'a> View<'a> {
 
     /// Whether a collection's columns are cheaper to read than all entries of one of its indexes.
     pub(crate) fn prefers_columns(&self, collection: CollectionId) -> bool {
-        self.transaction.prefers_segments(self.estimated_count(collection))
+        self.collection(collection).sealed.is_none()
+            && self.transaction.prefers_segments(self.estimated_count(collection))
     }
 }
 

@@ -6,6 +6,7 @@
 //! planner uses those alone only where the index proves the rule.
 
 mod columns;
+mod erasure;
 mod expiry;
 mod filter_match;
 mod gate;
@@ -32,6 +33,7 @@ use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
 
 pub(crate) use columns::{ColumnBatch, ColumnScan};
+pub(crate) use erasure::ErasedRecords;
 pub(crate) use horizon::{CLOCK, Expiring, Horizons};
 pub(crate) use index::{IndexRef, relation_prefix};
 pub(crate) use past::Fork;
@@ -60,6 +62,7 @@ pub struct View<'a> {
     newest: Option<&'a mut Transaction>,
     upgrades: Option<&'a Upgrades>,
     shows_expired: bool,
+    erased: ErasedRecords,
 }
 
 impl<'a> View<'a> {
@@ -70,7 +73,17 @@ impl<'a> View<'a> {
         catalog: &'a Catalog,
         transaction: &'a mut Transaction,
     ) -> View<'a> {
-        View { node, database, catalog, transaction, policy: None, newest: None, upgrades: None, shows_expired: false }
+        View {
+            node,
+            database,
+            catalog,
+            transaction,
+            policy: None,
+            newest: None,
+            upgrades: None,
+            shows_expired: false,
+            erased: ErasedRecords::Omitted,
+        }
     }
 
     /// The same view, lent to a reader or a writer.
@@ -186,7 +199,7 @@ impl<'a> View<'a> {
     /// The users that have a normalised login with capitals. They may be hidden.
     pub(crate) async fn logins_with_capitals(
         &mut self,
-        logins: UserIndex,
+        logins: UserIndex<'_>,
         normal: &str,
     ) -> Result<Vec<DocumentId>, TransactionError> {
         Ok(logins.with_capitals(self.transaction, normal).await?)

@@ -26,7 +26,10 @@ impl<'a> View<'a> {
 
     /// An older version of the same snapshot, without the transaction's writes.
     pub(crate) fn fork(&self, version: Version) -> Result<Fork, TransactionError> {
-        Ok(Fork(self.transaction.at(version)?))
+        Ok(Fork(match self.includes_erased() {
+            true => self.transaction.at_including_erased(version)?,
+            false => self.transaction.at(version)?,
+        }))
     }
 
     /// Whether it reads an older version than its snapshot's newest.
@@ -37,7 +40,7 @@ impl<'a> View<'a> {
     /// The targets of stored references, without their fields and without reading them, so that their past need not be
     /// retained. `None` in the present, and if a target may be hidden.
     pub(crate) fn unread_targets(
-        &self,
+        &mut self,
         collection: CollectionId,
         ids: &[DocumentId],
     ) -> Result<Option<Vec<Record>>, TransactionError> {
@@ -46,7 +49,8 @@ impl<'a> View<'a> {
         }
         let empty = DocumentBuilder::new().finish(self.catalog.version, None)?;
         let cell = Cell { version: self.version(), value: Bytes::from(empty.as_slice()) };
-        Ok(Some(ids.iter().map(|id| Record { id: *id, cell: cell.clone() }).collect()))
+        let kept = ids.iter().filter(|id| !self.is_erased_later(collection, **id));
+        Ok(Some(kept.map(|id| Record { id: *id, cell: cell.clone() }).collect()))
     }
 
     /// The commits up to `through` that changed a record, newest first. The record may be hidden.

@@ -1,13 +1,13 @@
 //! Planner statistics: sizes of collections and index ranges, probed on demand. They reveal counts, never records.
 //!
-//! Each probe is bounded, and so is their total for an operation. Probes join no read set, because no result depends on
-//! them.
+//! Each probe is bounded, and so is their total for an operation. Probes join no read set, because no result of the
+//! present depends on them.
 
 use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use vivarium_consensus::Node;
-use vivarium_storage::engine::{Scan, ShardSet};
-use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Snapshot, Space, key};
+use vivarium_storage::engine::{ErasedIndexes, ErasedRecord, Scan, ShardSet};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Snapshot, Space, key};
 
 /// The most entries that one probe counts: about a tenth of a millisecond.
 const PROBE_ENTRIES_MAX: usize = 512;
@@ -89,6 +89,24 @@ impl<'n> Statistics<'n> {
         }
         snapshot.cache_count(database, collection, records);
         Some(records)
+    }
+
+    /// Whether one of `ids` was ever erased; without them, any record of the collection. True if that is not known.
+    pub(crate) fn has_erased(
+        &self,
+        database: DatabaseId,
+        collection: CollectionId,
+        ids: Option<&[DocumentId]>,
+    ) -> bool {
+        let Some(snapshot) = self.snapshot() else { return true };
+        match ids {
+            Some(ids) => ids.iter().any(|&id| snapshot.erased_at(ErasedRecord { database, collection, id }).is_some()),
+            None => {
+                let cell =
+                    snapshot.get_many(Space::Meta, &[ErasedIndexes::key(database, collection)], snapshot.version());
+                !matches!(cell.as_deref(), Ok([None]))
+            }
+        }
     }
 
     fn snapshot(&self) -> Option<&Arc<Snapshot>> {

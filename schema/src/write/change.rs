@@ -348,7 +348,7 @@ async fn change_related(
     if let Side::Links(indexes) = side {
         links::update(working_set, *indexes, id, &to_delete, &[]).await?;
     }
-    delete::delete(working_set, target, deletable, path).await
+    delete::delete(working_set, target, deletable, path).await.map(drop)
 }
 
 impl Side<'_> {

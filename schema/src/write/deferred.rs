@@ -24,6 +24,8 @@ pub struct Deferred {
     broken: Vec<usize>,
     /// Records that were restored with an expiry in the past, and the positions of their errors in `failures`.
     pub(super) overdue: Vec<(CollectionId, DocumentId, usize)>,
+    /// The erased records, which must not be created again in the same commit.
+    pub(super) erased: Vec<(CollectionId, DocumentId)>,
     /// Set for SQL: the absent records that references may lead to until the commit.
     placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
     /// The last number that each `@autoIncrement` field was given.

@@ -19,7 +19,7 @@ use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, Fiel
 pub const CASCADE_MAX: usize = 10_000;
 
 /// Records by collection.
-type Records = BTreeMap<CollectionId, BTreeSet<DocumentId>>;
+pub(super) type Records = BTreeMap<CollectionId, BTreeSet<DocumentId>>;
 
 /// Deletes visible records, if the caller may.
 pub(super) async fn delete_checked(
@@ -29,19 +29,20 @@ pub(super) async fn delete_checked(
     path: &InputPath<'_>,
 ) -> Result<(), TransactionError> {
     let deletable = working_set.permit_delete(collection.id, ids, path).await?;
-    delete(working_set, collection, deletable, path).await
+    delete(working_set, collection, deletable, path).await.map(drop)
 }
 
-/// Deletes records and applies `onDelete` to others, regardless of the caller's rights on those.
+/// Deletes records and applies `onDelete` to others, regardless of the caller's rights on those. Returns all that it
+/// has deleted.
 pub(super) fn delete<'f>(
     working_set: &'f mut WorkingSet<'_>,
     collection: &'f Collection,
     deletable: Deletable<'f>,
     path: &'f InputPath<'_>,
-) -> BoxFuture<'f, Result<(), TransactionError>> {
+) -> BoxFuture<'f, Result<Records, TransactionError>> {
     Box::pin(async move {
         let ids = deletable.ids();
-        let Some(first) = ids.first() else { return Ok(()) };
+        let Some(first) = ids.first() else { return Ok(Records::new()) };
         working_set.load_documents(collection.id, ids.iter().copied()).await?;
         if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
             let failure = violation::not_found(collection, violation::id_key(collection, *id));
@@ -85,7 +86,7 @@ pub(super) fn delete<'f>(
                 clear_references(working_set, holder, id, &paths, &to_delete, path).await?;
             }
         }
-        Ok(())
+        Ok(to_delete)
     })
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: entries are a function of the catalog and the document, so that they can be recomputed and compared.
 
-use crate::catalog::{Catalog, Collection, Index, IndexElement};
+use crate::catalog::{Catalog, Collection, ElementEncoder, Index, IndexElement};
 use crate::field_path::{collect, value_at};
 use crate::filter::{JSON_CONTAINER, walk};
 use crate::view::link_key;
@@ -13,7 +13,8 @@ use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef}
 /// The entries of one index for one document, ascending by key, each key once.
 ///
 /// # Errors
-/// `BAD_USER_INPUT` without an input path, if an entry's key exceeds the store's maximum length.
+/// `BAD_USER_INPUT` without an input path, if an entry's key exceeds the store's maximum length; `UNAVAILABLE` if
+/// the index is blind and locked.
 pub fn of_document(
     catalog: &Catalog,
     database: DatabaseId,
@@ -26,13 +27,14 @@ pub fn of_document(
     let document = seen.as_deref().map_or(document, Document::trusted);
     let mut tuples = vec![Tuple { bytes: key::index(database, index.id), has_null: false }];
     for element in &index.elements {
+        let encoder = &element.encoder()?;
         if element.each {
             let mut values = Vec::new();
             collect(document, &element.path, &mut values);
-            tuples = values.iter().flat_map(|value| tuples.iter().map(|tuple| tuple.with(*value, element))).collect();
+            tuples = values.iter().flat_map(|value| tuples.iter().map(|tuple| tuple.with(*value, encoder))).collect();
         } else {
             let value = element_value(document, element);
-            tuples.iter_mut().for_each(|tuple| tuple.push(value, element));
+            tuples.iter_mut().for_each(|tuple| tuple.push(value, encoder));
         }
     }
     let value: &[u8] = if index.unique { &id.0 } else { &[] };
@@ -68,14 +70,14 @@ struct Tuple {
 }
 
 impl Tuple {
-    fn push(&mut self, value: ValueRef<'_>, element: &IndexElement) {
+    fn push(&mut self, value: ValueRef<'_>, encoder: &ElementEncoder) {
         self.has_null |= value.is_null();
-        key::encode(value, element.direction, &mut self.bytes);
+        encoder.encode(value, &mut self.bytes);
     }
 
-    fn with(&self, value: ValueRef<'_>, element: &IndexElement) -> Tuple {
+    fn with(&self, value: ValueRef<'_>, encoder: &ElementEncoder) -> Tuple {
         let mut tuple = self.clone();
-        tuple.push(value, element);
+        tuple.push(value, encoder);
         tuple
     }
 }

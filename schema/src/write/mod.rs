@@ -15,6 +15,7 @@ mod deferred;
 pub(crate) mod delete;
 mod edit;
 pub mod entries;
+mod erase;
 mod expired;
 mod hidden;
 mod key_change;
@@ -218,6 +219,9 @@ impl Writer<'_> {
     pub async fn check_deferred(&mut self) -> Result<(), TransactionError> {
         if !self.deferred.overdue.is_empty() {
             Box::pin(restore::refuse_overdue(&mut self.working_set())).await?;
+        }
+        if !self.deferred.erased.is_empty() {
+            Box::pin(self.refuse_recreated()).await?;
         }
         Ok(self.deferred.check()?)
     }

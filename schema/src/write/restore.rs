@@ -154,13 +154,18 @@ impl<'a> Restorer<'_, 'a> {
     /// The old version with all its fields, if the caller may read it.
     async fn old_record(&mut self, id: DocumentId, path: &InputPath<'_>) -> Result<Record, TransactionError> {
         let (collection, version) = (self.collection, self.old.version());
+        let is_erased = self.working_set.view.is_erased_since(collection.id, id, version);
         let mut past = self.working_set.view.past(&mut self.old).including_expired();
         let mut found = past.visible(collection.id, &[id]).await?;
         if !found.is_empty() && past.policy().is_some() {
             found = past.including_hidden().visible(collection.id, &[id]).await?;
         }
-        let hint = if past.policy().is_some() { ", or the access rules hide it" } else { "" };
-        found.pop().ok_or_else(|| {
+        let hint = match past.policy() {
+            Some(_) => ", or the access rules hide it",
+            None if is_erased => ": it was erased",
+            None => "",
+        };
+        found.pop().filter(|_| !is_erased).ok_or_else(|| {
             let global = violation::global(collection, id);
             let message = format!("There was no {} with the id {global} at version {version}{hint}.", collection.name);
             path.blame(ApiError { message, ..violation::not_found(collection, violation::id_key(collection, id)) })

@@ -125,7 +125,7 @@ pub(super) fn update_one<'f>(
                     sometimes("a record is updated through a relation");
                     update_one(working_set, target, other, changes).await?;
                 }
-                _ => delete::delete(working_set, target, deletable, &path).await?,
+                _ => delete::delete(working_set, target, deletable, &path).await.map(drop)?,
             }
             change::ensure_not_deleted(working_set, collection, id, &path).await?;
         }

@@ -5,6 +5,7 @@
 mod access;
 mod api;
 mod auth;
+mod encryption;
 mod examples;
 mod expiry;
 mod fixtures;

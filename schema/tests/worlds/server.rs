@@ -8,10 +8,12 @@ use crate::value::Id;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use vivarium_consensus::{Node, NodeOptions};
+use vivarium_oracle::encrypted::with_drawn_fields;
 use vivarium_oracle::order::OrderKey;
 use vivarium_schema::database::{ApplyOptions, verify};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Request, Response, Session};
+use vivarium_storage::cipher::MasterKeys;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
 
@@ -28,6 +30,8 @@ pub struct Server {
     pub name: &'static str,
     pub database: Database,
     session: Session,
+    /// Decides which fields are encrypted.
+    encrypted: u64,
     cursors: BTreeMap<(String, String), BTreeMap<Id, String>>,
     _dir: tempfile::TempDir,
 }
@@ -42,6 +46,9 @@ impl Server {
         let runtime = Runtime::frozen_at(NOW_MICROS, seed);
         let options = NodeOptions { dir: dir.path().join("data"), store, wal, runtime, cluster: None };
         let node = Node::open(options).await.unwrap();
+        node.set_master_keys(MasterKeys::parse(&"11".repeat(32)).unwrap());
+        // Both databases of every third round.
+        let encrypted = if seed.is_multiple_of(3) { seed.min(!seed) + 1 } else { 0 };
         // Generated queries exceed the default limits.
         let limits = Limits {
             depth_max: 40,
@@ -56,13 +63,14 @@ impl Server {
             ..Limits::default()
         };
         let database = Database::open(node, DATABASE, limits).await.unwrap();
-        database.apply_schema(schema, ApplyOptions::default()).await.unwrap();
-        Server { name, database, session: Session::admin(), cursors: BTreeMap::new(), _dir: dir }
+        database.apply_schema(&with_drawn_fields(schema, encrypted), ApplyOptions::default()).await.unwrap();
+        Server { name, database, session: Session::admin(), encrypted, cursors: BTreeMap::new(), _dir: dir }
     }
 
     /// Applies another schema to the existing records.
     pub async fn apply(&mut self, name: &'static str, schema: &str) {
         let options = ApplyOptions { force: true, ..ApplyOptions::default() };
+        let schema = &with_drawn_fields(schema, self.encrypted);
         self.database.apply_schema(schema, options).await.unwrap_or_else(|error| panic!("{schema}\n{error:?}"));
         self.name = name;
     }

@@ -19,6 +19,10 @@ pub struct Compaction {
     log_bytes_after: BigInt,
     /// False if a part of the store was left as it is, because the disk has no room for its new copy.
     complete: bool,
+    /// The version of the last erasure that this node had applied when it began; null if there was none.
+    last_erasure: Option<BigInt>,
+    /// Why the data folder may still hold values of erased records; empty if it holds none.
+    remnants: Vec<String>,
 }
 
 #[derive(Default)]
@@ -29,7 +33,7 @@ impl CompactionMutation {
     /// Frees the disk space of deleted data and ended history on this node, and answers when that is done.
     async fn compact(&self, context: &Context<'_>) -> Result<Compaction> {
         let compacted = context.data::<AppState>()?.node().compact().await;
-        let NodeCompaction { store, log_bytes_before, log_bytes_after } =
+        let NodeCompaction { store, log_bytes_before, log_bytes_after, remnants } =
             compacted.map_err(|error| unexpected_of_node(&error))?;
         tracing::info!(bytes_before = store.bytes_before, bytes_after = store.bytes_after, "compacted the store");
         Ok(Compaction {
@@ -38,6 +42,8 @@ impl CompactionMutation {
             log_bytes_before: log_bytes_before.into(),
             log_bytes_after: log_bytes_after.into(),
             complete: store.is_complete,
+            last_erasure: (store.last_erasure.0 > 0).then(|| store.last_erasure.0.into()),
+            remnants: remnants.iter().map(ToString::to_string).collect(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Errors of the lower layers as GraphQL errors with a code.
 
 use async_graphql::{Error, ErrorExtensions};
-use vivarium_schema::{Code, TransactionError, database};
+use vivarium_schema::{ApiError, Code, TransactionError, database};
 
 pub fn refused(abort: TransactionError) -> Error {
     match abort {
@@ -42,6 +42,7 @@ pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
             let message = "It is not known whether the request took effect. Check that before retrying.";
             return with_unknown_outcome(coded(message.into(), Code::Unavailable));
         }
+        Node::KeyMissing(master) => (Code::Unavailable, ApiError::key_missing(*master).message),
         Node::Reopened => (Code::Unavailable, "This node is catching up. Try again.".into()),
         Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),
         Node::DeadlineExceeded => {

@@ -11,6 +11,8 @@ mod context;
 mod cost;
 mod databases;
 mod disk;
+mod encryption;
+mod erasure;
 mod error;
 mod expiry;
 mod grants;

@@ -20,7 +20,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "status" | "cluster" | "shards") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
-        | ("Query", "buckets" | "runningOperations" | "sqlSessions")
+        | ("Query", "buckets" | "runningOperations" | "sqlSessions" | "erasurePreview")
         | ("Mutation", "cancelOperation" | "endSqlSession")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
         | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")
@@ -28,7 +28,8 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
             Privilege::Admin
         }
         ("Query", "dropped" | "unfinishedRestore") | ("Mutation", "undrop" | "cancelRestore") => Privilege::Admin,
-        ("Query", "databases")
+        ("Query", "databases" | "encryption")
+        | ("Mutation", "rotateEncryption")
         | ("Mutation", "compact")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
         | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves" | "cancelRemoval")

@@ -2,7 +2,9 @@
 
 use crate::running::{RunningMutation, RunningQuery};
 use crate::sql_sessions::{SqlSessionMutation, SqlSessionQuery};
-use crate::{MailWarning, audit, databases, expiry, grants, keys, mutation, privileges, query, shards, undrop, users};
+use crate::{
+    MailWarning, audit, databases, encryption, expiry, grants, keys, mutation, privileges, query, shards, undrop, users,
+};
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
 use vivarium_http::{AppState, Metrics};
@@ -27,7 +29,9 @@ pub struct Query(
     SqlSessionQuery,
     expiry::ExpiryQuery,
     undrop::UndropQuery,
+    crate::erasure::ErasureQuery,
     shards::ShardQuery,
+    encryption::EncryptionQuery,
 );
 
 /// Changes the database and its cluster.
@@ -42,6 +46,7 @@ pub struct Mutation(
     expiry::ExpiryMutation,
     undrop::UndropMutation,
     shards::ShardMutation,
+    encryption::EncryptionMutation,
     crate::compaction::CompactionMutation,
 );
 

@@ -97,10 +97,17 @@ pub struct Verification {
     entries: BigInt,
     /// What is wrong, one sentence each; empty when all is well.
     problems: Vec<String>,
+    /// What was not read because this node lacks its master key, one sentence each.
+    skipped: Vec<String>,
 }
 
 impl From<database::VerifyReport> for Verification {
     fn from(report: database::VerifyReport) -> Verification {
-        Verification { documents: report.documents.into(), entries: report.entries.into(), problems: report.problems }
+        Verification {
+            documents: report.documents.into(),
+            entries: report.entries.into(),
+            problems: report.problems,
+            skipped: report.skipped,
+        }
     }
 }

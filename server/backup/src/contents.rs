@@ -2,10 +2,11 @@
 
 use crate::{DecodeError, Decoder, Decryption, Error, Header};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::io::Read;
 use std::path::Path;
+use vivarium_consensus::StoredKeyring;
 use vivarium_schema::auth::KeyInfo;
 use vivarium_schema::counted;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
@@ -35,6 +36,8 @@ pub struct Contents {
     pub position: Position,
     /// The API keys that a restore brings back.
     pub keys: Vec<KeySummary>,
+    /// The fingerprints of the master keys that its encrypted data needs.
+    pub master_keys: BTreeSet<String>,
     /// Record counts, sorted by database and collection name.
     pub collections: Vec<CollectionCount>,
     /// All records.
@@ -74,6 +77,7 @@ pub struct ContentsBuilder {
     catalogs: BTreeMap<DatabaseId, CatalogNames>,
     databases: BTreeMap<DatabaseId, DatabaseInfo>,
     keys: Vec<KeyInfo>,
+    master_keys: BTreeSet<String>,
     records: BTreeMap<(DatabaseId, CollectionId), u64>,
     bytes: u64,
 }
@@ -125,6 +129,7 @@ impl Contents {
             catalogs: BTreeMap::new(),
             databases: BTreeMap::new(),
             keys: Vec::new(),
+            master_keys: BTreeSet::new(),
             records: BTreeMap::new(),
             bytes: bytes as u64,
         }
@@ -180,6 +185,11 @@ impl ContentsBuilder {
                         }
                         self.databases.extend(DatabaseInfo::from_cell(key, value).map(|info| (info.id, info)));
                         self.keys.extend(KeyInfo::from_cell(key, value));
+                        if let Some((_, keyring)) =
+                            StoredKeyring::from_cell(key, value).map_err(|error| damaged(&error))?
+                        {
+                            self.master_keys.extend(keyring.masters().iter().map(ToString::to_string));
+                        }
                     }
                 }
                 _ => {}
@@ -219,6 +229,7 @@ impl ContentsBuilder {
             position,
             database: database_id.map(|id| self.database_name(DatabaseId(id))),
             keys,
+            master_keys: self.master_keys.clone(),
             made: self.head.get("made").to_owned(),
             release: self.head.get("release").to_owned(),
             cluster: self.head.get("cluster").to_owned(),

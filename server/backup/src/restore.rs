@@ -8,7 +8,7 @@ use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Result
 use std::iter;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error as NodeError, LoggedCommit, NodeOptions, restore_and_replay};
-use vivarium_storage::{Error as Storage, Result as StorageResult, Version};
+use vivarium_storage::{Error as Storage, Result as StorageResult, Store, Version};
 
 /// What was restored from a continuous backup.
 pub struct RestoredArchive {
@@ -53,6 +53,15 @@ pub async fn restore_archive(
         Some(Target::Time(_)) => None,
     };
     Ok(RestoredArchive { snapshot, version: at.unwrap_or(log.through()), warning })
+}
+
+/// Makes the folder of `options` from what a backup of `store` would hold.
+///
+/// # Errors
+/// When the folder is not empty, or the disk is full.
+pub async fn copy_store(options: &NodeOptions, store: Store) -> Result<()> {
+    let restored = vivarium_consensus::restore(options, &mut store.snapshot().export_newest()).await;
+    restored.map(drop).map_err(|error| folder_failure(&options.dir, &error))
 }
 
 /// Restores a snapshot that passes `check`, and replays commits on it. Returns the snapshot's contents.

@@ -10,6 +10,7 @@ pub mod config;
 mod http;
 pub mod https;
 pub mod import_preview;
+pub mod master_keys;
 mod metrics;
 mod query_stats;
 pub mod redact;

@@ -2,6 +2,7 @@
 //!
 //! Invariant: until the main database is open, requests are refused with a reason and a retry hint.
 
+use crate::master_keys::KeyLoader;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use vivarium_consensus::Node;
@@ -15,14 +16,15 @@ pub struct AppState {
     node: Node,
     databases: Databases,
     data_dir: Arc<Path>,
+    keys: Arc<KeyLoader>,
     database: Arc<OnceLock<Database>>,
 }
 
 impl AppState {
     /// A node whose database is not open yet.
-    pub fn new(node: Node, limits: Limits, data_dir: &Path) -> AppState {
+    pub fn new(node: Node, limits: Limits, data_dir: &Path, keys: Arc<KeyLoader>) -> AppState {
         let databases = Databases::new(node.clone(), limits);
-        AppState { node, databases, data_dir: data_dir.into(), database: Arc::default() }
+        AppState { node, databases, data_dir: data_dir.into(), keys, database: Arc::default() }
     }
 
     /// All databases of the cluster.
@@ -33,6 +35,11 @@ impl AppState {
     /// The data folder.
     pub fn data_dir(&self) -> &Path {
         &self.data_dir
+    }
+
+    /// The source of the node's master keys.
+    pub fn keys(&self) -> &Arc<KeyLoader> {
+        &self.keys
     }
 
     /// The node.
@@ -56,7 +63,7 @@ impl AppState {
     pub fn shortfall(&self) -> Option<String> {
         self.database()?;
         match self.node.shortfall() {
-            Ok(shortfall) => shortfall.map(|shortfall| shortfall.to_string()),
+            Ok(shortfall) => self.keys.shortfall(&self.databases).or_else(|| Some(shortfall?.to_string())),
             Err(error) => Some(error.to_string()),
         }
     }

@@ -10,7 +10,7 @@ use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Error, Node, NodeOptions, inspect};
-use vivarium_http::config::{ServeFlags, Settings};
+use vivarium_http::config::{EncryptionFlags, ServeFlags, Settings};
 use vivarium_schema::counted;
 use vivarium_schema::database::{self, Databases, MAIN, VerifyReport};
 use vivarium_schema::plan::Limits;
@@ -29,6 +29,8 @@ pub struct Check {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    encryption: EncryptionFlags,
 }
 
 /// The counts and problems that a check found.
@@ -46,6 +48,9 @@ struct Report {
     shards: Option<usize>,
     /// One sentence each.
     problems: Vec<String>,
+    /// What could not be compared without its master key, one sentence each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped: Vec<String>,
     /// How to fix the problems.
     #[serde(skip)]
     advice: String,
@@ -92,6 +97,7 @@ impl Check {
                     Shard::COUNT
                 ),
             });
+            report.skipped.iter().for_each(|sentence| output::print_info(sentence));
             output::data(&report.problems.iter().map(|problem| format!("{problem}\n")).collect::<String>())?;
         }
         if report.problems.is_empty() {
@@ -144,6 +150,7 @@ impl Check {
 
     async fn read_copy(&self, options: &NodeOptions) -> Result<Report, CliError> {
         let failed = |error: &Error| folder_failure(&self.data, error);
+        let master_keys = super::encryption::master_keys(&self.encryption, &self.data)?;
         let mut damage = inspect(options).map_err(|error| failed(&error))?;
         // Opening reads every record of the log.
         let node = match Node::open(options.clone()).await {
@@ -160,6 +167,7 @@ impl Check {
             }
             Err(error) => return Err(failed(&error)),
         };
+        node.set_master_keys(master_keys);
         let snapshot = node.store().map_err(|error| failed(&error))?.snapshot();
         let (tables, holdings) = (snapshot.verify(), snapshot.holdings().clone());
         drop(snapshot);
@@ -198,7 +206,9 @@ async fn verify_databases(node: &Node) -> Result<VerifyReport, database::Error> 
         let report = database::verify(node, info.id).await?;
         total.documents += report.documents;
         total.entries += report.entries;
-        total.problems.extend(report.problems.iter().map(|problem| format!("Database {}: {problem}", info.name)));
+        let named = |sentence: &String| format!("Database {}: {sentence}", info.name);
+        total.problems.extend(report.problems.iter().map(named));
+        total.skipped.extend(report.skipped.iter().map(named));
     }
     Ok(total)
 }
@@ -242,5 +252,12 @@ fn report(
     };
     problems.extend(compared.problems);
     let rows = store.tables.iter().map(|table| table.rows).sum();
-    Ok(Report { rows, documents: compared.documents, entries: compared.entries, problems, ..Report::default() })
+    Ok(Report {
+        rows,
+        documents: compared.documents,
+        entries: compared.entries,
+        problems,
+        skipped: compared.skipped,
+        ..Report::default()
+    })
 }

@@ -1,5 +1,6 @@
 //! `vivarium compact`: frees the disk space of deleted data on a running node.
 
+use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
@@ -7,7 +8,7 @@ use indicatif::HumanBytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-const COMPACT: &str = "mutation { compact { storeBytesBefore storeBytesAfter logBytesBefore logBytesAfter complete } }";
+const SIZES: &str = "storeBytesBefore storeBytesAfter logBytesBefore logBytesAfter complete";
 
 /// Free the disk space of deleted data on a running node.
 #[derive(Args)]
@@ -32,17 +33,36 @@ struct Compaction {
     log_bytes_before: String,
     log_bytes_after: String,
     complete: bool,
+    last_erasure: Option<String>,
+    #[serde(default)]
+    remnants: Vec<String>,
 }
 
 impl Compact {
     /// Runs the command.
     ///
     /// # Errors
-    /// When the server is unreachable or refuses, or its disk has no room for a part of the work.
+    /// When the server is unreachable or refuses, its disk has no room for a part of the work, or erased values remain.
     pub fn run(self) -> Result<(), CliError> {
         let advice = "The compaction may still be running. It is safe to run the command again.";
-        let Answer { compact } = self.server.client()?.change(COMPACT, &json!({}), advice)?;
+        let client = self.server.client()?;
+        let ask = |more| client.change(&format!("mutation {{ compact {{ {SIZES} {more} }} }}"), &json!({}), advice);
+        let Answer { compact } = match ask("lastErasure remnants") {
+            // An older release has done nothing.
+            Err(error) if error.message.contains("lastErasure") => ask("")?,
+            answer => answer?,
+        };
         if self.json { output::json(&compact) } else { output::data(&compact.describe()) }?;
+        if !compact.remnants.is_empty() {
+            let message = format!(
+                "The data folder may still hold values that were erased or encrypted: {}. Run the command again once that has changed.",
+                compact.remnants.join("; ")
+            );
+            return Err(CliError::new(Exit::Refused, message));
+        }
+        if let Some(time) = compact.last_erasure.as_deref().map(instant) {
+            output::print_info(&format!("This node holds no value of the records that were erased up to {time}."));
+        }
         if compact.complete {
             return Ok(());
         }

@@ -66,6 +66,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Print every change to a product", "watch Product"),
         ("Print changes to paid orders, with their previous values", "watch Order --where '{ status: { eq: PAID } }' --previous"),
     ]),
+    ("encryption", [
+        ("Show which master keys are needed, and which nodes have them", "encryption status"),
+        ("Move to the key that is now first in the key file", "encryption rotate"),
+    ]),
     ("expiry", [
         ("Show whether expired data is being deleted", "expiry status"),
         ("Resume deletion after a clock jump", "expiry confirm-clock"),
@@ -93,6 +97,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
     ("check", [
         ("Check the data folder of a stopped server", "check --data ./vivarium-data"),
         ("Print the report as JSON", "check --data ./vivarium-data --json"),
+    ]),
+    ("erase", [
+        ("Erase a customer by its id", "erase Customer AAAAAQGbVq3kcACAAAAAAAAAAAE"),
+        ("Erase the customers whose ids are in a file", "erase Customer - < ids.txt"),
     ]),
     ("compact", [
         ("Compact the local server", "compact"),

@@ -9,7 +9,9 @@ mod compact;
 mod convert;
 mod database;
 mod demo;
+mod encryption;
 mod environment;
+mod erase;
 mod examples;
 mod expiry;
 mod explain;
@@ -25,6 +27,7 @@ mod quantity;
 mod query;
 mod restore;
 mod restore_collections;
+mod restore_erasures;
 mod schema;
 mod schema_progress;
 mod serve;
@@ -89,6 +92,9 @@ enum Command {
     Access(access::Access),
     /// Show or verify the audit log
     Audit(audit::Audit),
+    /// Inspect and rotate the keys of encrypted fields
+    #[command(subcommand)]
+    Encryption(encryption::Encryption),
     /// Run a GraphQL operation and print its result
     Query(query::Query),
     /// Print the changes of a collection, or the results of a subscription, as JSON lines
@@ -106,6 +112,8 @@ enum Command {
     Restore(restore::Restore),
     /// Bring back a dropped collection or field; without a name, list those that can come back
     Undrop(undrop::Undrop),
+    /// Delete records for good, with their cascades and their history
+    Erase(erase::Erase),
     /// Verify every checksum and index in a stopped server's data folder
     Check(check::Check),
     /// Free the disk space of deleted data on a running node
@@ -157,6 +165,7 @@ pub fn run() -> ExitCode {
         Command::User(user) => user.run(),
         Command::Access(access) => access.run(),
         Command::Audit(audit) => audit.run(),
+        Command::Encryption(encryption) => encryption.run(),
         Command::Query(query) => query.run(),
         Command::Watch(watch) => watch.run(),
         Command::Expiry(expiry) => expiry.run(),
@@ -165,6 +174,7 @@ pub fn run() -> ExitCode {
         Command::Backup(backup) => backup.run(),
         Command::Restore(restore) => restore.run(),
         Command::Undrop(undrop) => undrop.run(),
+        Command::Erase(erase) => erase.run(),
         Command::Check(check) => check.run(),
         Command::Compact(compact) => compact.run(),
         Command::Explain(explain) => explain.run(),

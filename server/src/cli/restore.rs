@@ -2,6 +2,7 @@
 
 use super::backup::{BackupInput, key_table, offline_settings, runtime, warn};
 use super::restore_collections::{CollectionArgs, Verbosity};
+use super::restore_erasures::ErasureArgs;
 use super::undrop::fail_for_losses;
 use crate::backup::Identities;
 use crate::terminal::{CliError, Exit, output};
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 use vivarium_backup::archive::LogReader;
 use vivarium_backup::{Contents, Error as BackupError, Header, recovery_point, restore_archive, restore_file};
 use vivarium_consensus::{Error, Node};
+use vivarium_schema::counted;
 
 /// Restore a backup into a new data folder, or chosen collections into a running database.
 #[derive(Args)]
@@ -28,6 +30,8 @@ pub struct Restore {
     #[arg(long)]
     quiet: bool,
     #[command(flatten)]
+    erasures: ErasureArgs,
+    #[command(flatten)]
     collections: CollectionArgs,
 }
 
@@ -36,11 +40,11 @@ impl Restore {
     ///
     /// # Errors
     /// When the backup is incomplete, the folder is not empty, or the disk is full. No data folder is created then.
-    pub fn run(self) -> Result<(), CliError> {
+    pub fn run(mut self) -> Result<(), CliError> {
         if !self.collections.names.is_empty() {
             return self.restore_collections();
         }
-        let contents = self.create_folder()?;
+        let contents = self.create_erased_folder()?;
         if self.quiet {
             return Ok(());
         }
@@ -57,6 +61,31 @@ impl Restore {
     /// Restores the backup into a temporary folder, and sends the chosen collections from there.
     fn restore_collections(mut self) -> Result<(), CliError> {
         let client = self.collections.client()?;
+        let _temporary = self.use_temporary_folder()?;
+        let contents = self.create_folder(&Identities::load(&self.input.identity)?)?;
+        let report = self.collections.send(&client, &self.data, &contents)?;
+        self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })?;
+        fail_for_losses(&report)
+    }
+
+    /// Creates the data folder without the records that were erased after its state.
+    fn create_erased_folder(&mut self) -> Result<Contents, CliError> {
+        let (at, identities) = (self.at.map(recovery_point::Target::version), Identities::load(&self.input.identity)?);
+        let Some(erasures) = self.erasures.find(&self.input.file, at, &identities)? else {
+            return self.create_folder(&identities);
+        };
+        let (data, _temporary) = (self.data.clone(), self.use_temporary_folder()?);
+        let Contents { version, database, .. } = self.create_folder(&identities)?;
+        let unpacked = std::mem::replace(&mut self.data, data);
+        let count = erasures.apply(&unpacked, &self.data, &self.collections.encryption)?;
+        if !self.quiet && count > 0 {
+            output::print_info(&format!("Repeated the later erasure of {}.", counted(count, "record")));
+        }
+        Ok(Contents { version, database, ..summarize(&self.data)? })
+    }
+
+    /// Replaces the data folder with one that is deleted when the result is dropped.
+    fn use_temporary_folder(&mut self) -> Result<tempfile::TempDir, CliError> {
         let temporary = tempfile::Builder::new().prefix("vivarium-restore-").tempdir().map_err(|error| {
             CliError::new(Exit::File, format!("Cannot create a folder: {error}. Set TMPDIR to use another place."))
         })?;
@@ -64,25 +93,23 @@ impl Restore {
         if !self.quiet {
             output::print_info(&format!("Unpacking the backup into {}.", temporary.path().display()));
         }
-        let report = self.collections.send(&client, &self.data, &self.create_folder()?)?;
-        self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })?;
-        fail_for_losses(&report)
+        Ok(temporary)
     }
 
-    fn create_folder(&self) -> Result<Contents, CliError> {
-        let (path, identities) = (&self.input.file, Identities::load(&self.input.identity)?);
+    fn create_folder(&self, identities: &Identities) -> Result<Contents, CliError> {
+        let path = &self.input.file;
         if self.at.is_some() && !path.is_dir() {
             let message =
                 format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
             return Err(CliError::new(Exit::Usage, message));
         }
         if path.is_dir() {
-            return self.restore_continuous(&identities);
+            return self.restore_continuous(identities);
         }
         if !self.quiet {
             suggest_folder(path);
         }
-        Ok(runtime()?.block_on(restore_file(&offline_settings(&self.data)?.node(), path, &identities))?)
+        Ok(runtime()?.block_on(restore_file(&offline_settings(&self.data)?.node(), path, identities))?)
     }
 
     fn restore_continuous(&self, identities: &Identities) -> Result<Contents, CliError> {
@@ -123,6 +150,7 @@ fn suggest_folder(path: &Path) {
 
 /// Explains which credentials are valid in the restored folder.
 fn describe_access(contents: &Contents, dir: &Path) {
+    super::encryption::describe_needed(&contents.master_keys);
     if !contents.keys.is_empty() {
         output::print_info(&format!(
             "\nThese keys were restored, including any that were revoked after the backup. Revoke those again:\n\n{}",

@@ -14,6 +14,7 @@ use std::path::Path;
 use tokio::runtime::Runtime;
 use vivarium_backup::Contents;
 use vivarium_consensus::Node;
+use vivarium_http::config::EncryptionFlags;
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
 use vivarium_schema::database::{DatabaseInfo, Databases};
@@ -33,6 +34,8 @@ pub(super) struct CollectionArgs {
     json: bool,
     #[command(flatten)]
     server: ServerArgs,
+    #[command(flatten)]
+    pub encryption: EncryptionFlags,
 }
 
 impl CollectionArgs {
@@ -46,8 +49,9 @@ impl CollectionArgs {
     /// Sends the collections from `folder`, into which `backup` was restored.
     pub(super) fn send(&self, client: &Client, folder: &Path, backup: &Contents) -> Result<RestoreReport, CliError> {
         let failed = |error: vivarium_consensus::Error| crate::serve::folder_failure(folder, &error);
-        let runtime = runtime()?;
+        let (runtime, master_keys) = (runtime()?, super::encryption::master_keys(&self.encryption, folder)?);
         let node = runtime.block_on(Node::open(offline_settings(folder)?.node())).map_err(failed)?;
+        node.set_master_keys(master_keys);
         let report = self.send_from(client, (&runtime, &node), backup);
         runtime.block_on(node.close()).map_err(failed)?;
         report
@@ -76,7 +80,9 @@ impl CollectionArgs {
         let database = target.find_in(&databases)?;
         let mut source = runtime.block_on(Source::of_backup(node, database.id, backup.version)).map_err(unreadable)?;
         let choice = Choice { names: self.names.clone(), accept_access: self.accept_access };
-        let mut step = RestoreStep::Begin(choice, Box::new(runtime.block_on(source.origin()).map_err(unreadable)?));
+        let origin = runtime.block_on(source.origin()).map_err(unreadable)?;
+        source.check_key(&origin, &choice).map_err(unreadable)?;
+        let mut step = RestoreStep::Begin(choice, Box::new(origin));
         let mut display = ProgressDisplay::new();
         loop {
             let RestoreProgress { wanted, report } = client.restore_step(&step)?;
@@ -127,5 +133,13 @@ pub(super) enum Verbosity {
 }
 
 fn unreadable(error: TransactionError) -> CliError {
-    CliError::new(Exit::File, format!("Cannot read the backup. {}", error.into_failure().message))
+    let reason = match error {
+        TransactionError::Consensus(vivarium_consensus::Error::KeyMissing(master)) => {
+            format!(
+                "These records are encrypted under the master key {master}: run this again with --encryption-key-file."
+            )
+        }
+        error => error.into_failure().message,
+    };
+    CliError::new(Exit::File, format!("Cannot read the backup. {reason}"))
 }

@@ -283,7 +283,7 @@ impl Schema {
         if fields.len() > 1 && directives.clone().any(is_default) {
             return refuse("several columns of which one has a default");
         }
-        match directives.find(|it| ["computed", "access", "readOnly"].contains(&it.name.as_str())) {
+        match directives.find(|it| ["computed", "access", "readOnly", "encrypted"].contains(&it.name.as_str())) {
             Some(directive) => refuse(&format!("a column with @{}", directive.name)),
             None => Ok(fields),
         }

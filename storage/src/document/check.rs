@@ -15,7 +15,13 @@ pub(super) fn document(bytes: &[u8]) -> Result<()> {
     structure(bytes).map_err(|reason| Error::corrupt("document", reason))
 }
 
-fn structure(bytes: &[u8]) -> Checked<()> {
+/// # Errors
+/// As [`document`].
+pub(super) fn sealed(bytes: &[u8]) -> Result<()> {
+    checked_body(bytes).map(drop).map_err(|reason| Error::corrupt("document", reason))
+}
+
+fn checked_body(bytes: &[u8]) -> Checked<&[u8]> {
     if bytes.len() < HEADER_BYTES + CHECKSUM_BYTES || bytes.len() > DOCUMENT_BYTES_MAX {
         return Err("its length is invalid");
     }
@@ -23,6 +29,11 @@ fn structure(bytes: &[u8]) -> Checked<()> {
     if crc32c::crc32c(body) != u32::from_le_bytes(*checksum) {
         return Err("its checksum does not match");
     }
+    Ok(body)
+}
+
+fn structure(bytes: &[u8]) -> Checked<()> {
+    let body = checked_body(bytes)?;
     if body[0] != FORMAT || body[1] != 0 {
         return Err("its format is unknown to this release");
     }

@@ -11,6 +11,7 @@ mod segment;
 mod tests;
 mod view;
 
+use crate::cipher::Sealed;
 use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
 
@@ -21,10 +22,10 @@ pub use view::{EncodedValue, FieldTable, ListRef, MapRef, RecordRef};
 /// The maximum document size. Offsets have 24 bits.
 pub const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 
-/// The current format number. Numbers are never reused.
-const FORMAT: u8 = 1;
-const HEADER_BYTES: usize = 16;
-const CHECKSUM_BYTES: usize = 4;
+/// The format of a plain document; 2 is that of a sealed one. Numbers are never reused.
+pub(crate) const FORMAT: u8 = 1;
+pub(crate) const HEADER_BYTES: usize = 16;
+pub(crate) const CHECKSUM_BYTES: usize = 4;
 
 // Value tags. Never reused.
 const TAG_NULL: u8 = 0x01;
@@ -60,6 +61,10 @@ impl<'a> Document<'a> {
     pub fn open(bytes: &'a [u8]) -> Result<Document<'a>> {
         check::document(bytes)?;
         Ok(Document { bytes })
+    }
+    /// As [`Document::open`], for bytes that may be sealed. Of those, only the checksum can be verified.
+    pub(crate) fn check_stored(bytes: &[u8]) -> Result<()> {
+        if Sealed::document(bytes).is_some() { check::sealed(bytes) } else { check::document(bytes) }
     }
     /// Wraps bytes already validated by [`Document::open`] or produced by [`DocumentBuilder::finish`]. Reading from
     /// other bytes may panic.

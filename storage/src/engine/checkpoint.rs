@@ -198,8 +198,9 @@ impl Export {
             if !self.includes(table, &key, &value)? {
                 continue;
             }
-            if self.shards == ShardSet::ALL {
-                self.push_row(&mut body, &key, &value);
+            if self.shards == ShardSet::ALL || table == Table::Meta {
+                let value = self.snapshot.erasures.redact_row(table, &key, &value);
+                self.push_row(&mut body, &key, value);
             } else if let Some(value) = restrict_row(table, &key, value, self.shards)? {
                 self.push_row(&mut body, &key, &value);
             }
@@ -216,7 +217,7 @@ impl Export {
         body.extend_from_slice(value);
         self.count += 1;
     }
-    /// Expired history is omitted whether or not it was compacted, so that the stream depends only on the log.
+    /// Expired and erased history is omitted whether or not it was compacted, so the stream depends only on the log.
     fn includes(&self, table: Table, key: &[u8], value: &[u8]) -> Result<bool> {
         let keeps = |space, key: &[u8]| self.filter.as_ref().is_none_or(|keep| keep(space, key));
         Ok(match Space::of_newest(table) {
@@ -226,6 +227,7 @@ impl Export {
             }
             Some(Space::Meta) if key == REQUIRED_LEVEL_KEY || key[0] == LOST_PREFIX => true,
             Some(space) => keeps(space, key),
+            None if self.snapshot.erasures.covers(table, key, value) => false,
             None if table == Table::Past => {
                 let (space, key, end) = split_past_key(key)?;
                 self.snapshot.retained.needs(space, &key, end, self.watermark)

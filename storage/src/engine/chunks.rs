@@ -58,6 +58,10 @@ impl TableRows {
     pub fn newest(&self) -> Option<Space> {
         Space::of_newest(self.table)
     }
+    /// The version of each of [`TableRows::cells`].
+    pub fn versions(&self) -> impl Iterator<Item = Version> {
+        self.rows.iter().map(|(_, cell)| Version(cell.first_chunk().copied().map_or(0, u64::from_be_bytes)))
+    }
     /// Keys and values, without versions.
     pub fn cells(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         self.rows.iter().map(|(key, cell)| (&key[..], cell.get(VERSION..).unwrap_or_default()))

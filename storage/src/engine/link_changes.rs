@@ -56,7 +56,8 @@ impl Snapshot {
             }
         }
         let mut previous = Vec::new();
-        for (nth, row) in self.history_rows(Space::Index, history_range(&walked), after).enumerate() {
+        // With the links of erased records: their removal may move other records out of a stream.
+        for (nth, row) in self.history_rows(Space::Index, history_range(&walked), after).stored.enumerate() {
             let (row_key, row) = row?;
             // Rows of `past` begin with their space.
             let (key, end) = split_history_key(&row_key[usize::from(after < self.watermark())..])?;

@@ -10,6 +10,7 @@ mod chunks;
 mod corruption;
 mod counts;
 mod earlier;
+mod erasure;
 mod fjall;
 mod foreign_files;
 mod gaps;
@@ -40,6 +41,10 @@ pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};
 pub use chunks::{Chunk, Chunks, TableRows};
+pub use erasure::{
+    ERASURE_COUNT_PREFIX, ERASURE_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX,
+    Quoted,
+};
 pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;

@@ -3,6 +3,7 @@
 use super::cell::{Cell, history_key, past_key};
 use super::changes::ChangeRows;
 use super::counts::CountDeltas;
+use super::erasure::Erasures;
 use super::fjall::{Batch, Table};
 use super::header::{FORMAT_SHARDS, REQUIRED_LEVEL_KEY, format_for};
 use super::new_records::NewRecords;
@@ -26,6 +27,7 @@ pub(super) struct PendingWrites<'a> {
     pub count_deltas: CountDeltas,
     pub catalogs: Arc<BTreeMap<DatabaseId, Version>>,
     pub retained: Arc<Retained>,
+    pub erasures: Erasures,
     pub format: u32,
     pub replaced_pairs: Vec<ReplacedPair>,
 }
@@ -40,6 +42,7 @@ impl<'a> PendingWrites<'a> {
             count_deltas: before.count_deltas.clone(),
             catalogs: before.catalogs.clone(),
             retained: before.retained.clone(),
+            erasures: before.erasures.clone(),
             format: before.header.format,
             replaced_pairs: Vec::new(),
         }
@@ -98,7 +101,10 @@ impl<'a> PendingWrites<'a> {
             Space::Meta if key == REQUIRED_LEVEL_KEY => self.format = format_for(new.as_ref()),
             Space::Meta => match catalog_database(key) {
                 Some(database) => drop(Arc::make_mut(&mut self.catalogs).insert(database, version)),
-                None => self.retained.update(key, old.as_ref(), new.as_ref())?,
+                None => {
+                    self.retained.update(key, old.as_ref(), new.as_ref())?;
+                    new.iter().try_for_each(|cell| self.erasures.add(key, cell))?;
+                }
             },
             Space::KeyValue if self.format >= FORMAT_SHARDS => {
                 // A copy, since the old cell may pin a whole block of a table.

@@ -4,7 +4,8 @@ use super::cache::Caches;
 use super::cell::{Cell, history_key, past_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::earlier::{HistoryRows, Merged};
-use super::fjall::{Bytes, Rows, Table, Tables, View};
+use super::erasure::{Erasures, KeptRows};
+use super::fjall::{Bytes, Table, Tables, View};
 use super::gaps::Gaps;
 use super::header::Header;
 use super::live_rows::{LiveRows, ScanSamples};
@@ -39,6 +40,7 @@ pub struct Snapshot {
     pub(super) view: View,
     pub(super) header: Header,
     pub(super) retained: Arc<Retained>,
+    pub(super) erasures: Erasures,
     pub(super) catalogs: Arc<BTreeMap<DatabaseId, Version>>,
     pub(super) count_deltas: CountDeltas,
     pub(super) holdings: Arc<Holdings>,
@@ -87,7 +89,7 @@ impl Snapshot {
         self.retained.oldest(group, watermark).map_or(watermark, |oldest| oldest.min(watermark))
     }
     /// The cells of `keys` as of version `at`, in the order of `keys`. Spaces without history return their newest
-    /// cells. Documents have passed [`Document::open`].
+    /// cells. Plain documents have passed [`Document::open`].
     ///
     /// # Errors
     /// [`Error::HistoryGone`] when `at` is below [`Snapshot::oldest_readable`]; [`Error::Corrupt`].
@@ -113,6 +115,10 @@ impl Snapshot {
         }
         let newest = self.newest_rows(space, &range, scan.reverse);
         match space.history().filter(|_| at < self.version()) {
+            None if space == Space::Meta && !self.erasures.is_empty() => {
+                let redact = move |(key, cell): (Bytes, Cell)| (key.clone(), self.erasures.redact(&key, cell));
+                Ok(Box::new(newest.take(scan.limit).map(move |row| row.map(redact))))
+            }
             None => Ok(Box::new(newest.take(scan.limit))),
             Some(_) => {
                 let newest = newest.map(move |row| row.map(|(key, cell)| (key, (cell.version <= at).then_some(cell))));
@@ -161,6 +167,20 @@ impl Snapshot {
         }
         Ok(None)
     }
+    /// The same state, read through another view.
+    pub(super) fn on_view(&self, view: View) -> Snapshot {
+        Snapshot {
+            engine: self.engine.clone(),
+            view,
+            header: self.header,
+            retained: self.retained.clone(),
+            erasures: self.erasures.clone(),
+            catalogs: self.catalogs.clone(),
+            count_deltas: self.count_deltas.clone(),
+            holdings: self.holdings.clone(),
+            gaps: self.gaps.clone(),
+        }
+    }
     /// Fails unless `key` can be read as of `at`.
     pub(super) fn check(&self, space: Space, key: &[u8], at: Version) -> Result<()> {
         if at >= self.watermark() {
@@ -175,16 +195,18 @@ impl Snapshot {
         self.check(space, if at < self.watermark() && is_narrow() { &range.start } else { &[] }, at)
     }
     /// The rows between two history keys, from the table that has all history after `at`.
-    pub(super) fn history_rows(&self, space: Space, (start, end): (Vec<u8>, Vec<u8>), at: Version) -> Rows {
+    pub(super) fn history_rows(&self, space: Space, (start, end): (Vec<u8>, Vec<u8>), at: Version) -> KeptRows {
         let tables = &self.engine.tables;
         if at >= self.watermark() {
-            return tables.range(&self.view, space.history().expect("the space has history"), &start, &end);
+            let table = space.history().expect("the space has history");
+            return self.erasures.filter(table, tables.range(&self.view, table, &start, &end), at);
         }
         sometimes("history is read below the watermark");
-        tables.range(&self.view, Table::Past, &past_key(space, &start), &past_key(space, &end))
+        let rows = tables.range(&self.view, Table::Past, &past_key(space, &start), &past_key(space, &end));
+        self.erasures.filter(Table::Past, rows, at)
     }
     /// The history rows of `key` that ended after `after` and up to `through`.
-    pub(super) fn ended_between(&self, space: Space, key: &[u8], after: Version, through: Version) -> Rows {
+    pub(super) fn ended_between(&self, space: Space, key: &[u8], after: Version, through: Version) -> KeptRows {
         let beyond = |end| {
             let mut bound = history_key(key, end);
             bound.push(0);
@@ -201,7 +223,7 @@ impl Snapshot {
         }
         let mut newest = self.newest(space.newest(), key)?;
         if let (Some(cell), Space::Document) = (&newest, space) {
-            Document::open(&cell.value)?;
+            Document::check_stored(&cell.value)?;
         }
         if is_held {
             newest = newest.map(|cell| self.cache_cell(space, key, cell, self.version()));
@@ -209,6 +231,7 @@ impl Snapshot {
         match (newest, space.history()) {
             (Some(cell), Some(_)) if cell.version <= at => Ok(Some(cell)),
             (_, Some(_)) if at < self.version() => self.earlier(space, key, at),
+            (Some(cell), _) if space == Space::Meta => Ok(Some(self.erasures.redact(key, cell))),
             (newest, _) => Ok(newest),
         }
     }
@@ -229,7 +252,7 @@ impl Snapshot {
         let Some(row) = self.ended_between(space, key, at, Version(u64::MAX)).next() else { return Ok(None) };
         let cell = Cell::decode(&row?.1)?;
         if space == Space::Document {
-            Document::open(&cell.value)?;
+            Document::check_stored(&cell.value)?;
         }
         Ok((cell.version <= at).then_some(cell))
     }
@@ -240,7 +263,7 @@ impl Snapshot {
 
 /// Iterates over rows in ascending or descending order.
 pub(super) struct DirectedIter {
-    pub rows: Rows,
+    pub rows: KeptRows,
     pub reverse: bool,
 }
 

@@ -111,7 +111,7 @@ pub(super) fn verify_row(table: Table, key: &[u8], value: &Bytes) -> Result<()> 
         decode_change_row(&cell)?;
     }
     if table == Table::Document || matches!(history, Some((Space::Document, _))) {
-        Document::open(&cell.value)?;
+        Document::check_stored(&cell.value)?;
     }
     Ok(())
 }

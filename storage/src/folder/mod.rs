@@ -126,6 +126,21 @@ impl DataFolder {
     pub fn incoming(&self) -> PathBuf {
         self.dir.join("incoming")
     }
+    /// The folders in `dir` beside the log and the store in use: copies that were set aside or are being installed.
+    ///
+    /// # Errors
+    /// [`Error::Io`].
+    pub fn other_copies(dir: &Path) -> Result<Vec<PathBuf>> {
+        let mut copies = Vec::new();
+        for entry in std::fs::read_dir(dir).map_err(io("list", dir))? {
+            let name = entry.map_err(io("list", dir))?.file_name();
+            let is_copy =
+                ["log.", "store.", "incoming", "removed"].iter().any(|it| name.to_string_lossy().starts_with(it));
+            copies.extend(Some(dir.join(name)).filter(|path| is_copy && path.is_dir()));
+        }
+        copies.sort();
+        Ok(copies)
+    }
     fn replaced(&self) -> PathBuf {
         self.dir.join("store.replaced")
     }

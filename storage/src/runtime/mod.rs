@@ -29,9 +29,9 @@ pub use disk::{DiskModel, set_disk_model};
 pub use disk::{DiskWriter, buggify_small_log_queue, disk_latency};
 #[cfg(not(madsim))]
 pub use meter::WorkMeter;
-#[cfg(madsim)]
-pub use network::set_network;
 pub use network::{MessageFault, message_fault, reset_due};
+#[cfg(madsim)]
+pub use network::{note_sent, set_network, set_wiretap};
 pub use offload::{idle_cores, offload, spawn_long};
 pub use probes::{buggify, buggify_setting, mutant, sometimes};
 #[cfg(madsim)]
@@ -127,6 +127,13 @@ impl Runtime {
     /// 64 random bits.
     pub fn random(&self) -> u64 {
         self.with_rng(|rng| rng.generator.next_u64())
+    }
+
+    /// Random bytes. Those of [`Runtime::system`] are fit for keys.
+    pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
+        let mut bytes = [0; N];
+        self.with_rng(|rng| rng.generator.fill_bytes(&mut bytes));
+        bytes
     }
 
     /// A new UUIDv7. Strictly ascending within one runtime, even if the clock steps back: a counter follows the

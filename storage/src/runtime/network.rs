@@ -3,7 +3,7 @@
 //! The simulator installs process-wide callbacks before any node starts.
 
 #[cfg(madsim)]
-pub use simulated::{message_fault, reset_due, set_network};
+pub use simulated::{message_fault, note_sent, reset_due, set_network, set_wiretap};
 
 use std::time::Duration;
 
@@ -38,12 +38,24 @@ pub const fn reset_due(_from: u64, _to: u64) -> bool {
 #[cfg(madsim)]
 mod simulated {
     use super::MessageFault;
-    use std::sync::{Arc, Mutex, PoisonError};
+    use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
     type FaultFn = dyn Fn(u64, u64) -> MessageFault + Send + Sync;
     type ResetFn = dyn Fn(u64, u64) -> bool + Send + Sync;
 
     static NETWORK: Mutex<Option<(Arc<FaultFn>, Arc<ResetFn>)>> = Mutex::new(None);
+
+    static WIRETAP: OnceLock<fn(&[u8])> = OnceLock::new();
+
+    /// Installs a function that sees all bytes that nodes send to each other.
+    pub fn set_wiretap(wiretap: fn(&[u8])) {
+        WIRETAP.get_or_init(|| wiretap);
+    }
+
+    /// Called before each write to a peer.
+    pub fn note_sent(bytes: &[u8]) {
+        WIRETAP.get().inspect(|wiretap| wiretap(bytes));
+    }
 
     /// Installs the callbacks: `message_fault(from, to)` for each Raft message, `reset_due(from, to)` before each
     /// write.

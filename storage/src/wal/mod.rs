@@ -20,7 +20,7 @@ use crate::runtime::{self, Runtime, buggify};
 use crate::{DiskActivity, Result};
 use bytes::Bytes;
 use record::FlatRecord;
-use shared::SharedLog;
+use shared::{QueuedAppend, SharedLog};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -222,7 +222,22 @@ impl Wal {
     }
     /// The last entry outside the retained segments, and so the limit for purging.
     pub fn purgeable_index(&self, group: GroupId) -> u64 {
-        self.inner.shared.purgeable_index(group)
+        self.inner.shared.purgeable_index(group).max(self.retired_index(group).unwrap_or(0))
+    }
+    /// Begins a new segment after all that is queued, and then calls `done`.
+    pub fn roll(&self, done: Completion) {
+        let append = QueuedAppend { items: Vec::new(), done, rolls: true };
+        if let Err((done, error)) = self.inner.shared.queue_append(append) {
+            done(Err(error));
+        }
+    }
+    /// Stops retaining the segments before the present one, so that purges delete them.
+    pub fn retire_older_segments(&self) {
+        self.inner.shared.retire_older_segments();
+    }
+    /// The entry up to which a group must be purged for the retired segments to go; `None` once they are deleted.
+    pub fn retired_index(&self, group: GroupId) -> Option<u64> {
+        self.inner.shared.retired_index(group)
     }
     /// Bytes of segments on disk.
     pub fn disk_bytes(&self) -> u64 {

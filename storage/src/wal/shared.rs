@@ -22,6 +22,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub(super) struct QueuedAppend {
     pub items: Vec<FlatRecord>,
     pub done: Completion,
+    /// The writer begins a new segment after this batch.
+    pub rolls: bool,
 }
 
 pub(super) struct SharedLog {
@@ -43,6 +45,8 @@ struct State {
     /// Entries that are on disk and in memory, oldest first.
     cached: VecDeque<(GroupId, u64, usize)>,
     cached_bytes: usize,
+    /// The segments before this one are not retained.
+    retired_before: u32,
     closed: bool,
     stopped: Option<String>,
 }
@@ -82,6 +86,7 @@ impl SharedLog {
                 queue_bytes: 0,
                 cached: VecDeque::new(),
                 cached_bytes: 0,
+                retired_before: 0,
                 closed: false,
                 stopped: None,
             }),
@@ -98,6 +103,10 @@ impl SharedLog {
     }
     /// Queues records. Returns the completion if they are refused.
     pub fn queue(&self, items: Vec<FlatRecord>, done: Completion) -> std::result::Result<(), (Completion, Error)> {
+        self.queue_append(QueuedAppend { items, done, rolls: false })
+    }
+    pub fn queue_append(&self, append: QueuedAppend) -> std::result::Result<(), (Completion, Error)> {
+        let QueuedAppend { items, done, rolls } = append;
         let bytes: usize = items.iter().map(FlatRecord::bytes).sum();
         let mut state = self.state();
         if let Some(reason) = &state.stopped {
@@ -112,7 +121,7 @@ impl SharedLog {
             assert!(taken.is_ok(), "group {} of the log: {taken:?}", item.group.0);
         }
         state.queue_bytes += bytes;
-        state.queue.push_back(QueuedAppend { items, done });
+        state.queue.push_back(QueuedAppend { items, done, rolls });
         drop(state);
         self.notify();
         Ok(())
@@ -230,6 +239,15 @@ impl SharedLog {
             Some(_) => log.last_index(),
             None => log.first.0,
         })
+    }
+    pub fn retire_older_segments(&self) {
+        let mut state = self.state();
+        state.retired_before = state.segments.last().expect("a log has a segment").0;
+    }
+    pub fn retired_index(&self, group: GroupId) -> Option<u64> {
+        let state = self.state();
+        let last = || state.groups.get(&group).map_or(0, |log| log.last_within(state.retired_before - 1));
+        (state.segments.first()? < state.retired_before).then(last)
     }
     pub fn add_segment(&self, number: u32, file: Arc<File>, bytes: u64) {
         self.state().segments.push(number, file, bytes);

@@ -54,6 +54,28 @@ fn segment(dir: &Path, number: u32) -> PathBuf {
 }
 
 #[test]
+fn retired_segments_go_with_their_last_entry_and_each_step_survives_a_crash() {
+    let dir = scratch();
+    let wal = Wal::open(dir.path(), WalOptions { segments_kept: 2, ..options(64 << 10) }, &Runtime::seeded(7)).unwrap();
+    let survives =
+        || assert_eq!(open(copy(dir.path()).path(), 64 << 10).unwrap().recovered(GROUP), wal.recovered(GROUP));
+    append(&wal, vec![entry(1, 1), entry(1, 2), hard_state(7)]).unwrap();
+    for _ in 0..2 {
+        let (sender, rolled) = mpsc::channel();
+        wal.roll(Box::new(move |outcome| sender.send(outcome).unwrap()));
+        rolled.recv().unwrap().unwrap();
+        survives();
+    }
+    append(&wal, vec![entry(1, 3)]).unwrap();
+    assert_eq!((wal.purgeable_index(GROUP), wal.retired_index(GROUP)), (0, None));
+    wal.retire_older_segments();
+    assert_eq!((wal.purgeable_index(GROUP), wal.retired_index(GROUP)), (2, Some(2)));
+    append(&wal, vec![Record::PurgePrefix { index: 2, term: 1 }]).unwrap();
+    assert_eq!((wal.retired_index(GROUP), wal.disk_bytes(), segment(dir.path(), 1).exists()), (None, 64 << 10, false));
+    survives();
+}
+
+#[test]
 fn what_was_durable_is_read_back_after_reopening() {
     let dir = scratch();
     let wal = open(dir.path(), 64 << 10).unwrap();

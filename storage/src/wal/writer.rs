@@ -99,14 +99,15 @@ impl Writer {
             return;
         }
         let _work = self.shared.activity.begin();
-        let mut items = Vec::new();
+        let (mut items, rolls) = (Vec::new(), jobs.iter().any(|job| job.rolls));
         let mut completions = Vec::with_capacity(jobs.len());
-        for QueuedAppend { items: mut some, done } in jobs {
-            completions.push((some.iter().any(FlatRecord::purges), done));
+        for QueuedAppend { items: mut some, done, rolls } in jobs {
+            completions.push((rolls || some.iter().any(FlatRecord::purges), done));
             items.append(&mut some);
         }
         let mut outcome = match self.shared.stopped() {
             Some(reason) => Err(reason),
+            None if rolls => self.commit_and_roll(&items).map_err(|error| self.shared.stop(&error)),
             None => self.commit(&items).map_err(|error| self.shared.stop(&error)),
         };
         for (purges, done) in completions {
@@ -163,6 +164,17 @@ impl Writer {
         let locations = self.write(&pending)?;
         self.shared.set_locations(items, &locations);
         Ok(())
+    }
+
+    fn commit_and_roll(&mut self, items: &[FlatRecord]) -> Result<()> {
+        if !items.is_empty() {
+            self.commit(items)?;
+        }
+        if self.offset == BLOCK as u64 {
+            return Ok(());
+        }
+        let next = PendingBatch { items: &[], logical_sequence: self.logical_sequence, previous: self.chain };
+        self.roll(&next, BLOCK as u64)
     }
 
     fn write(&mut self, pending: &PendingBatch<'_>) -> Result<Vec<Location>> {

@@ -3,10 +3,12 @@
 //! Commits keep their versions, so retained history matches the source. Log indexes are reassigned.
 
 use crate::Result;
+use crate::keyring::StoredKeyring;
 use crate::raft::Payload;
 use crate::state_machine::command::{Command, Commit};
 use crate::state_machine::{EncodedCommit, Entry, StateMachine, Write};
-use vivarium_storage::engine::Position;
+use vivarium_storage::cipher::Fingerprint;
+use vivarium_storage::engine::{ErasedRecord, Position};
 use vivarium_storage::{Error as StorageError, Mutation, Result as StorageResult, Space, Store, Version};
 
 /// Bytes of commits that are applied together.
@@ -49,6 +51,21 @@ impl LoggedCommit {
     /// The commit version.
     pub fn version(&self) -> Version {
         self.version
+    }
+
+    /// The master keys of the keyrings that it writes.
+    pub fn master_keys(&self) -> Vec<Fingerprint> {
+        let Ok(Command::Commit(commit)) = Command::decode(&self.bytes) else { return Vec::new() };
+        let cells = commit.mutations.iter().filter(|write| write.space == Space::Meta);
+        let keyrings = cells.filter_map(|write| StoredKeyring::from_cell(&write.key, write.value.as_deref()?).ok()?);
+        keyrings.flat_map(|(_, keyring)| keyring.masters()).collect()
+    }
+
+    /// The records that it erases.
+    pub fn erased(&self) -> Vec<ErasedRecord> {
+        let Ok(Command::Commit(commit)) = Command::decode(&self.bytes) else { unreachable!("it is well-formed") };
+        let cells = commit.mutations.iter().filter(|write| write.space == Space::Meta && write.value.is_some());
+        cells.filter_map(|write| ErasedRecord::of_marker(&write.key)).collect()
     }
 
     /// The encoding.

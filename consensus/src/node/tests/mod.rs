@@ -84,6 +84,7 @@ impl Cluster {
             address_book,
             client: Some(client),
             disks: Arc::default(),
+            keys: Arc::default(),
         };
         let options = self.options(id);
         let folder = Arc::new(DataFolder::open(&options.dir).unwrap());

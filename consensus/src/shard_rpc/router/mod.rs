@@ -38,6 +38,9 @@ type Reads = Vec<(ShardSet, ShardRead)>;
 struct Routing<'a> {
     local: &'a LocalShards,
     at: Version,
+    /// The last erasure in the reader's snapshot, and that snapshot's version.
+    erased: Version,
+    newest: Version,
     hint: Option<&'a ReadHint>,
     /// The position of the reader's snapshot. A replica that has applied it has `at`.
     index: u64,
@@ -50,6 +53,8 @@ struct Routing<'a> {
     failed: BTreeSet<u64>,
     /// The oldest version of a peer that no longer has `at`.
     gone: Option<Version>,
+    /// A peer has dropped rows of an erasure after the reader's snapshot.
+    is_outdated: bool,
 }
 
 /// A read that is sent to one replica.
@@ -102,6 +107,8 @@ impl LocalShards {
         let mut routing = Routing {
             local: self,
             at,
+            erased: snapshot.last_erasure(),
+            newest: snapshot.version(),
             hint,
             index: snapshot.position().index,
             deadline,
@@ -110,6 +117,7 @@ impl LocalShards {
             patience: PATIENCE,
             failed: BTreeSet::new(),
             gone: None,
+            is_outdated: false,
         };
         while !left.is_empty() {
             self.client.progress.check()?;
@@ -178,8 +186,12 @@ impl Routing<'_> {
                 Outcome::Late => return Err(Error::DeadlineExceeded),
                 Outcome::Response(failure) => {
                     sometimes("a read is sent to another replica");
-                    if let Some(ShardResponse::Gone { oldest }) = failure {
-                        self.gone = Some(oldest);
+                    match failure {
+                        Some(ShardResponse::Erased { last }) if last > self.newest => self.is_outdated = true,
+                        Some(ShardResponse::Gone { oldest } | ShardResponse::Erased { last: oldest }) => {
+                            self.gone = Some(oldest);
+                        }
+                        _ => {}
                     }
                     self.failed.insert(node);
                     // A planted bug: the shards of a replica that fails count as empty.
@@ -234,6 +246,9 @@ impl Routing<'_> {
     async fn ask(&self, call: &Call) -> Outcome {
         let (shards, at, read) = (call.shards, self.at, call.read.clone());
         let request = match self.hint.filter(|_| self.local.client.takes_hints(call.node)) {
+            hint if self.erased > at => {
+                ShardRequest::ErasingRead { shards, at, read, hint: hint.cloned(), erased: self.erased }
+            }
             Some(hint) => ShardRequest::HintedRead { shards, at, read, hint: hint.clone() },
             None => ShardRequest::Read { shards, at, read },
         };
@@ -276,6 +291,7 @@ impl Routing<'_> {
     /// Waits before retrying the replicas, or fails the read.
     async fn pause(&mut self, shards: ShardSet, read: &ShardRead) -> Result<()> {
         match self.gone {
+            _ if self.is_outdated => return Err(Error::Reopened),
             Some(_) if read.is_of_pairs() => return Err(Error::Reopened),
             Some(oldest) => return Err(Error::VersionGone { version: self.at, oldest }),
             None if now() + RETRY_PAUSE >= self.deadline() => {

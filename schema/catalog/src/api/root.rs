@@ -16,7 +16,10 @@ const AFFECTED_DEFAULT: usize = 1_000;
 /// `Query`, plus `Mutation` and `Subscription` if they have fields.
 pub(super) fn definitions(catalog: &Catalog, names: &TypeNames) -> Vec<Definition> {
     let mut definitions = vec![query(catalog, names)];
-    let writes = catalog.collections.iter().flat_map(|each| mutations(each).into_iter().chain(restore(each)));
+    let writes = catalog
+        .collections
+        .iter()
+        .flat_map(|each| mutations(each).into_iter().chain(restore(each)).chain(erase(catalog, each)));
     let members: Vec<Member> = writes.chain(kv::mutations(catalog, names)).collect();
     if !members.is_empty() {
         let all_or_nothing =
@@ -142,6 +145,22 @@ fn restore(collection: &Collection) -> Option<Member> {
     let field = Member::new(collection.restore_field(), format!("{}!", collection.many_payload_type()));
     let description = format!("Writes records of {} as they were, under today's constraints.", collection.name);
     Some(field.with(arguments).described(description).by(&collection.name))
+}
+
+/// For admins, whatever the collection's operations. Of plurals that differ only in their first letter's case, the
+/// first gets the field, so that it makes no schema invalid.
+fn erase(catalog: &Catalog, collection: &Collection) -> Option<Member> {
+    let name = collection.erase_field();
+    let has_name =
+        |each: &&Collection| each.plural.eq_ignore_ascii_case(&collection.plural) && each.erase_field() == name;
+    if catalog.is_restricted || catalog.collections.iter().find(has_name)?.id != collection.id {
+        return None;
+    }
+    let ids = Member::new("ids", "[ID!]!").described("Existing or deleted records, at most 1,000.");
+    let field = Member::new(name, format!("{}!", collection.many_delete_payload_type()));
+    let description =
+        format!("Deletes records of {} and their cascades for good, with their history.", collection.name);
+    Some(field.with(vec![ids]).described(description).by(&collection.name))
 }
 
 /// The results of a collection's mutations.

@@ -43,6 +43,10 @@ impl Collection {
     pub fn field_at<'a>(&'a self, catalog: &'a Catalog, path: &[FieldId]) -> Option<&'a Field> {
         fields_along(self, catalog, path).last()
     }
+    /// Whether a path ends at an encrypted value, or inside one.
+    pub fn is_encrypted_at(&self, catalog: &Catalog, path: &[FieldId]) -> bool {
+        fields_along(self, catalog, path).any(|field| field.encrypted)
+    }
     /// An index element in its declared form: `address.city`, `preferences.theme`.
     pub fn element_name(&self, catalog: &Catalog, element: &IndexElement) -> String {
         let names = self.path_names(catalog, &element.path);

@@ -7,6 +7,7 @@ mod aggregation;
 mod column_type;
 mod constraint;
 mod conversion;
+mod encryption;
 mod expression;
 mod foreign_key;
 mod lifetime;
@@ -22,6 +23,7 @@ pub use aggregation::{Aggregation, KeyForm};
 pub use column_type::{ColumnType, DECIMAL_DIGITS_MAX};
 pub use constraint::{Deferral, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction};
 pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, PendingCatalog};
+pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use foreign_key::{ForeignKey, foreign_keys, key_values};
 pub use lifetime::ChangeKind;
@@ -33,6 +35,7 @@ pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;
 use serde::{Deserialize, Serialize};
+use vivarium_storage::cipher::Generation;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
@@ -67,6 +70,9 @@ pub struct Catalog {
     /// `extend schema @sequence`: the names of the SQL sequences that wait for a column.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unowned_sequences: Vec<String>,
+    /// The generation of the data key that its blind indexes use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_generation: Option<Generation>,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -120,6 +126,9 @@ pub struct Collection {
     /// `@ttl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<Ttl>,
+    /// Set if its documents may be sealed. While it has an encrypted field, all are: by this generation or a later one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sealed: Option<Generation>,
     /// `@table`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<TableMapping>,
@@ -253,6 +262,9 @@ pub struct Field {
     pub read_only: bool,
     /// `@hidden`: not in the output type.
     pub hidden: bool,
+    /// `@encrypted`, or computed from a value that is.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted: bool,
     /// `@precision`: digits and scale of a Decimal.
     pub precision: Option<Precision>,
     /// `@computed`: an expression over the record's other fields.
@@ -411,4 +423,7 @@ pub struct IndexElement {
     pub direction: Direction,
     /// One entry per distinct element of the list on the path. An index has at most one such element.
     pub each: bool,
+    /// Set if the value is encrypted. Entries then have its keyed hash, which serves only equality.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blind: Option<BlindKey>,
 }

@@ -197,6 +197,10 @@ impl Collection {
     pub fn restore_field(&self) -> String {
         format!("restore{}", capitalize(&self.plural))
     }
+    /// `eraseCustomers`.
+    pub fn erase_field(&self) -> String {
+        format!("erase{}", capitalize(&self.plural))
+    }
     /// `customerChanges`.
     pub fn changes_field(&self) -> String {
         format!("{}Changes", self.singular)

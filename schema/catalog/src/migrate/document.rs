@@ -1,5 +1,6 @@
 //! Migrates one document to the target catalog: converts values, fills defaults, and computes fields.
 
+use super::sealing;
 use super::{Violation, convert};
 use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId};
 use crate::{Code, GlobalId, Input, compute, scalar, spelling};
@@ -117,7 +118,7 @@ impl<'a> DocumentMigrator<'a> {
         if let Some(bytes) = self.changed(filled, cell, computed).map_err(named)? {
             replaced = Some(bytes);
         }
-        Ok(replaced)
+        self.resealed(collection, cell, replaced).map_err(named)
     }
 
     /// Migrates an old version of a document, which no schema change has validated: values that do not fit become null.
@@ -132,7 +133,22 @@ impl<'a> DocumentMigrator<'a> {
         let filled =
             self.changed(document, cell, collection.fields.iter().filter_map(replacement).collect())?.or(converted);
         let document = filled.as_deref().map_or(stored, Document::trusted);
-        Ok(self.changed(document, cell, compute::stored(collection, document).unwrap_or_default())?.or(filled))
+        let computed = self.changed(document, cell, compute::stored(collection, document).unwrap_or_default())?;
+        self.resealed(collection, cell, computed.or(filled))
+    }
+
+    /// `migrated`, or the document to write if the sealing of its collection changes.
+    fn resealed(
+        &self,
+        collection: &Collection,
+        cell: &Cell,
+        migrated: Option<Vec<u8>>,
+    ) -> Result<Option<Vec<u8>>, String> {
+        if !(Migration { previous: self.previous, target: self.catalog, lossy: self.lossy }).reseals(collection) {
+            return Ok(migrated);
+        }
+        let document = Document::trusted(migrated.as_deref().unwrap_or(&cell.value));
+        self.finish(sealing::rewritten(self.catalog, collection, document), document, cell)
     }
 
     /// The error for a required relation that replaces a field whose values cannot become references.
@@ -176,6 +192,11 @@ impl<'a> DocumentMigrator<'a> {
             builder.set(field, value);
         }
         spelling::apply(&mut builder, spellings);
+        self.finish(builder, document, cell)
+    }
+
+    /// Encodes the successor of `document`.
+    fn finish(&self, builder: DocumentBuilder, document: Document<'_>, cell: &Cell) -> Result<Option<Vec<u8>>, String> {
         // A record created in this transaction gets its creation version at commit.
         let created = document.created().or((cell.version != Version::UNCOMMITTED).then_some(cell.version));
         builder.finish(self.catalog.version, created).map(Some).map_err(|error| error.to_string())

@@ -2,6 +2,7 @@
 
 pub(crate) mod convert;
 mod document;
+mod sealing;
 mod upgrades;
 mod violation;
 

@@ -36,8 +36,11 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
             if !old.rules.is_empty() && (new.rules.is_empty() || new_readers(&old.rules, &new.rules).next().is_some()) {
                 found.push(format!("{coordinate} has wider rules."));
             }
-            if is_revealed((then, old), (later, new)) {
+            if loses_mark(|field| field.hidden, (then, old), (later, new)) {
                 found.push(format!("{coordinate} shows what was @hidden."));
+            }
+            if loses_mark(|field| field.encrypted, (then, old), (later, new)) {
+                found.push(format!("{coordinate} stores in clear what was @encrypted."));
             }
         }
         let rules = new.rules.iter().chain(fields.iter().flat_map(|(_, new)| &new.rules));
@@ -120,16 +123,22 @@ fn new_readers(old: &[Rule], new: &[Rule]) -> impl Iterator<Item = String> + use
     })
 }
 
-/// Whether a field shows a value, or a member of it, that was `@hidden`.
-fn is_revealed((then, old): (&Catalog, &Field), (later, new): (&Catalog, &Field)) -> bool {
-    if new.hidden || old.hidden {
-        return !new.hidden;
+/// Whether a value, or a member of it, had a mark that its new field does not give it.
+fn loses_mark(
+    is_marked: fn(&Field) -> bool,
+    (then, old): (&Catalog, &Field),
+    (later, new): (&Catalog, &Field),
+) -> bool {
+    if is_marked(new) || is_marked(old) {
+        return !is_marked(new);
     }
     let Some(before) = embedded(then, old) else { return false };
     before.fields.iter().any(|member| match embedded(later, new) {
-        Some(after) => before.counterpart(member, after).is_some_and(|new| is_revealed((then, member), (later, new))),
+        Some(after) => {
+            before.counterpart(member, after).is_some_and(|new| loses_mark(is_marked, (then, member), (later, new)))
+        }
         // JSON takes all members.
-        None => is_revealed((then, member), (later, new)),
+        None => loses_mark(is_marked, (then, member), (later, new)),
     })
 }
 

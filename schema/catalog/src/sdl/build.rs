@@ -8,11 +8,11 @@ use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
-use super::{access, account, bucket, caller_value, constraint, default, key_conversion, lifetime, table};
+use super::{access, account, bucket, caller_value, constraint, default, encryption, key_conversion, lifetime, table};
 use crate::Input;
 use crate::catalog::{
-    AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
-    IndexElement, IndexMapping, OnDelete, Restrictions, Ttl,
+    AbstractType, BlindKey, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind,
+    Index, IndexElement, IndexMapping, OnDelete, Restrictions, Ttl,
 };
 use crate::filter::CompiledCheck;
 use apollo_compiler::Node;
@@ -77,6 +77,7 @@ pub(super) fn catalog(
         next_type: numbers.next_type,
         next_index: builder.next_index,
         conversions: builder.conversions(),
+        key_generation: previous.and_then(|previous| previous.key_generation),
         ..Catalog::default()
     };
     for (at, shape) in shapes.objects.iter().enumerate() {
@@ -101,6 +102,7 @@ pub(super) fn catalog(
                 rules: access::type_rules(&shape.object.uses),
                 history: lifetime::history(shape, report),
                 ttl: builder.ttls.remove(&at),
+                sealed: None,
                 table: None,
                 next_field,
             }),
@@ -125,6 +127,8 @@ pub(super) fn catalog(
     if let Some(previous) = previous.filter(|_| report.count() == 0) {
         key_conversion::resolve(&mut catalog, (shapes, numbers), previous, report);
     }
+    encryption::seal(&mut catalog, previous);
+    encryption::check(&catalog, (shapes, numbers), previous, report);
     caller_value::check(&catalog, shapes, report);
     catalog
 }
@@ -176,11 +180,13 @@ impl Builder<'_, '_> {
     }
 
     fn elements(&self, elements: &[Element]) -> Vec<IndexElement> {
+        let generation = self.previous.and_then(|previous| previous.key_generation).unwrap_or_default();
         let numbered = |element: &Element| IndexElement {
             path: element.path.iter().map(|at| self.numbers.field(*at)).collect(),
             json: element.json.clone(),
             direction: Direction::Ascending,
             each: element.each,
+            blind: encryption::is_blind(self.shapes, self.numbers, element).then(|| BlindKey::new(generation)),
         };
         elements.iter().map(numbered).collect()
     }
@@ -337,6 +343,7 @@ impl Builder<'_, '_> {
             auto_increment: uses.one("autoIncrement").map(start),
             read_only: uses.one("readOnly").is_some(),
             hidden: uses.one("hidden").is_some(),
+            encrypted: encryption::is_encrypted(self.shapes, self.numbers, at),
             precision: default::precision(field),
             computed: self.numbers.computed.get(&at).cloned(),
             column: None,

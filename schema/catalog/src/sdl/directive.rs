@@ -182,6 +182,7 @@ const RULES: &[Rule] = &[
     ),
     now("readOnly", &[Location::Field], &[]),
     now("hidden", &[Location::Field], &[]),
+    now("encrypted", &[Location::Field], &[]),
     repeatable(
         "check",
         &[Location::Object, Location::Field],

@@ -19,6 +19,7 @@ mod default;
 mod directive;
 pub(crate) mod document;
 pub mod edit;
+mod encryption;
 pub(crate) mod extension;
 mod feature_level;
 mod ids;
@@ -42,6 +43,7 @@ pub use feature_level::{is_annotated, is_extended};
 use crate::Catalog;
 use report::Report;
 use serde::Serialize;
+use vivarium_storage::cipher::Generation;
 
 /// An error in an SDL document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -85,6 +87,17 @@ pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<Sch
 /// As [`declare`].
 pub fn declare_stored(sdl: &str) -> Result<Catalog, Vec<SchemaError>> {
     compile(sdl, None, Origin::Stored).map(|(catalog, _)| catalog)
+}
+
+/// The successor of a catalog with the same text, in which exactly the collections with an encrypted field are sealed,
+/// and which uses the data key of `generation`.
+///
+/// # Errors
+/// As [`declare`].
+pub fn resealed(catalog: &Catalog, generation: Generation) -> Result<Catalog, Vec<SchemaError>> {
+    let mut basis = Catalog { key_generation: Some(generation), ..catalog.clone() };
+    basis.collections.iter_mut().for_each(|collection| collection.sealed = None);
+    compile(&catalog.sdl, Some(&basis), Origin::Stored).map(|(catalog, _)| catalog)
 }
 
 /// Where a text comes from.

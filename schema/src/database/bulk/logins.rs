@@ -5,8 +5,8 @@
 
 use super::compare::is_same;
 use super::matching::Row;
+use super::row;
 use super::write::BatchImport;
-use super::{row, source};
 use crate::catalog::Field;
 use crate::login::normalize_login;
 use crate::record_key::RecordKey;
@@ -17,7 +17,7 @@ use vivarium_storage::{Document, DocumentId, Key, Space, ValueRef, key};
 impl<'a> BatchImport<'a> {
     /// Notes how a row spells the login of a user that it has created.
     pub(super) fn remember_login(&mut self, row: &Row<'_>, id: DocumentId) {
-        if let Some((key, value)) = self.login(row).map(|(_, login)| self.spelling_cell(login, id)) {
+        if let Some((key, value)) = self.login(row).map(|(_, login)| self.spelling_cells(login, id).swap_remove(0)) {
             self.transaction.put(Space::Meta, key, value);
         }
     }
@@ -43,10 +43,12 @@ impl<'a> BatchImport<'a> {
         let (whose, advice) = if has_id {
             ("with another id", "give the row that record's id")
         } else {
-            let (at, value) = self.spelling_cell(login, found);
-            let imported = self.cells(Space::Meta, vec![at]).await?.into_values().next();
-            let (is_alike, advice) = match imported.filter(|cell| cell.value.starts_with(&found.0)) {
-                Some(cell) => (cell.value[..] == value[..], "spell it as its import did, or give the row its id"),
+            let (keys, values): (Vec<_>, Vec<_>) = self.spelling_cells(login, found).into_iter().unzip();
+            let mut imported = self.cells(Space::Meta, keys).await?.into_values();
+            let (is_alike, advice) = match imported.find(|cell| cell.value.starts_with(&found.0)) {
+                Some(cell) => {
+                    (values.contains(&cell.value.to_vec()), "spell it as its import did, or give the row its id")
+                }
                 None => (stored.trim() == login.trim(), "spell it as it is stored"),
             };
             if is_alike || self.shares_another_key(row, field, document) || mutant("import-merges-two-spellings") {
@@ -81,11 +83,9 @@ impl<'a> BatchImport<'a> {
     }
 
     /// The cell of an imported login: the user's id and a hash of the spelling. It lies among the collection's
-    /// sources, under a name that no importer gives to a row.
-    fn spelling_cell(&self, login: &str, id: DocumentId) -> (Key, Vec<u8>) {
-        let hash = |text: &str| source::key(self.database, self.collection.id, text);
-        let mut value = id.0.to_vec();
-        value.extend_from_slice(&hash(login.trim()));
-        (hash(&format!("\0login\0{}", normalize_login(login))), value)
+    /// sources, under a name that no importer gives to a row. Its form of today comes first.
+    fn spelling_cells(&self, login: &str, id: DocumentId) -> Vec<(Key, Vec<u8>)> {
+        let values = self.sources.all(login.trim()).into_iter().map(|hash| [&id.0[..], &hash].concat());
+        self.sources.all(&format!("\0login\0{}", normalize_login(login))).into_iter().zip(values).collect()
     }
 }

@@ -50,11 +50,9 @@ impl<'a> BatchImport<'a> {
             let key = self.unique_key(&fields, &values)?;
             names.push(key);
         }
-        let keys = |sources: [&Option<String>; 2]| {
-            let sources = sources.into_iter().flatten().filter(|_| names.is_empty());
-            sources.map(|source| source::key(self.database, self.collection.id, source)).collect()
-        };
-        let (sources, kept) = (keys([&given.source, &given.seen_as]), keys([&given.source, &given.kept_as]));
+        let with = |other: &'a Option<String>| given.source.iter().chain(other).filter(|_| names.is_empty());
+        let sources = with(&given.seen_as).flat_map(|source| self.sources.all(source)).collect();
+        let kept = with(&given.kept_as).map(|source| self.sources.key(source)).collect();
         // A record with an id of its own would not show that the place is taken.
         let place = self.places.as_ref().zip(given.place).filter(|_| input.field("id").is_none());
         let place = place.and_then(|(places, index)| places.place(index, self.node.runtime()));

@@ -127,7 +127,7 @@ impl Database {
             let message = format!("There is no collection {}.", request.collection);
             return Err(ApiError::new(Code::BadUserInput, message).into());
         };
-        let key = file_key(self.id(), collection.id, &request.file);
+        let key = file_key(&attempt.transaction, (self.id(), collection.id), &request.file)?;
         let stored = read(&mut attempt.transaction, &key).await?;
         let is_new = stored.is_none();
         let mut cell = stored.unwrap_or_default();
@@ -207,7 +207,8 @@ impl Places {
         let Some(RunToken { file, token }) = batch.run.as_ref().filter(|_| !mutant("import-ignores-places")) else {
             return Ok(None);
         };
-        let cell = read(transaction, &file_key(database, collection.id, file)).await?;
+        let key = file_key(transaction, (database, collection.id), file)?;
+        let cell = read(transaction, &key).await?;
         let mut places = cell.and_then(|cell| cell.places).filter(|places| places.token == *token);
         if let Some(places) = places.as_mut().filter(|places| !places.has_safe_numbers(catalog)) {
             places.first_numbers.clear();
@@ -287,8 +288,17 @@ impl Place {
 }
 
 /// The cell lies among the collection's sources, under a name that no importer gives to a row.
-fn file_key(database: DatabaseId, collection: CollectionId, file: &str) -> Key {
-    source::key(database, collection, &format!("\0file {file}"))
+fn file_key(
+    transaction: &Transaction,
+    (database, collection): (DatabaseId, CollectionId),
+    file: &str,
+) -> Result<Key, TransactionError> {
+    let mut keys = source::SourceKeys::new(transaction, database, collection)?.all(&format!("\0file {file}"));
+    // An import that began before its collection was sealed keeps its cell.
+    match &keys[..] {
+        [_, earlier] if transaction.peek(earlier)?.is_some() => Ok(earlier.clone()),
+        _ => Ok(keys.swap_remove(0)),
+    }
 }
 
 async fn read(transaction: &mut Transaction, key: &Key) -> Result<Option<FileCell>, TransactionError> {

@@ -6,6 +6,9 @@
 use crate::TransactionError;
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
+use vivarium_consensus::Transaction;
+use vivarium_storage::cipher::Blinder;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Error, Key};
 
 /// The first byte of a key in [`vivarium_storage::Space::Meta`] is its kind; these two are never reused.
@@ -15,13 +18,39 @@ const BEGUN: u8 = 9;
 /// Bytes kept of a source key's hash: the chance of a collision among a billion keys is one in 10^20.
 const HASH_BYTES: usize = 16;
 
-/// `[8][database][collection][hash]`: the record that was created from a source.
-pub(super) fn key(database: DatabaseId, collection: CollectionId, source: &str) -> Key {
-    let mut key = vec![SOURCE];
-    key.extend_from_slice(&database.0.to_be_bytes());
-    key.extend_from_slice(&collection.0.to_be_bytes());
-    key.extend_from_slice(&Sha256::digest(source)[..HASH_BYTES]);
-    key.into_boxed_slice()
+/// Makes the keys `[8][database][collection][hash]`, under which the record that was created from a source is kept.
+pub(super) struct SourceKeys {
+    database: DatabaseId,
+    collection: CollectionId,
+    /// Set once the collection was sealed: a plain hash would confirm a guess at a row.
+    blinder: Option<Blinder>,
+}
+
+impl SourceKeys {
+    pub(super) fn new(
+        transaction: &Transaction,
+        database: DatabaseId,
+        collection: CollectionId,
+    ) -> Result<SourceKeys, TransactionError> {
+        let blinder = transaction.keyring(database)?.unwrap_or_default().collection_blinder(collection)?;
+        Ok(SourceKeys { database, collection, blinder: blinder.filter(|_| !mutant("import-sources-are-not-keyed")) })
+    }
+
+    /// The key to write.
+    pub(super) fn key(&self, source: &str) -> Key {
+        self.all(source).swap_remove(0)
+    }
+
+    /// The keys to read: that one, and the one from before the collection was sealed.
+    pub(super) fn all(&self, source: &str) -> Vec<Key> {
+        let plain = *Sha256::digest(source).first_chunk::<HASH_BYTES>().expect("SHA-256 has 32 bytes");
+        let hashes = self.blinder.iter().map(|blinder| blinder.digest(&plain)).chain([plain]);
+        hashes
+            .map(|hash| {
+                [&[SOURCE][..], &self.database.0.to_be_bytes(), &self.collection.0.to_be_bytes(), &hash].concat().into()
+            })
+            .collect()
+    }
 }
 
 /// `[9][database][collection][document]`: an import has created the record without some of its relations. An empty cell, until
@@ -49,7 +78,8 @@ mod tests {
 
     #[test]
     fn the_key_is_on_record() {
-        let key = key(DatabaseId(1), CollectionId(7), "monday.csv 1");
+        let key =
+            SourceKeys { database: DatabaseId(1), collection: CollectionId(7), blinder: None }.key("monday.csv 1");
         let hex: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
         insta::assert_snapshot!(hex, @"080000000100000007d9724df2fdff1f7988fad471491b63ac");
     }

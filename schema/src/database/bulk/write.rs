@@ -90,6 +90,7 @@ impl Database {
             catalog: &attempt.catalog,
             collection,
             database: self.id(),
+            sources: source::SourceKeys::new(&attempt.transaction, self.id(), collection.id)?,
             transaction: &mut attempt.transaction,
             node: self.node(),
             sequences: &self.inner.sequences,
@@ -118,6 +119,7 @@ pub(super) struct BatchImport<'a> {
     now_micros: i64,
     pub(super) batch: &'a BulkBatch,
     pub(super) places: Option<Places>,
+    pub(super) sources: source::SourceKeys,
     written: BulkWritten,
     /// Incomplete records that a row of this batch has created or resumed.
     resumed: BTreeSet<DocumentId>,

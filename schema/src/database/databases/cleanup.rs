@@ -6,19 +6,21 @@ use crate::database::registry::{self, DatabaseInfo};
 use crate::database::transact::{InternalAttempt, TransactOptions, transact_internal};
 use crate::meta::CREDENTIALS;
 use crate::{Session, TransactionError};
-use vivarium_consensus::Consistency;
+use vivarium_consensus::{Consistency, FeatureLevel};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::{buggify, mutant};
-use vivarium_storage::{Key, KeyRange, Space};
+use vivarium_storage::{Key, KeyRange, Space, Version};
 
 /// Cells per commit: few enough not to delay other commits, and to fit into one even with the longest keys.
 const BATCH: usize = 500;
 
 impl Hosted {
-    /// Removes the credentials that were obsolete at `time`, and marks the databases for purging that were due then.
+    /// Removes the credentials and answers that were obsolete at `time`, and marks the databases for purging that were
+    /// due then.
     pub(super) async fn expire(&self, time: u64) -> Result<(), TransactionError> {
         self.mark_due_databases(time).await?;
+        self.sweep_answers(Version(time)).await?;
         let mut scan = Scan { range: KeyRange::prefix(&[CREDENTIALS]), reverse: false, limit: BATCH };
         loop {
             // Searching in a transaction of its own keeps active users out of the commit's read set.
@@ -75,6 +77,25 @@ impl Hosted {
             tracing::info!(database = info.name, "dropped database purged");
         }
         Ok(())
+    }
+
+    async fn sweep_answers(&self, time: Version) -> Result<(), TransactionError> {
+        let (node, mut last) = (self.main.node(), None);
+        // An older release would also delete the answer of a key that was used again meanwhile.
+        if !node.members_below(FeatureLevel::PRIVACY).await?.is_empty() {
+            return Ok(());
+        }
+        loop {
+            let (options, after) = (TransactOptions::until(self.main.default_deadline()).unqueued(), last.as_ref());
+            last = transact_internal(node, options, |attempt| {
+                Box::pin(async move { attempt.transaction.sweep_outcomes(after, time) })
+            })
+            .await?;
+            if last.is_none() {
+                return Ok(());
+            }
+            tokio::task::yield_now().await;
+        }
     }
 
     async fn mark_due_databases(&self, time: u64) -> Result<(), TransactionError> {

@@ -11,13 +11,15 @@ use crate::database::past::{describe, name_collection, too_old};
 use crate::database::prepared_operation::PreparedOperation;
 use crate::database::response::{self, Extensions};
 use crate::database::transact::OpenTransaction;
+use crate::erasure::has_erased_since;
 use crate::execute::{Resolver, ResponseData, write_changes};
 use crate::query::Reader;
+use crate::view::ErasedRecords;
 use crate::{ApiError, Code, Database, ResumeToken, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
-use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, mutant, sometimes};
+use vivarium_storage::{CollectionId, DatabaseId, Version};
 
 /// No more commits are added to a message once it reaches one of these limits.
 const CHANGES_MAX: usize = 1_000;
@@ -68,7 +70,8 @@ impl Batch {
         transaction.read_only();
         let continuity = Continuity::new(subscriber, &ready, collection, token);
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
-        let rendered = render(database, &ready, &mut transaction, &page, &related).await;
+        let erased = erased_records(&ready.caller, &transaction, (database.id(), collection), &related, after)?;
+        let rendered = render(database, &ready, &mut transaction, &page, &related, erased).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
         if runtime::buggify("buggify: a message of a change stream is slow to render") {
@@ -98,12 +101,42 @@ pub(super) fn changed_kind() -> ApiError {
     ApiError::new(Code::GraphqlValidationFailed, "The new schema gives this subscription's root field another meaning.")
 }
 
+/// A stream needs erased records to tell whether its rules showed them, and which others matched through them.
+fn erased_records(
+    caller: &Authorization,
+    transaction: &Transaction,
+    (database, collection): (DatabaseId, CollectionId),
+    related: &RelatedChanges<'_>,
+    after: Version,
+) -> Result<ErasedRecords, TransactionError> {
+    let mut needed = related.collections();
+    if caller
+        .policy()
+        .is_some_and(|it| it.hides(collection) || it.filter(collection, AccessOperation::Subscribe).is_some())
+    {
+        needed.insert(collection);
+    }
+    for collection in needed {
+        if !has_erased_since(transaction, (database, collection), after)? {
+            continue;
+        }
+        let message = "Records that the stream's filter or rules read were erased after the token. Query the data again, \
+                       and stream from that query's version.";
+        return match transaction.at_including_erased(after) {
+            Ok(_) => Ok(ErasedRecords::Included),
+            Err(_) => Err(too_old(message.to_owned(), transaction.last_erasure()).into()),
+        };
+    }
+    Ok(ErasedRecords::Omitted)
+}
+
 async fn render(
     database: &Database,
     ready: &PreparedOperation,
     transaction: &mut Transaction,
     page: &ChangePage,
     related: &RelatedChanges<'_>,
+    erased: ErasedRecords,
 ) -> Result<Rendered, TransactionError> {
     let (limits, began, deadline) = (&database.inner.limits, runtime::now(), database.default_deadline());
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
@@ -113,7 +146,8 @@ async fn render(
     let (mut changes, mut through) = (0, page.through);
     for commit in &page.commits {
         let complete = (changes, out.answer.data.len(), out.answer.failures.len());
-        let reader = Reader::new(ready.caller.view(database, transaction), deadline, limits.memory_bytes_max);
+        let view = ready.caller.view(database, transaction).with_erased(erased);
+        let reader = Reader::new(view, deadline, limits.memory_bytes_max);
         let concerned = Box::pin(related.concerned(&reader.view, commit)).await;
         let written = match concerned {
             Ok(concerned) => {

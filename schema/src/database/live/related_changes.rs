@@ -59,6 +59,11 @@ impl<'a> RelatedChanges<'a> {
         RelatedChanges { dependencies, expiring, writes: BTreeMap::new() }
     }
 
+    /// The collections whose records the filter and the rules read through relations.
+    pub(super) fn collections(&self) -> BTreeSet<CollectionId> {
+        self.dependencies.iter().map(|each| each.relation.target).chain(self.expiring.iter().copied()).collect()
+    }
+
     /// Reads the related writes after `after`, and adds them to the read set. Adds their commits to the stream's page,
     /// without changes, and ends it where one of them is no longer known.
     pub(super) async fn read(
@@ -68,9 +73,7 @@ impl<'a> RelatedChanges<'a> {
         (after, limit): (Version, usize),
     ) -> Result<(), Error> {
         let mut pages = Vec::new();
-        let targets = self.dependencies.iter().map(|each| each.relation.target);
-        let collections: BTreeSet<CollectionId> = targets.chain(self.expiring.iter().copied()).collect();
-        for collection in collections {
+        for collection in self.collections() {
             let found = transaction.changes(database, collection, after, limit).await.map_err(|error| match error {
                 Error::VersionGone { version, oldest } => {
                     Error::NotRetained { version, oldest, space: Space::Document, id: collection.0 }

@@ -105,10 +105,7 @@ async fn schema_at(
     let oldest = transaction.oldest_database_version(database.id());
     let archived = Archived::at(transaction, database.id(), version).await?;
     let refusal = match archived {
-        Some(archived) => {
-            let compile = |from: &Version| Ok(CompiledSchema::new(*from, archived.catalog()?, &database.inner.limits));
-            return Ok(today.past.archived.get_or_compile(archived.served.start, compile)?);
-        }
+        Some(archived) => return Ok(database.archived_schema(today, &archived, transaction)?),
         None if version >= oldest => {
             let since = describe(today.version);
             too_old(format!("The schema of that time was not recorded: ask for {since} or later."), today.version)

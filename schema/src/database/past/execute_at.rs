@@ -74,7 +74,6 @@ impl Database {
         }
         let archived = Archived::at(transaction, self.id(), version).await?;
         let archived = archived.ok_or_else(|| not_retained("The schema", version, today.version))?;
-        let compile = |from: &Version| Ok(CompiledSchema::new(*from, archived.catalog()?, &self.inner.limits));
-        Ok(today.past.archived.get_or_compile(archived.served.start, compile)?)
+        Ok(self.archived_schema(&today, &archived, transaction)?)
     }
 }

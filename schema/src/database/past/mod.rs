@@ -12,10 +12,11 @@ pub(super) use as_of::begin_as_of;
 use super::authorize::Authorization;
 use super::compiled_schema::CompiledSchema;
 use super::prepared_operation::PreparedOperation;
+use super::schema_change::Archived;
 use super::{Database, Request};
 use crate::catalog::{Catalog, Collection};
 use crate::plan::tree::Root;
-use crate::{ApiError, Code, TransactionError};
+use crate::{ApiError, Code, TransactionError, blind_keys};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use timeline::Timeline;
@@ -109,6 +110,18 @@ impl Database {
             describe(replaced)
         );
         Err(too_old(message, replaced).into())
+    }
+
+    fn archived_schema(
+        &self,
+        today: &CompiledSchema,
+        archived: &Archived,
+        transaction: &Transaction,
+    ) -> Result<Arc<CompiledSchema>, Error> {
+        let compile = |from: &Version| Ok(CompiledSchema::new(*from, archived.catalog()?, &self.inner.limits));
+        let schema = today.past.archived.get_or_compile(archived.served.start, compile)?;
+        blind_keys::unlock_available(transaction, self.id(), &schema.catalog)?;
+        Ok(schema)
     }
 
     async fn timeline<'a>(

@@ -34,6 +34,8 @@ pub(super) struct Copier<'a> {
     pub(super) now_micros: i64,
     /// Those of the page's records, and of the records that they refer to.
     pub(super) marks: BTreeMap<RecordId, Mark>,
+    /// Those of them that were erased after the source. Nothing of them comes back.
+    pub(super) erased: BTreeSet<RecordId>,
     /// The marks that this page sets.
     pub(super) new_marks: Vec<(RecordId, Mark)>,
     /// The users that this page restores.
@@ -133,6 +135,12 @@ async fn write(
         deferred: &mut deferred,
         origin: Origin::Copy,
     };
+    let mut erased = involved.clone();
+    erased.retain(|(collection, id)| writer.view.is_erased_since(*collection, *id, job.version));
+    let kept = &Vec::from_iter(rows.iter().filter(|row| !erased.contains(&(near, row.id))));
+    if kept.len() < rows.len() {
+        job.report.note(format!("The erased records of {name} stay erased."));
+    }
     let mut copier = Copier {
         plan: &plan,
         transfer: Transfer { then: &plan.then, today: &today },
@@ -142,15 +150,16 @@ async fn write(
         version: job.version,
         now_micros,
         marks,
+        erased,
         new_marks: Vec::new(),
         users: Vec::new(),
     };
     copier.reviver.load(involved.into_iter().filter(|(id, _)| today.collection(*id).is_some()).collect()).await?;
     let types = plan.then.collection(near).zip(today.collection(near));
     match (task, types) {
-        (Task::Records { is_cycle, .. }, Some(types)) => Box::pin(copier.records(types, *is_cycle, rows)).await?,
+        (Task::Records { is_cycle, .. }, Some(types)) => Box::pin(copier.records(types, *is_cycle, kept)).await?,
         (Task::Records { .. }, None) => return Err(stuck(&format!("{name} was dropped meanwhile"))),
-        (Task::Values(_), Some(types)) => Box::pin(copier.values(types, rows)).await?,
+        (Task::Values(_), Some(types)) => Box::pin(copier.values(types, kept)).await?,
         (Task::Links { field, is_chosen, .. }, Some(_)) => copier.links(*field, *is_chosen, &page.links).await?,
         (_, None) => copier.report.fall_short(format!("{name} was dropped meanwhile.")),
     }
@@ -236,7 +245,8 @@ impl<'a> Copier<'a> {
         let mut wanted = Vec::new();
         for (from, to) in links.iter().copied() {
             let ends = [(near, from), (far, to)];
-            if !is_chosen && !ends.iter().any(|end| self.is_restored(*end)) {
+            let is_erased = ends.iter().any(|end| self.erased.contains(end));
+            if is_erased || !is_chosen && !ends.iter().any(|end| self.is_restored(*end)) {
                 continue;
             }
             let cause = match self.absence(ends[0]).await? {
@@ -255,7 +265,8 @@ impl<'a> Copier<'a> {
     /// What has the id of a record of the source.
     pub(super) async fn holder(&mut self, (collection, id): RecordId) -> Result<Holder, TransactionError> {
         let today = self.transfer.today;
-        let Some(cell) = self.reviver.record(collection, id).await? else { return Ok(Holder::Nobody) };
+        let cell = self.reviver.record(collection, id).await?;
+        let Some(cell) = cell.filter(|_| !self.erased.contains(&(collection, id))) else { return Ok(Holder::Nobody) };
         let created = Document::trusted(&cell.value).created().unwrap_or(cell.version);
         // Where only admins can create a record with a given id, they mean the same record.
         let is_guarded = today.account.is_some_and(|account| account.collection == collection)

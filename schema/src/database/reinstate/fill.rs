@@ -45,7 +45,7 @@ impl<'a> Copier<'a> {
     pub(super) async fn values(
         &mut self,
         (old, new): (&'a Collection, &'a Collection),
-        rows: &[Row],
+        rows: &[&Row],
     ) -> Result<(), TransactionError> {
         let (transfer, (before, after)) = (self.transfer, self.objects(new.id));
         let paths = self.plan.selection.paths(new.id, transfer.then, transfer.today);

@@ -135,7 +135,7 @@ impl Job {
 
     pub(super) fn save(&mut self, transaction: &mut Transaction, database: DatabaseId) {
         self.step += 1;
-        meta::put(transaction, cell_key(database, Part::Job, &[]), &*self);
+        meta::put_confidential(transaction, cell_key(database, Part::Job, &[]), &*self);
     }
 
     /// Whether no step was taken since `seen` was read.

@@ -113,7 +113,11 @@ impl Database {
         Box::pin(async move {
             let mut progress = match self.resume_restore(session, choice, version).await? {
                 Some(progress) => progress,
-                None => self.begin_restore(session, choice, source.origin().await?).await?,
+                None => {
+                    let origin = source.origin().await?;
+                    source.check_key(&origin, choice)?;
+                    self.begin_restore(session, choice, origin).await?
+                }
             };
             while let Some(cursor) = progress.wanted {
                 progress = self.copy_page(session, &source.read(cursor).await?).await?;

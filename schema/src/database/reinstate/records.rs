@@ -31,7 +31,7 @@ impl Copier<'_> {
         &mut self,
         (old, new): (&Collection, &Collection),
         is_cycle: bool,
-        rows: &[Row],
+        rows: &[&Row],
     ) -> Result<(), TransactionError> {
         let mut keys = foreign_keys(self.transfer.today);
         keys.retain(|key| key.collection.id == new.id);

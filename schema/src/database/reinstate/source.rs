@@ -139,6 +139,18 @@ impl Source {
         })
     }
 
+    /// Fails if a chosen collection cannot be read, before a restore begins that could not go on.
+    ///
+    /// # Errors
+    /// `KeyMissing`.
+    pub fn check_key(&self, origin: &Origin, choice: &super::Choice) -> Result<(), TransactionError> {
+        let chosen = choice.names.iter().filter_map(|name| origin.catalog.collection_named(name.split('.').next()?));
+        for generation in chosen.filter_map(|collection| collection.sealed) {
+            self.newest.keyring(self.database)?.unwrap_or_default().key(generation)?;
+        }
+        Ok(())
+    }
+
     /// Reads the page that a restore wants.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! Access control in a schema change: requires a live database and members that enforce rules, and writes audit
 //! entries.
 
-use super::{Error, diff};
+use super::{Error, diff, sealing};
 use crate::auth::{self, audit};
 use crate::database::registry::Registration;
 use crate::{Catalog, TransactionError, feature_level};
@@ -27,6 +27,7 @@ pub(super) async fn check_applicable(
         let reason = "Older releases ignore @history, @ttl and @bucket.";
         feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
     }
+    sealing::prepare((node, database), transaction, target).await.map_err(refused)?;
     // Annotations do not wait for the last upgrade. After it they forbid going back, to a release that cannot edit them.
     if crate::sdl::is_extended(target)
         || crate::sdl::is_annotated(target) && node.members_below(FeatureLevel::EXTENDED_SDL).await?.is_empty()

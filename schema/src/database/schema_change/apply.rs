@@ -9,13 +9,14 @@ use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::transition;
 use super::validate::{self, Validator};
-use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
+use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff, sealing};
 use crate::database::transact;
 use crate::migrate::Migration;
 use crate::{Catalog, sdl};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, DiskSpace, Node};
 use vivarium_storage::DatabaseId;
+use vivarium_storage::cipher::Generation;
 use vivarium_storage::runtime::{self, BoxFuture};
 
 /// How many earlier schemas `only_newer` compares with: more than any fleet of servers lags behind.
@@ -24,6 +25,19 @@ const OUTDATED_MAX: usize = 100;
 /// The first pause after a conflict, which lets the winning commit be applied. A place in the leader's retry queue
 /// would block other writers while the data is revalidated.
 const BACKOFF: Duration = Duration::from_millis(10);
+
+/// Where a change runs, and what receives its progress.
+type Place<'a> = (&'a Node, DatabaseId, &'a ProgressReport);
+
+/// What the next catalog is made of.
+#[derive(Clone, Copy)]
+enum Goal<'a> {
+    Text(&'a str),
+    /// Today's text, with plain records where no field is encrypted.
+    Unseal,
+    /// As `Unseal`, with all other records and their indexes under this generation.
+    Reseal(Generation),
+}
 
 /// The result of one attempt.
 enum Attempt {
@@ -44,10 +58,41 @@ pub fn apply<'f>(
     options: ApplyOptions,
 ) -> BoxFuture<'f, Result<Applied, Error>> {
     Box::pin(async move {
-        let mut unconfirmed: Option<Vec<Change>> = None;
+        let applied = reach((node, database, report), Goal::Text(sdl), &options).await?;
+        if options.dry_run || !node.keyrings().is_ok_and(|all| all.contains_key(&database)) {
+            return Ok(applied);
+        }
+        // The schema is applied whatever becomes of this step, and the next call takes it again.
+        let options = ApplyOptions { actor: options.actor, ..ApplyOptions::default() };
+        match reach((node, database, report), Goal::Unseal, &options).await {
+            Ok(plain) if plain.changes.is_empty() => Ok(applied),
+            Ok(plain) => {
+                let backfilled = applied.backfilled.max(plain.backfilled);
+                Ok(Applied { changes: [applied.changes, plain.changes].concat(), backfilled, ..plain })
+            }
+            Err(error) => {
+                tracing::warn!(%database, %error, "records without encrypted fields may stay encrypted until the schema is applied again");
+                Ok(applied)
+            }
+        }
+    })
+}
+
+/// Seals all records again and rebuilds the blind indexes, unless that was done with `generation` or a later one.
+pub(in crate::database) async fn reseal(
+    place: Place<'_>,
+    generation: Generation,
+    actor: String,
+) -> Result<Applied, Error> {
+    reach(place, Goal::Reseal(generation), &ApplyOptions { actor, ..ApplyOptions::default() }).await
+}
+
+fn reach<'f>(place: Place<'f>, goal: Goal<'f>, options: &'f ApplyOptions) -> BoxFuture<'f, Result<Applied, Error>> {
+    Box::pin(async move {
+        let ((node, database, report), mut unconfirmed) = (place, None);
         for attempt in 0..TRIES_MAX {
             resume(node, database, report).await?;
-            match try_apply((node, database, report), sdl, &options, &mut unconfirmed).await? {
+            match try_apply(place, goal, options, &mut unconfirmed).await? {
                 Attempt::Done(applied) => return Ok(applied),
                 Attempt::Retry => runtime::sleep(BACKOFF * (1 << attempt)).await,
             }
@@ -56,15 +101,30 @@ pub fn apply<'f>(
     })
 }
 
+impl Goal<'_> {
+    fn target(self, stored: Option<&Catalog>, options: &ApplyOptions) -> Result<Catalog, Vec<sdl::SchemaError>> {
+        let none = Catalog::default();
+        let previous = stored.unwrap_or(&none);
+        let in_use = previous.key_generation.unwrap_or_default();
+        match (self, &options.dropped) {
+            (Goal::Text(sdl), Some(dropped)) => sdl::redeclare::declare_again(sdl, previous, dropped),
+            (Goal::Text(sdl), None) => sdl::declare(sdl, stored),
+            (Goal::Unseal, _) if sealing::has_needless_seal(previous) => sdl::resealed(previous, in_use),
+            (Goal::Reseal(newer), _) if previous.is_sealed() && newer > in_use => sdl::resealed(previous, newer),
+            (Goal::Unseal | Goal::Reseal(_), _) => Ok(previous.clone()),
+        }
+    }
+}
+
 async fn try_apply(
-    (node, database, report): (&Node, DatabaseId, &ProgressReport),
-    sdl: &str,
+    (node, database, report): Place<'_>,
+    goal: Goal<'_>,
     options: &ApplyOptions,
     unconfirmed: &mut Option<Vec<Change>>,
 ) -> Result<Attempt, Error> {
     let deadline = deadline();
     let mut transaction = transact::begin(node, Consistency::Strong, deadline).await?;
-    let stored = catalog_store::catalog(&mut transaction, database).await?;
+    let mut stored = catalog_store::catalog(&mut transaction, database).await?;
     // The deletes of earlier changes may have to wait for room. This change then takes them over.
     let deferred =
         match (catalog_store::pending(&mut transaction, database).await?, full_disk(node, DiskSpace::Exhausted)) {
@@ -79,11 +139,10 @@ async fn try_apply(
     if let (Some(expected), None) = (gone, &unconfirmed) {
         return Err(Error::VersionMismatch { expected, found });
     }
-    let target = match &options.dropped {
-        Some(dropped) => sdl::redeclare::declare_again(sdl, &previous, dropped),
-        None => sdl::declare(sdl, stored.as_ref()),
-    };
-    let target = target.map_err(Error::Schema)?;
+    if let Some(stored) = &mut stored {
+        sealing::choose_generation(&transaction, database, stored)?;
+    }
+    let target = goal.target(stored.as_ref(), options).map_err(Error::Schema)?;
     let differences = diff::between(&previous, &target);
     if differences.is_empty() {
         let changes = unconfirmed.take().unwrap_or_default();
@@ -95,7 +154,7 @@ async fn try_apply(
     }
     if options.only_newer {
         let past = catalog_store::history(&mut transaction, database, OUTDATED_MAX).await?;
-        if let Some(past) = past.iter().find(|past| past.sdl == sdl) {
+        if let Some(past) = past.iter().find(|past| past.sdl == target.sdl) {
             return Err(Error::Outdated { version: past.version, found });
         }
     }
@@ -106,6 +165,9 @@ async fn try_apply(
     let to_migrate = transition::tightened(&previous, &target);
     let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
     let builds = !to_migrate.is_empty() || unready || !target.conversions.is_empty();
+    if builds {
+        sealing::check_readable(&transaction, database, &target)?;
+    }
     let legacy = if builds { compatibility::legacy_transitional(node, &previous, &target).await? } else { None };
     let migration = Migration { previous: &previous, target: &target, lossy: options.force };
     let validator = Validator { node, database, report, migration };

@@ -263,6 +263,9 @@ impl<'a> Backfill<'a> {
             if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
                 return Err(BackfillError::Superseded);
             }
+            if let Task::Link(..) | Task::Clear(_) = task {
+                transaction.leave_sealed();
+            }
             let (mut rows, mut changed, mut bytes) = (0, 0, 0);
             let mut rest = range.clone();
             loop {
@@ -344,6 +347,7 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
 pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
     let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
+    transaction.leave_sealed();
     let scan = Scan { range: range.clone(), reverse: true, limit: 1 };
     let rows = transaction.scan_many(space, &[scan]).await?.pop().unwrap_or_default();
     let Some((last, _)) = rows.first() else { return Ok(None) };

@@ -14,7 +14,7 @@ use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::migrate::{Migration, Violation};
 use crate::write::Sequences;
-use crate::{Catalog, meta, sdl};
+use crate::{Catalog, blind_keys, meta, sdl};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_consensus::{Error as NodeError, FeatureLevel, Transaction};
@@ -155,6 +155,7 @@ impl BufferedChange {
         self.drop_collections.extend(transition::dropped_collections(&previous, &target));
         self.drop_indexes.extend(transition::dropped_indexes(&previous, &target));
         let catalog = Catalog { conversions: Vec::new(), ..transition::ready(target) };
+        blind_keys::unlock_available(transaction, id, &catalog)?;
         self.schema = Arc::new(CompiledSchema::new(self.base.version, catalog, database.limits()));
         Ok(())
     }

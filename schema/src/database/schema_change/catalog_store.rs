@@ -2,7 +2,7 @@
 //!
 //! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
-use super::{SchemaVersion, catalog_history};
+use super::{SchemaVersion, catalog_history, sealing};
 use crate::catalog::{Conversion, Owner};
 use crate::migrate::Migration;
 use crate::write::delete::link_sides;
@@ -94,6 +94,11 @@ pub(super) fn history_key(database: DatabaseId, version: u32) -> Key {
     [&[HISTORY][..], &database.0.to_be_bytes(), &version.to_be_bytes()].concat().into()
 }
 
+/// The database whose first schema is stored under a key of the meta space.
+pub fn first_schema_of(key: &[u8]) -> Option<DatabaseId> {
+    crate::meta::split(HISTORY, key).map(|(database, _)| database).filter(|database| *history_key(*database, 1) == *key)
+}
+
 /// `[6][database]`: the pending change.
 pub(super) fn pending_key(database: DatabaseId) -> Key {
     [&[PENDING][..], &database.0.to_be_bytes()].concat().into()
@@ -144,7 +149,7 @@ pub(super) fn put_resume_point(transaction: &mut Transaction, database: Database
     transaction.put(Space::Meta, resume_point_key(database), bytes);
 }
 
-/// Activates a catalog with its retention, and archives the one that it replaces.
+/// Activates a catalog with its retention and sealing, and archives the one that it replaces.
 pub(super) async fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) -> Result<()> {
     catalog_history::archive(transaction, database).await?;
     let sides = link_sides(catalog);
@@ -156,6 +161,7 @@ pub(super) async fn put_catalog(transaction: &mut Transaction, database: Databas
         let retention = collection.history.map(|history| Retention { retain_micros: history.retain_micros, indexes });
         transaction.set_retention(database, collection.id, retention)?;
     }
+    transaction.seal_collections(database, sealing::sealed_collections(catalog))?;
     transaction.put(Space::Meta, engine::catalog_key(database), json(catalog));
     Ok(())
 }

@@ -145,11 +145,12 @@ impl KeyReader<'_> {
                 });
             }
             let database = self.database;
+            crate::blind_keys::unlock(self.transaction, database, collection)?;
             let entry = |row: usize| {
                 let mut bytes = key::index(database, index.id);
                 for element in &index.elements {
                     let part = &parts[fields.iter().position(|field| element.path == [*field])?][row];
-                    key::encode(part.scalar().filter(|value| !value.is_null())?, element.direction, &mut bytes);
+                    element.encoder().ok()?.encode(part.scalar().filter(|value| !value.is_null())?, &mut bytes);
                 }
                 key::finish(bytes).ok()
             };

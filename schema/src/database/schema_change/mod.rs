@@ -18,12 +18,15 @@ mod progress;
 mod record_migrator;
 mod resume;
 mod runner;
+mod sealing;
 mod throttle;
 mod transition;
 mod validate;
 
+pub(super) use apply::reseal;
 pub(super) use buffered::BufferedChange;
 pub(super) use catalog_history::Archived;
+pub use catalog_store::first_schema_of;
 pub(super) use catalog_store::schema_version;
 pub(super) use resume::{ActiveChanges, adopt, delete_dropped_later, resume_interrupted};
 pub(super) use runner::full_disk;

@@ -2,10 +2,13 @@
 
 use super::checks::Checks;
 use super::{keys, pairs, transition};
+use crate::auth::account::Account;
+use crate::auth::user::User;
 use crate::catalog::{Catalog, Collection, Conversion, Index};
+use crate::login::normalize_login;
 use crate::migrate::{DocumentMigrator, LostValues, Migration, Violation, record_name};
 use crate::write::{entries, sequence_key};
-use crate::{ApiError, Code, compute};
+use crate::{ApiError, Code, GlobalId, blind_keys, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::runtime::{Runtime, mutant};
@@ -113,6 +116,7 @@ impl<'a> RecordMigrator<'a> {
     ) -> Result<u64, InvalidDocument> {
         let migrated = self.documents(transaction, collection, records).await?;
         self.advance_sequences(transaction, collection, records, &migrated).await?;
+        self.reseal_accounts(transaction, collection, records)?;
         self.write(transaction, collection, records, migrated).await
     }
 
@@ -133,6 +137,7 @@ impl<'a> RecordMigrator<'a> {
         records: &[Record],
         migrated: Vec<Option<Vec<u8>>>,
     ) -> Result<u64, InvalidDocument> {
+        self.unlock(transaction, collection)?;
         let mut changes = WriteBatch::default();
         let mut changed = 0;
         for (record, document) in records.iter().zip(migrated) {
@@ -144,6 +149,48 @@ impl<'a> RecordMigrator<'a> {
         }
         changes.write(transaction, &unique_owners);
         Ok(changed)
+    }
+
+    /// A missing key is an error of the node. A locked index would report it as one of the record.
+    fn unlock(&self, transaction: &Transaction, collection: &Collection) -> Result<(), Error> {
+        let mut both = self.migration.previous.collection(collection.id).into_iter().chain([collection]);
+        both.try_for_each(|collection| blind_keys::unlock(transaction, self.database, collection))
+    }
+
+    fn reseal_accounts(
+        &self,
+        transaction: &mut Transaction,
+        collection: &Collection,
+        records: &[Record],
+    ) -> Result<(), Error> {
+        if self.migration.target.users().is_some_and(|users| users.id == collection.id && self.migration.reseals(users))
+        {
+            for Record { id, after, .. } in records {
+                let (Some(cell), id) = (after.clone(), GlobalId { collection: collection.id, document: *id }) else {
+                    continue;
+                };
+                Account::reseal(transaction, User { database: self.database, id, cell })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A blind index cannot find the other spellings of a login, so there must be none.
+    fn check_login(
+        &self,
+        collection: &Collection,
+        id: DocumentId,
+        document: Document<'_>,
+    ) -> Result<(), InvalidDocument> {
+        let Some(field) = self.migration.target.encrypted_login(collection) else { return Ok(()) };
+        match document.field(field.id) {
+            ValueRef::String(login) if login != normalize_login(login) => Err(InvalidDocument::data(format!(
+                "{} has capitals or outer spaces in {}, which an encrypted login cannot have: update it first.",
+                record_name(collection, id),
+                field.name
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// Whether the collection's records migrate independently of each other, apart from unique keys.
@@ -198,6 +245,7 @@ impl<'a> RecordMigrator<'a> {
         collection: &Collection,
         records: &[Record],
     ) -> Result<BTreeSet<DocumentId>, InvalidDocument> {
+        self.unlock(transaction, collection)?;
         let mut unfit = BTreeSet::new();
         let mut changes = WriteBatch::default();
         for Record { id, before, .. } in records.iter().filter(|record| record.before.is_some()) {
@@ -242,6 +290,7 @@ impl<'a> RecordMigrator<'a> {
             let document = self.documents.document(collection, *id, cell, references);
             let document = document.map_err(|(kind, sentence)| InvalidDocument::Data(kind, sentence))?;
             let result = Document::trusted(document.as_deref().unwrap_or(&cell.value));
+            self.check_login(collection, *id, result)?;
             let checked = self.checks.test(collection, *id, result);
             checked.map_err(|sentence| InvalidDocument::Data(Violation::Check, sentence))?;
             all.push(document.map(|document| self.with_previous_computed(collection, document)));

@@ -1,6 +1,7 @@
 //! Derives from two catalogs which collections need migrating, what is dropped, and which catalog is served during the
 //! change or after a rollback.
 
+use super::sealing::with_sealed_writes;
 use crate::Catalog;
 use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, PendingCatalog, TypeId};
 use crate::migrate::Migration;
@@ -10,10 +11,13 @@ use vivarium_storage::{CollectionId, IndexId};
 /// The collections whose existing documents may be invalid under the target, or need rewriting.
 pub(in crate::database) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
     let mut embedded = BTreeMap::new();
+    let login = |catalog: &Catalog, collection: &Collection| catalog.encrypted_login(collection).map(|field| field.id);
     let is_tighter = |collection: &&Collection| {
         previous.collection(collection.id).is_some_and(|known| {
             let computed = collection.fields.iter().filter(|field| field.computed.is_some());
             converts(target, collection.id)
+                || Migration { previous, target, lossy: false }.reseals(collection)
+                || login(target, collection).is_some_and(|id| login(previous, known) != Some(id))
                 || gaining_sequences(previous, target, collection).next().is_some()
                 || collection.checks.iter().any(|check| !known.checks.contains(check))
                 || computed.into_iter().any(|field| known.field(field.id).is_none())
@@ -125,7 +129,7 @@ pub(in crate::database) fn index_ids(collection: &Collection) -> impl Iterator<I
 /// The catalog served during the backfill: the previous one, with the target attached.
 pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
     let pending = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy };
-    Catalog { pending: Some(Box::new(pending)), ..migration.previous.clone() }
+    Catalog { pending: Some(Box::new(pending)), ..with_sealed_writes(migration.previous.clone(), migration.target) }
 }
 
 /// Marks every index as ready.
@@ -136,7 +140,7 @@ pub(super) fn ready(mut catalog: Catalog) -> Catalog {
 
 /// The previous catalog with the target's IDs marked as used, because a failed change leaves data under them.
 pub(super) fn rolled_back(previous: &Catalog, target: &Catalog) -> Catalog {
-    let mut catalog = previous.clone();
+    let mut catalog = with_sealed_writes(previous.clone(), target);
     catalog.next_collection = target.next_collection;
     catalog.next_type = target.next_type;
     catalog.next_index = target.next_index;

@@ -4,6 +4,7 @@ use super::backfill::{BackfillError, deadline, occupied_range, records};
 use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
+use crate::blind_keys;
 use crate::catalog::{Catalog, Collection};
 use crate::database::size;
 use crate::database::transact;
@@ -11,6 +12,7 @@ use crate::migrate::{LostValues, Migration};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_storage::cipher::DataKey;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, Space, key};
 
@@ -46,9 +48,10 @@ impl Validator<'_> {
     }
 
     /// Validates a collection and searches for duplicates in its new unique keys. Best effort: memory is bounded, and
-    /// clients may write concurrently.
+    /// clients may write concurrently. Only for a dry run: its blind indexes get a key that is not theirs.
     pub(super) async fn find_duplicates(&self, collection: &Collection) -> Result<LostValues, BackfillError> {
         let mut seen: BTreeMap<[u8; 16], DocumentId> = BTreeMap::new();
+        blind_keys::unlock_for_trial(collection, &DataKey::generate(self.node.runtime()));
         let migrator = self.migrator(collection);
         self.scan(collection, |id, document| {
             for index in collection.indexes.iter().filter(|index| index.unique && !index.ready) {

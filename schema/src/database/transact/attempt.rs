@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey, Node};
 use vivarium_storage::DatabaseId;
+use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// One attempt of [`Database::transact`].
@@ -30,6 +31,8 @@ pub(in crate::database) struct Attempt<'a> {
     pub owner: DatabaseId,
     /// The caller's name in the audit log.
     pub actor: String,
+    /// The records whose erasure removes the stored answer. Default none.
+    pub quoted: Quoted,
     pub(super) commit: CommitOptions,
     pub(super) earlier: Option<CommitOutcome>,
 }
@@ -66,6 +69,7 @@ impl<'a> Attempt<'a> {
             dual_write_refused: None,
             owner: database.id(),
             actor: String::new(),
+            quoted: Quoted::NOTHING,
             commit: CommitOptions::default(),
             earlier: None,
         }

@@ -4,6 +4,7 @@
 //! A body may run several times, so it must have no effect outside its transaction. Dropping the future stops the
 //! retries; a commit that was already submitted may still succeed.
 
+mod answer;
 mod attempt;
 mod commit;
 mod options;
@@ -71,12 +72,12 @@ impl Database {
             attempt.retry_cause = retry.cause;
             let result = body(&mut attempt).await;
             if let Some(earlier) = attempt.earlier.take() {
-                return Ok(Committed::Earlier(earlier));
+                return Ok(Committed::Earlier(self.open_answer(attempt.commit.idempotency.as_ref(), earlier)?));
             }
             let (is_newest, key) = (attempt.transaction.is_newest(), attempt.commit.idempotency.clone());
             let abort = match result {
                 Ok(value) => match retry.commit(attempt).await {
-                    Ok(outcome) => return Ok(Committed::Now(value, outcome)),
+                    Ok(outcome) => return Ok(Committed::Now(value, self.open_answer(key.as_ref(), outcome)?)),
                     Err(abort) => abort,
                 },
                 Err(abort) => {
@@ -101,7 +102,8 @@ impl Database {
                 // The violation may come from a duplicate of this request that has committed meanwhile.
                 TransactionError::Failed(_) => {
                     let Some(key) = key else { return Err(abort) };
-                    return self.node().outcome(&key, retry.deadline).await?.map(Committed::Earlier).ok_or(abort);
+                    let earlier = self.node().outcome(&key, retry.deadline).await?.ok_or(abort)?;
+                    return Ok(Committed::Earlier(self.open_answer(Some(&key), earlier)?));
                 }
             }
             self.counters().count_retry();

@@ -75,11 +75,14 @@ impl<'a> Retry<'a> {
         attempt: Attempt<'f>,
     ) -> BoxFuture<'f, Result<CommitOutcome, TransactionError>> {
         Box::pin(async move {
-            let Attempt { database, mut transaction, catalog, has_diagnostics, dual_write_refused, commit, .. } =
-                attempt;
+            let Attempt {
+                database, mut transaction, catalog, has_diagnostics, dual_write_refused, quoted, commit, ..
+            } = attempt;
             let has_quota = self.options.has_quota;
             let checks = WriteChecks { catalog: &catalog, has_diagnostics, has_quota, dual_write_refused };
             before_commit(database, &mut transaction, checks).await?;
+            let mut commit = database.seal_answer(&transaction, commit)?;
+            quoted.append(database.id(), &mut commit.answer);
             Ok(self.submit(transaction, commit).await?)
         })
     }

@@ -1,5 +1,6 @@
 //! Access paths: how the records of a select are located, and which filter remains to be applied to them.
 
+use crate::catalog::ElementEncoder;
 use crate::filter::Filter;
 use crate::view::IndexRef;
 use vivarium_storage::key::Direction;
@@ -82,7 +83,7 @@ pub(crate) enum SemiJoinRelation {
 /// One element of an index's tuple, with its bound.
 #[derive(Clone, Debug)]
 pub(crate) struct Element {
-    pub(crate) direction: Direction,
+    pub(crate) encoder: ElementEncoder,
     pub(crate) bound: ElementBound,
 }
 

@@ -42,9 +42,9 @@ impl AggregatePlan {
         let planner =
             &Planner { policy: planner.policy.filter(|_| !mutant("aggregate-plan-ignores-rules")), ..*planner };
         let fields = fields_to_read(&keys, &aggregations);
-        // An index entry does not show whether the record that it refers to is hidden.
+        // An index entry does not show whether the record that it refers to is hidden or erased.
         let is_masked = |id: &FieldId| {
-            collection.field(*id).and_then(Field::relation).is_some_and(|(target, _)| planner.hides(target))
+            collection.field(*id).and_then(Field::relation).is_some_and(|(target, _)| planner.may_dangle(target, None))
         };
         let covering =
             AccessPath::covering(planner, collection, requirements, &fields).filter(|_| !fields.iter().any(is_masked));

@@ -13,6 +13,7 @@ use crate::filter::{Condition, Filter, Predicate, Quantifier, RelationKind};
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
 use vivarium_storage::key::{self, Direction};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{FieldId, Value};
 
 /// A possible access with its estimates.
@@ -257,8 +258,8 @@ impl<'a> PathEnumerator<'a> {
 
     /// An index-only access, if the index contains `fields` and guarantees the whole filter.
     pub(super) fn covering_candidate(&self, index: &Index, fields: &[FieldId]) -> Option<Candidate> {
-        let has =
-            |field: &FieldId| index.elements.iter().any(|element| element.json.is_empty() && element.path == [*field]);
+        let whole_values = index.elements.iter().filter(|element| element.json.is_empty() && element.blind.is_none());
+        let has = |field: &FieldId| whole_values.clone().any(|element| element.path == [*field]);
         if index.elements.iter().any(|element| element.each) || !fields.iter().all(has) {
             return None;
         }
@@ -284,6 +285,8 @@ impl<'a> PathEnumerator<'a> {
         };
         for element in &index.elements {
             let Some((bound, term)) = self.bound(element, known.ranges) else { break };
+            // Without the key of a blind index the records are read, which reports that it is missing.
+            let Ok(encoder) = element.encoder() else { break };
             match &bound {
                 ElementBound::Values(values) => known.ranges *= values.len().max(1),
                 ElementBound::Selected(access_path) => known.startup_cost += access_path.cost,
@@ -298,7 +301,7 @@ impl<'a> PathEnumerator<'a> {
                 known.covered.extend((term.whole && unknown(&known.covered)).then_some(term.conjunct));
                 known.used.extend(unknown(&known.used).then_some(term.conjunct));
             }
-            let element = Element { direction: element.direction, bound };
+            let element = Element { encoder, bound };
             let last = !element.is_equal();
             known.elements.push(element);
             if last {
@@ -358,11 +361,11 @@ impl<'a> PathEnumerator<'a> {
             return Some((ElementBound::Parent, None));
         }
         let fits = |term: &&IndexablePredicate| {
-            let few = match &term.bound {
+            let is_usable = match &term.bound {
                 ElementBound::Values(values) => ranges * values.len() <= RANGES_MAX,
-                _ => true,
+                _ => element.blind.is_none(),
             };
-            term.path == element.path && term.json == element.json && term.each == element.each && few
+            term.path == element.path && term.json == element.json && term.each == element.each && is_usable
         };
         let equal = |term: &&IndexablePredicate| {
             fits(term) && !matches!(term.bound, ElementBound::Range { .. } | ElementBound::Prefix(_))
@@ -406,6 +409,7 @@ impl<'a> PathEnumerator<'a> {
             let turned = element.direction != key.direction;
             if *path != element.path
                 || !element.json.is_empty()
+                || element.blind.is_some() && !mutant("blind-index-serves-an-order")
                 || !key.natural_nulls
                 || *reverse.get_or_insert(turned) != turned
             {

@@ -107,11 +107,11 @@ pub(super) fn extract_indexable(
         Predicate::Related(number) => {
             let relation = &filter.relations[*number];
             let RelationKind::Reference { field, .. } = relation.kind else { return };
-            let is_visible = !planner.hides(relation.target);
+            let is_visible = |ids| !planner.may_dangle(relation.target, ids);
             let bound = match &relation.condition {
-                Condition::Exists(false) if is_visible => ElementBound::Values(vec![Value::Null]),
+                Condition::Exists(false) if is_visible(None) => ElementBound::Values(vec![Value::Null]),
                 Condition::Matches(inner) => match &inner.root {
-                    Predicate::Id { ids, among: true } if is_visible => {
+                    Predicate::Id { ids, among: true } if is_visible(Some(ids)) => {
                         ElementBound::Values(ids.iter().map(|id| Value::Uuid(*id)).collect())
                     }
                     _ => ElementBound::Selected(Box::new(planner.plan(relation.target, inner))),

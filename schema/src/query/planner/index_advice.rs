@@ -56,6 +56,7 @@ impl IndexAdvisor<'_> {
         for conjunct in conjuncts {
             self.uses(&self.collection.fields, "", conjunct, &mut uses);
         }
+        uses.retain(|(use_of, name)| self.can_serve(*use_of, name));
         uses.sort_by_key(|(use_of, _)| *use_of);
         let mut fields: Vec<String> = Vec::new();
         for (use_of, field) in uses {
@@ -108,6 +109,19 @@ impl IndexAdvisor<'_> {
         Some(())
     }
 
+    /// An index over an encrypted value has no order, and is refused where it has few values.
+    fn can_serve(&self, use_of: Use, name: &str) -> bool {
+        let (mut fields, mut is_encrypted, mut has_few_values) = (self.collection.fields.as_slice(), false, false);
+        for part in name.split('.') {
+            let Some(field) = fields.iter().find(|field| field.name == part) else { break };
+            is_encrypted |= field.encrypted;
+            has_few_values = field.has_few_values();
+            let FieldKind::Embedded(id) = field.kind else { break };
+            fields = self.catalog.embedded(id).map_or(&[], |embedded| &embedded.fields);
+        }
+        !is_encrypted || use_of != Use::Range && !has_few_values
+    }
+
     /// Whether an existing index starts with these fields.
     fn has(&self, fields: &[String]) -> bool {
         self.collection.indexes.iter().any(|index| self.begins(index, fields))
@@ -139,7 +153,10 @@ impl IndexAdvisor<'_> {
         if order.keys.is_empty() || order.keys.len() > ELEMENTS_MAX || order.keys.iter().any(turned) {
             return None;
         }
-        let paths = order.keys.iter().map(|key| self.path(&key.own_path()?, &[]));
+        let paths = order
+            .keys
+            .iter()
+            .map(|key| self.path(&key.own_path()?, &[]).filter(|name| self.can_serve(Use::Range, name)));
         let fields = paths.collect::<Option<Vec<String>>>()?;
         let is_there = |index: &Index| index.elements.len() == fields.len() && self.begins(index, &fields);
         (!self.collection.indexes.iter().any(is_there)).then(|| directive(&fields))

@@ -9,13 +9,12 @@ use vivarium_storage::{DocumentId, KeyRange, Value, ValueRef, key};
 pub(crate) fn key_ranges(prefix: Vec<u8>, elements: &[Element], parent: Option<DocumentId>) -> Vec<KeyRange> {
     let mut prefixes = vec![prefix];
     for element in elements {
-        let direction = element.direction;
         match &element.bound {
             ElementBound::Values(values) => {
                 let extended = |prefix: &Vec<u8>| {
                     let one = |value: &Value| {
                         let mut key = prefix.clone();
-                        key::encode_value(value, direction, &mut key);
+                        element.encoder.encode_value(value, &mut key);
                         key
                     };
                     values.iter().map(one).collect::<Vec<_>>()
@@ -24,7 +23,7 @@ pub(crate) fn key_ranges(prefix: Vec<u8>, elements: &[Element], parent: Option<D
             }
             ElementBound::Parent => {
                 let parent = parent.expect("nested connections have parents");
-                prefixes.iter_mut().for_each(|key| key::encode(ValueRef::Uuid(parent), direction, key));
+                prefixes.iter_mut().for_each(|key| element.encoder.encode(ValueRef::Uuid(parent), key));
             }
             ElementBound::Range { .. } | ElementBound::Prefix(_) => {
                 let mut ranges: Vec<KeyRange> = prefixes.iter().map(|prefix| bounded(prefix, element)).collect();
@@ -43,13 +42,13 @@ pub(crate) fn key_ranges(prefix: Vec<u8>, elements: &[Element], parent: Option<D
 fn bounded(prefix: &[u8], element: &Element) -> KeyRange {
     let encoded = |value: &Value| {
         let mut key = prefix.to_vec();
-        key::encode_value(value, element.direction, &mut key);
+        element.encoder.encode_value(value, &mut key);
         key
     };
     let from = |value: &Value| KeyRange::prefix(&encoded(value)).start;
     let past = |value: &Value| KeyRange::prefix(&encoded(value)).end;
     let all = KeyRange::prefix(prefix);
-    let ascending = element.direction == key::Direction::Ascending;
+    let ascending = element.encoder.direction == key::Direction::Ascending;
     match &element.bound {
         ElementBound::Range { lower, upper } => {
             let after_null = past(&Value::Null);

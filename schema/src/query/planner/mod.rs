@@ -22,7 +22,7 @@ use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
 use optimizer::Requirements;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, IndexId};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId};
 
 /// Plans selects of one database.
 #[derive(Clone, Copy)]
@@ -37,6 +37,8 @@ pub struct Planner<'a> {
     pub gather_max: usize,
     /// Whether a long list of values holds the keys of a join, so that each value is expected to have few records.
     pub lists_are_keys: bool,
+    /// Whether the plans may read an earlier version, whose references may lead to erased records.
+    pub is_past: bool,
     /// The policy of the view that the plans will be read through. Its rules are added to each filter.
     pub policy: Option<&'a Policy>,
 }
@@ -85,6 +87,11 @@ impl Planner<'_> {
     /// Whether some records of the collection may be hidden.
     pub(crate) fn hides(&self, collection: CollectionId) -> bool {
         self.policy.is_some_and(|policy| policy.hides(collection)) || self.catalog.may_expire(collection)
+    }
+
+    /// Whether a stored reference to one of `ids` may count as null; without them, to any record of the collection.
+    pub(crate) fn may_dangle(&self, collection: CollectionId, ids: Option<&[DocumentId]>) -> bool {
+        self.hides(collection) || self.is_past && self.statistics.has_erased(self.database, collection, ids)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::view::EntryCount;
 use std::borrow::Cow;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, FieldId};
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// The requirements for an access path.
 pub(crate) struct Requirements<'a> {
@@ -156,9 +156,9 @@ impl SubqueryPlanner<'_> {
         AccessPath { is_of_rule, ..AccessPath::of(&planner, collection, &Requirements::unordered(Some(filter), None)) }
     }
 
-    /// Whether a reference to the collection may count as null although it is stored.
-    pub(super) fn hides(self, collection: CollectionId) -> bool {
-        self.effective().hides(collection)
+    /// See [`Planner::may_dangle`].
+    pub(super) fn may_dangle(self, collection: CollectionId, ids: Option<&[DocumentId]>) -> bool {
+        self.effective().may_dangle(collection, ids)
     }
 
     fn effective(&self) -> Planner<'_> {

@@ -208,6 +208,7 @@ impl Reader<'_> {
     ) -> Result<Vec<Record>, TransactionError> {
         let mut records = self.matching(filter, found).await?;
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
+        self.view.mask_erased_references(access_path.collection, fields, &mut records)?;
         Ok(records)
     }
 

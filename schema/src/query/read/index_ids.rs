@@ -38,7 +38,7 @@ impl Reader<'_> {
                 }
                 other => other.clone(),
             };
-            resolved.push(Element { direction: element.direction, bound });
+            resolved.push(Element { encoder: element.encoder.clone(), bound });
         }
         Ok(resolved)
     }

@@ -365,7 +365,6 @@ impl Reader<'_> {
 fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
     let mut streams = vec![Vec::with_capacity(elements.len())];
     for element in elements {
-        let direction = element.direction;
         let bounds: Vec<ElementBound> = match element.bound {
             ElementBound::Values(values) => values.into_iter().map(|value| ElementBound::Values(vec![value])).collect(),
             bound => vec![bound],
@@ -373,7 +372,7 @@ fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
         let with = |stream: &Vec<Element>| {
             let one = |bound: &ElementBound| {
                 let mut stream = stream.clone();
-                stream.push(Element { direction, bound: bound.clone() });
+                stream.push(Element { encoder: element.encoder.clone(), bound: bound.clone() });
                 stream
             };
             bounds.iter().map(one).collect::<Vec<_>>()

@@ -2,6 +2,7 @@
 
 mod access;
 mod as_of;
+mod erasure;
 mod references;
 mod retention;
 

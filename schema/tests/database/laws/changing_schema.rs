@@ -179,7 +179,7 @@ impl Schema {
         let fields = Vec::from_iter(forms().map(|(name, form)| format!("{name}: {}", form.declared))).join("\n  ");
         let types = Vec::from_iter(forms().map(|(_, form)| form.types)).join(" ");
         let Schema { base, seat, .. } = self;
-        format!(
+        let sdl = format!(
             r#"type Item @collection @ttl(field: "since") @access(to: [READ, SUBSCRIBE], {rule})
   @access(to: [READ, SUBSCRIBE], role: "user", where: {{ name: {{ eq: "marker" }} }}) {{
   id: ID! name: String! @unique team: String base: Int {base}
@@ -197,7 +197,10 @@ type Seat @collection {{ id: ID! no: Int {seat} }}
 type User @collection @account(login: "name", role: "role") {{
   id: ID! name: String! @unique team: String role: String }}
 {types}"#
-        )
+        );
+        // Every second case has encrypted fields.
+        let count = self.fields.len() as u64;
+        vivarium_oracle::encrypted::with_drawn_fields(&sdl, count % 2 * count)
     }
 
     /// A value for every field that clients can write.

@@ -90,7 +90,10 @@ fn free_address() -> String {
 pub async fn node(dir: &Path, seed: u64, cluster: Option<ClusterOptions>) -> Node {
     let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
     let store = StoreOptions { workers: 0, ..StoreOptions::default() };
-    Node::open(NodeOptions { dir: dir.into(), store, wal, runtime: Runtime::seeded(seed), cluster }).await.unwrap()
+    let node =
+        Node::open(NodeOptions { dir: dir.into(), store, wal, runtime: Runtime::seeded(seed), cluster }).await.unwrap();
+    node.set_master_keys(crate::encryption::keys(&[1]));
+    node
 }
 
 pub async fn answer(database: &Database, query: &str, variables: Json) -> Json {

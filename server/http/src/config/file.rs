@@ -3,7 +3,10 @@
 use super::auth::AuthFile;
 use super::environment;
 use super::memory::ExplicitMemory;
-use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError, SqlSettings, StorageSettings};
+use super::{
+    EncryptionFlags, HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError, SqlSettings,
+    StorageSettings,
+};
 use serde::Deserialize;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -22,6 +25,7 @@ pub(super) struct ConfigFile {
     pub http: HttpSettings,
     pub sql: SqlSettings,
     pub auth: AuthFile,
+    pub encryption: EncryptionFlags,
     pub rate_limits: RateLimitSettings,
     pub limits: LimitsFile,
     pub storage: StorageSettings,

@@ -1,6 +1,6 @@
 //! The options of `serve` and `demo`.
 
-use super::{ExposureFlags, LogFormat, PeerTlsFiles, TokenFlags};
+use super::{EncryptionFlags, ExposureFlags, LogFormat, PeerTlsFiles, TokenFlags};
 use std::path::PathBuf;
 
 /// Settings from the command line and the environment, already merged by clap.
@@ -69,6 +69,9 @@ pub struct ServeFlags {
     /// TLS between nodes
     #[command(flatten)]
     pub peer_tls: PeerTlsFiles,
+    /// The master keys
+    #[command(flatten)]
+    pub encryption: EncryptionFlags,
     /// The log format [default: text]
     #[arg(long, env = "VIVARIUM_LOG", value_name = "FORMAT", help_heading = "Logging")]
     pub log: Option<LogFormat>,

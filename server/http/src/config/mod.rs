@@ -4,6 +4,7 @@
 
 mod auth;
 mod cluster;
+mod encryption;
 mod environment;
 mod error;
 mod exposure;
@@ -17,12 +18,14 @@ mod tests;
 
 pub use auth::{AuthSettings, RateLimitSettings};
 pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_zone, cluster};
+pub use encryption::EncryptionFlags;
 pub use error::SettingsError;
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::ServeFlags;
 pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
 pub use sql::SqlSettings;
 
+use crate::master_keys::KeySource;
 use crate::redact;
 use cluster::{join_token, with_rate_limit, with_seeds, with_voters, with_zone};
 use file::ConfigFile;
@@ -224,6 +227,8 @@ pub struct Settings {
     pub sql: SqlSettings,
     /// Authentication.
     pub auth: AuthSettings,
+    /// Where the master keys come from.
+    pub key_source: Option<KeySource>,
     /// Limits of callers other than admins.
     pub rate_limits: RateLimitSettings,
     /// Limits of operations.
@@ -264,8 +269,10 @@ impl Settings {
         let seeds = if flags.join.is_empty() { file.cluster.join } else { flags.join };
         let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;
         let token = TokenFlags { token_file: flags.token.token_file.or(file.cluster.token_file), ..flags.token };
+        let data = expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?;
         let settings = Settings {
-            data: expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?,
+            key_source: flags.encryption.or(file.encryption).source(&data)?,
+            data,
             listen,
             join_token: join_token(cluster.as_ref(), &token)?,
             cluster,

@@ -14,9 +14,9 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::access::{ADMIN, PUBLIC, Principal, USER};
-use vivarium_schema::auth::{self, Identity, Origin};
+use vivarium_schema::auth::{self, Identity, Origin, ViewAs};
 use vivarium_schema::database::MAIN_NAME;
-use vivarium_schema::{Code, Database, Session};
+use vivarium_schema::{Code, Database, GlobalId, Session};
 use vivarium_storage::runtime::BoxFuture;
 
 /// How long status and metrics wait for the leader to confirm a caller. They matter most when there is no leader.
@@ -287,6 +287,10 @@ pub fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Call
         audit_refusal(context, &caller);
         return Err(HttpError::of(Code::Forbidden, "Only admins may send Vivarium-As."));
     }
+    // A login may be encrypted, which only the operation's catalog tells.
+    let has_keys = |database: &Database| !database.node().master_keys().fingerprints().is_empty();
+    let is_login = matches!(&view_as, ViewAs::User(user) if GlobalId::parse(user).is_none());
+    let text = if is_login && caller.database.as_ref().is_none_or(has_keys) { "a user, by login" } else { text };
     context.audit("view-as", &format!("{} as {text}", name(&caller)));
     caller.session = caller.session.view_as(view_as);
     caller.session.diagnostics = true;

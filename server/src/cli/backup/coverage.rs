@@ -4,6 +4,7 @@ use super::warn;
 use crate::backup::Identities;
 use crate::terminal::{self, CliError, Exit};
 use serde::{Serialize, Serializer};
+use std::collections::BTreeSet;
 use std::path::Path;
 use vivarium_backup::Contents;
 use vivarium_backup::archive::{Commits, Generation};
@@ -14,9 +15,12 @@ use vivarium_storage::Version;
 
 /// What can be restored from a folder.
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Coverage {
     generations: Vec<Verified>,
     gaps: Vec<Period>,
+    /// The fingerprints of the master keys that any moment needs.
+    pub master_keys: BTreeSet<String>,
 }
 
 #[derive(Serialize)]
@@ -28,6 +32,7 @@ struct Verified {
     commits: u64,
     /// The size of a last frame that is torn or still being written.
     incomplete_bytes: u64,
+    master_keys: BTreeSet<String>,
     snapshot: Contents,
 }
 
@@ -53,7 +58,8 @@ impl Coverage {
             all.iter().enumerate().map(|(nth, each)| verify(each, all.get(nth + 1).and_then(start), identities));
         let generations: Vec<_> = verified.collect::<Result<_, _>>()?;
         let between = generations.windows(2).map(|pair| Period { from: pair[0].period.to, to: pair[1].period.from });
-        Ok(Coverage { gaps: between.filter(|gap| gap.from < gap.to).collect(), generations })
+        let master_keys = generations.iter().flat_map(|each| each.master_keys.clone()).collect();
+        Ok(Coverage { gaps: between.filter(|gap| gap.from < gap.to).collect(), generations, master_keys })
     }
 
     /// A line for each generation.
@@ -88,7 +94,12 @@ fn verify(generation: &Generation, next_start: Option<Version>, identities: &Ide
     let snapshot = Contents::of_file(&generation.snapshot(), identities)?;
     let mut log = open_log(generation)?;
     check_pair(generation, &snapshot, &log)?;
-    let counted = Commits::new(&mut log, identities, LATEST).try_fold(0, |count, commit| commit.map(|_| count + 1));
+    let mut master_keys = snapshot.master_keys.clone();
+    let counted = Commits::new(&mut log, identities, LATEST).try_fold(0, |count, commit| {
+        commit
+            .map(|commit| master_keys.extend(commit.master_keys().iter().map(ToString::to_string)))
+            .map(|()| count + 1)
+    });
     let commits = counted.map_err(|fault| unusable_log(generation, &log, &fault))?;
     warn(cut_warning(generation, &log));
     Ok(Verified {
@@ -96,6 +107,7 @@ fn verify(generation: &Generation, next_start: Option<Version>, identities: &Ide
         commits,
         period: Period { from: log.start.version, to: log.covered(next_start) },
         incomplete_bytes: log.remaining_bytes(),
+        master_keys,
         snapshot,
     })
 }

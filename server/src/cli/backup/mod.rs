@@ -4,6 +4,7 @@ mod coverage;
 mod follow;
 mod series;
 
+use super::encryption::describe_needed;
 use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
 use super::survivors::{self, Survivors};
@@ -290,6 +291,7 @@ impl Verify {
                 output::json(&coverage)?;
             } else if !self.quiet {
                 output::data(&coverage.table())?;
+                describe_needed(&coverage.master_keys);
             }
             return coverage.check_gaps();
         }
@@ -309,6 +311,7 @@ impl Verify {
             contents.bytes
         ));
         output::data(&contents.table())?;
+        describe_needed(&contents.master_keys);
         if !contents.keys.is_empty() {
             output::print_info(&format!("\n{}", key_table(&contents)));
         }

@@ -36,6 +36,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "confirmClock",
             "dropped { name }",
             "unfinishedRestore { names }",
+            "erasurePreview(collection: 'X', ids: []) { records }",
             "undrop(names: ['X']) { names }",
             "cancelRestore",
             "applySchema(sdl: '{') { __typename }",
@@ -67,6 +68,8 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "purgeDatabase(name: 'x') { name }",
             "setReplicas(replicas: 3) { __typename }",
             "compact { complete }",
+            "encryption { generation }",
+            "rotateEncryption { generation }",
             "pauseShardMoves { __typename }",
             "resumeShardMoves { __typename }",
             "cancelRemoval(node: 9) { __typename }",
@@ -101,7 +104,7 @@ fn every_field_requires_its_privilege() {
                 for (name, token) in &keys {
                     let reply = ask(Some(token), &query);
                     if allowed.contains(name) {
-                        let codes = ["", "NOT_FOUND", "UNIQUE_VIOLATION"];
+                        let codes = ["", "NOT_FOUND", "UNIQUE_VIOLATION", "PRECONDITION_FAILED"];
                         assert!(codes.contains(&reply.code().as_str()), "{name}: {query}: {}", reply.text());
                     } else {
                         assert_eq!(reply.code(), "FORBIDDEN", "{name}: {query}: {}", reply.text());

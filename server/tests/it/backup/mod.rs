@@ -2,6 +2,7 @@
 
 mod collections;
 mod continuous;
+mod erasure;
 mod revocation;
 mod scheduled;
 mod shards;

@@ -1,10 +1,12 @@
-//! What a compaction does at each row: it drops ended history, and gives up a merge of ours when the store closes.
+//! What a compaction does at each row: it drops ended history and erased values, and gives up a merge of ours when the
+//! store closes.
 //!
 //! Giving up is an error, after which lsm-tree keeps the old files. Its own stop signal would install a partial result.
 
 use super::Table;
 use crate::Version;
 use crate::engine::cell::history_end;
+use crate::engine::erasure::Erasures;
 use crate::engine::retention::Retained;
 use crate::runtime::mutant;
 use fjall::compaction::filter::{CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict};
@@ -25,11 +27,12 @@ pub(super) struct Filters {
     pub is_closing: Arc<AtomicBool>,
 }
 
-/// The durable watermark and retention, which decide what a compaction may drop.
+/// The durable watermark, retention and erasures, which decide what a compaction may drop.
 #[derive(Clone, Default)]
 pub(super) struct Droppable {
     pub watermark: Version,
     pub retained: Arc<Retained>,
+    pub erasures: Erasures,
 }
 
 struct Filter {
@@ -69,6 +72,18 @@ impl CompactionFilter for Filter {
         if self.is_closing.as_ref().is_some_and(|is_closing| is_closing.load(Ordering::Relaxed)) {
             return Err(std::io::Error::new(ErrorKind::Interrupted, "the store is closing; no data is lost").into());
         }
-        Ok(if self.droppable.allows(self.table, item.key()) { Verdict::Destroy } else { Verdict::Keep })
+        let (table, key, erasures) = (self.table, item.key(), &self.droppable.erasures);
+        if self.droppable.allows(table, key) {
+            return Ok(Verdict::Destroy);
+        }
+        if erasures.is_empty() {
+            return Ok(Verdict::Keep);
+        }
+        let row = item.value()?;
+        Ok(match erasures.redact_row(table, key, &row) {
+            _ if erasures.covers(table, key, &row) => Verdict::Destroy,
+            kept if kept.len() < row.len() => Verdict::ReplaceValue(kept.into()),
+            _ => Verdict::Keep,
+        })
     }
 }

@@ -11,6 +11,7 @@ pub(super) mod options;
 pub(super) use compaction::closed;
 
 use super::corruption::CorruptionFlag;
+use super::erasure::Erasures;
 use super::retention::Retained;
 use super::{journal_repair, keyspaces};
 use crate::runtime::{buggify, mutant, sometimes};
@@ -182,6 +183,7 @@ pub(super) struct Tables {
 }
 
 /// A consistent view of all tables.
+#[derive(Clone)]
 pub(super) struct View(fjall::Snapshot);
 
 /// Writes that become visible together.
@@ -344,9 +346,13 @@ impl Tables {
     pub fn persist(&self) -> Result<()> {
         self.activity.sync(|| self.database.persist(PersistMode::SyncAll)).map_err(|error| self.translate(error))
     }
-    /// Allows history below `watermark` to be dropped, unless it is `retained`. The caller has made both durable.
-    pub fn allow_dropping(&self, watermark: Version, retained: Arc<Retained>) {
-        *self.droppable.lock().unwrap_or_else(PoisonError::into_inner) = Droppable { watermark, retained };
+    /// Allows history below `watermark` to be dropped, unless it is `retained`, and the rows of released `erasures`. The
+    /// caller has made all three durable.
+    pub fn allow_dropping(&self, watermark: Version, retained: Arc<Retained>, erasures: &Erasures) {
+        let mut droppable = self.droppable.lock().unwrap_or_else(PoisonError::into_inner);
+        // The applier's sync may end after a later one of the compactor.
+        let erasures = std::cmp::max_by_key(droppable.erasures.clone(), erasures.released(), |each| each.through);
+        *droppable = Droppable { watermark, retained, erasures };
     }
     /// Runs due flushes and compactions on the caller's thread. Only for tables without workers.
     pub fn maintain(&self) -> Result<()> {

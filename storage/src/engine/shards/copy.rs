@@ -95,7 +95,9 @@ impl Snapshot {
             bytes += key.len() + value.len();
             // A planted bug: history is not copied.
             let is_skipped = table.holds_history()
-                && (mutant("shard-copy-omits-history") || !self.needs_history(table, &key, self.watermark())?);
+                && (mutant("shard-copy-omits-history")
+                    || !self.needs_history(table, &key, self.watermark())?
+                    || self.erasures.covers(table, &key, &value));
             if !is_skipped && !matches!(RowOwner::of(table, &key)?, RowOwner::Everyone) {
                 rows.extend(restrict_row(table, &key, value, shards)?.map(|value| (key.to_vec(), value.to_vec())));
             }
@@ -137,6 +139,8 @@ impl Store {
             if chunk.index > snapshot.position().index && !mutant("chunk-imported-ahead-of-log") {
                 return Ok(ChunkOutcome::TooNew(chunk.index));
             }
+            // The source has left out the history of erased records.
+            snapshot.erasures.release();
             match Space::of_newest(chunk.from.table()) {
                 Some(space) => chunk.write_cells(space, snapshot, skipped, rewrite),
                 None => chunk.write_history(snapshot, rewrite)?,

@@ -43,9 +43,10 @@ impl Rewrite {
             engine.pair_history.restart(header.position.version);
         }
         let (view, holdings) = (engine.tables.view(), Arc::new(holdings));
-        let (catalogs, retained) = (before.catalogs.clone(), before.retained.clone());
+        let (catalogs, retained, erasures) =
+            (before.catalogs.clone(), before.retained.clone(), before.erasures.clone());
         // Copied rows may lie in any gap.
         let gaps = Gaps::default();
-        Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, gaps })
+        Ok(Snapshot { engine, view, header, catalogs, retained, erasures, count_deltas, holdings, gaps })
     }
 }

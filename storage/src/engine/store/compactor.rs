@@ -134,8 +134,13 @@ impl Compactor {
     /// refuse just after the large delete for which an operator calls this.
     pub fn compact_all(&mut self, store: &Store) -> Result<Compaction> {
         let (tables, bytes_before) = (tables(store), allocated_bytes(store.dir()));
+        let erasures = store.snapshot().erasures.clone();
+        erasures.release();
         store.sync()?;
-        let mut is_complete = empty_journal(store)?;
+        // A merge keeps the versions that a snapshot from before the erasure reads.
+        let begun = tables.newest_view();
+        let is_free = erasures.is_empty() || release_until(store, &|| tables.oldest_view() >= begun)?;
+        let mut is_complete = mutant("compact-keeps-journal") || empty_journal(store)?;
         // Each merge makes room for the next. Those with the least to write are not known, so failures get a second try.
         let mut left = Table::ALL.to_vec();
         for _attempt in 0..2 {
@@ -147,8 +152,11 @@ impl Compactor {
         }
         is_complete &= left.is_empty();
         // Running queries still read the old files.
-        tables.wait_until(&mut || release(store).map(|()| !tables.has_unreleased() || tables.check_open().is_err()))?;
-        Ok(Compaction { bytes_before, bytes_after: allocated_bytes(store.dir()), is_complete })
+        let merged = tables.newest_view();
+        let is_held =
+            !(is_free && release_until(store, &|| !tables.has_unreleased() || tables.oldest_view() > merged)?);
+        let bytes_after = allocated_bytes(store.dir());
+        Ok(Compaction { bytes_before, bytes_after, is_complete, last_erasure: erasures.through, is_held })
     }
 
     /// Flushes or merges a table once its scans have wasted as many steps as that takes.
@@ -304,8 +312,8 @@ impl Store {
             <= self.room()
     }
 
-    /// The bytes that a flush or a merge may write.
-    fn room(&self) -> u64 {
+    /// The bytes that a compaction may write.
+    pub fn room(&self) -> u64 {
         let available = crate::disk::available_bytes(self.dir());
         (available / 4).max(available.saturating_sub(ROOM_BYTES_KEPT))
     }
@@ -337,6 +345,12 @@ fn flush(store: &Store, table: Table) -> Result<()> {
 fn release(store: &Store) -> Result<()> {
     store.refresh_view();
     tables(store).release()
+}
+
+/// Repeats [`release`] for a few seconds at most. False if that did not bring about `is_done`.
+fn release_until(store: &Store, is_done: &dyn Fn() -> bool) -> Result<bool> {
+    tables(store).wait_until(&mut || release(store).map(|()| is_done() || tables(store).check_open().is_err()))?;
+    Ok(is_done())
 }
 
 /// False if the journal stays.

@@ -9,6 +9,7 @@ use super::cache::Caches;
 use super::cell::Cell;
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
+use super::erasure::Erasures;
 use super::fjall::{Table, TableOptions, Tables, View};
 use super::gaps::{Committed, GapFinder, Gaps};
 use super::header::{Header, put_position, write_format};
@@ -77,12 +78,13 @@ impl Store {
         let header = Header::load(dir, &tables)?;
         let view = tables.view();
         let retained = Retained::load(&tables, &view)?;
+        let erasures = Erasures::load(&tables, &view)?;
         let catalogs = catalogs(&tables, &view)?;
         let holdings = Arc::new(Holdings::load(&tables, &view).map_err(|error| error.within(dir))?);
         let skipped = SkippedWrites::new(header.position.index);
         // The journal of a killed process may have been read from the page cache, and not be durable yet.
         tables.persist()?;
-        tables.allow_dropping(header.watermark, retained.clone());
+        tables.allow_dropping(header.watermark, retained.clone(), &erasures);
         let size = Size::of(&tables);
         let engine = Arc::new(Engine {
             tombstones_seen: TombstonesSeen::load(&tables, &view),
@@ -99,6 +101,7 @@ impl Store {
             header,
             catalogs: Arc::new(catalogs),
             retained,
+            erasures,
             count_deltas: CountDeltas::default(),
             holdings,
             gaps: Gaps::default(),
@@ -177,7 +180,9 @@ impl Store {
             pending.add(entry.mutations, entry.position.version)?;
         }
         pending.finish(position.version);
-        let PendingWrites { mut batch, newest, count_deltas, catalogs, retained, format, replaced_pairs, .. } = pending;
+        let PendingWrites {
+            mut batch, newest, count_deltas, catalogs, retained, erasures, format, replaced_pairs, ..
+        } = pending;
         // A planted bug: the position is written before the cells, whose write may fail on a full disk.
         if mutant("full-disk-applies-half-a-batch") {
             put_position(&engine.tables, position, before.watermark())?;
@@ -203,8 +208,17 @@ impl Store {
         let elsewhere =
             elsewhere.filter(|(space, key)| !holdings.holds(*space, key) && !mutant("remote-row-not-evicted"));
         engine.caches.written(newest.into_iter().chain(elsewhere.map(|key| (key, None))), position.version);
-        let snapshot =
-            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, gaps };
+        let snapshot = Snapshot {
+            engine: engine.clone(),
+            view,
+            header,
+            catalogs,
+            retained,
+            erasures,
+            count_deltas,
+            holdings,
+            gaps,
+        };
         *self.published() = Arc::new(snapshot);
         Ok(())
     }
@@ -248,18 +262,21 @@ impl Store {
         Ok(position)
     }
     fn sync(&self) -> Result<Position> {
-        let (header, retained) = {
+        let (header, retained, erasures) = {
             let applier = self.applier();
             if let Some(reason) = &applier.stopped {
                 return Err(Error::Stopped(reason.clone()));
             }
             let snapshot = self.snapshot();
-            (snapshot.header, snapshot.retained.clone())
+            (snapshot.header, snapshot.retained.clone(), snapshot.erasures.clone())
         };
         let engine = &self.inner.engine;
         engine.tables.persist().inspect_err(|error| self.applier().stopped = Some(error.to_string()))?;
+        if erasures.through <= header.watermark {
+            erasures.release();
+        }
         // Only after the sync: a crash must not restore a watermark that allows reads of dropped history.
-        engine.tables.allow_dropping(header.watermark, retained);
+        engine.tables.allow_dropping(header.watermark, retained, &erasures);
         Ok(header.position)
     }
     /// With 0 workers: runs due flushes and compactions, deterministically.

@@ -2,10 +2,9 @@
 
 use super::Store;
 use super::compactor::Compactor;
-use crate::engine::Snapshot;
 use crate::engine::fjall::closed;
 use crate::runtime::{BoxFuture, buggify, mutant};
-use crate::{Error, Result};
+use crate::{Error, Result, Version};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::SyncSender;
@@ -24,6 +23,10 @@ pub struct Compaction {
     pub bytes_after: u64,
     /// False if a part was left as it is, because the disk has no room for its new copy.
     pub is_complete: bool,
+    /// The last erasure before it began; 0 if there was none.
+    pub last_erasure: Version,
+    /// Whether old snapshots have kept rows or files that may belong to erased records.
+    pub is_held: bool,
 }
 
 /// Why the store has become smaller.
@@ -129,16 +132,7 @@ impl Store {
         // After a failed commit the tables may hold a batch that was never published.
         let is_sound = applier.stopped.is_none();
         if is_sound && before.view.sequence() < tables.newest_view() && !mutant("quiet-store-keeps-old-files") {
-            *self.published() = Arc::new(Snapshot {
-                engine: before.engine.clone(),
-                view: tables.view(),
-                header: before.header,
-                retained: before.retained.clone(),
-                catalogs: before.catalogs.clone(),
-                count_deltas: before.count_deltas.clone(),
-                holdings: before.holdings.clone(),
-                gaps: before.gaps.clone(),
-            });
+            *self.published() = Arc::new(before.on_view(tables.view()));
         }
     }
     fn wake(&self) {

@@ -5,12 +5,13 @@
 
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
-use crate::database::{Size, size};
+use crate::database::schema_change::backfill::deadline;
+use crate::database::{Size, size, transact};
 use crate::migrate::LostValues;
 use crate::view::relation_prefix;
 use crate::{Catalog, compute, counted};
 use std::collections::BTreeMap;
-use vivarium_consensus::{Node, Result};
+use vivarium_consensus::{Consistency, Node, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
@@ -222,12 +223,13 @@ impl DataCounter<'_> {
         passes: impl Fn(ValueRef<'_>) -> bool,
     ) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
-        let snapshot = self.node.cluster_snapshot()?;
+        let mut transaction = transact::begin(self.node, Consistency::Stale, deadline()).await?;
+        transaction.read_only();
         let mut range = key::documents(self.database, id);
         let mut value_count = ValueCount { with: 0, of: 0, whole: false };
         while value_count.of < COUNTED_MAX {
             let scan = Scan { range: range.clone(), reverse: false, limit: SCAN_ROWS };
-            let rows = snapshot.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
+            let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
             let has = |cell: &[u8]| {
                 let seen = computing.and_then(|known| compute::read(known, Document::trusted(cell)));
                 passes(Document::trusted(seen.as_deref().unwrap_or(cell)).field(field))

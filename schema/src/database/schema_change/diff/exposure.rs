@@ -56,12 +56,9 @@ impl Differ<'_> {
     fn revealed(&self, old: &Field, field: &Field) -> Vec<String> {
         let mut paths = Vec::new();
         for member in members(self.previous, old).iter().filter(|_| !field.hidden) {
-            // A conversion matches members by name, and JSON takes all of them.
-            let successor = match field.kind {
-                FieldKind::Scalar(Scalar::Json) => Some(field),
-                _ => members(self.next, field).iter().find(|each| each.name == member.name),
+            let Some(successor) = self.successor_of(member, field).filter(|successor| !successor.hidden) else {
+                continue;
             };
-            let Some(successor) = successor.filter(|successor| !successor.hidden) else { continue };
             if member.hidden || (successor.relation().is_none() && rules_hide_target(self.previous, member)) {
                 paths.push(member.name.clone());
             } else {
@@ -70,10 +67,18 @@ impl Differ<'_> {
         }
         paths
     }
+
+    /// What takes a member when its value is converted to `field`: its namesake, or JSON, which takes all.
+    pub(super) fn successor_of<'f>(&'f self, member: &Field, field: &'f Field) -> Option<&'f Field> {
+        match field.kind {
+            FieldKind::Scalar(Scalar::Json) => Some(field),
+            _ => members(self.next, field).iter().find(|each| each.name == member.name),
+        }
+    }
 }
 
 /// The fields of an embedded value; none for any other field.
-fn members<'c>(catalog: &'c Catalog, field: &Field) -> &'c [Field] {
+pub(super) fn members<'c>(catalog: &'c Catalog, field: &Field) -> &'c [Field] {
     let FieldKind::Embedded(id) = field.kind else { return &[] };
     catalog.embedded(id).map_or(&[][..], |embedded| &embedded.fields)
 }

@@ -31,6 +31,12 @@ impl Differ<'_> {
         }
         for field in after.fields {
             let coordinate = format!("{}.{}", after.name, field.name);
+            let namesake = || before.fields.iter().find(|old| old.name == field.name);
+            if let Some(old) =
+                self.predecessor(before, field).or_else(|| self.converted(before, field)).or_else(namesake)
+            {
+                self.encrypted(&coordinate, old, field);
+            }
             if let Some(old) = self.predecessor(before, field) {
                 self.field(&coordinate, old, field);
                 if let Some(owner) = before.records {

@@ -3,6 +3,7 @@
 pub(super) mod access;
 mod account;
 mod effect;
+mod encryption;
 mod exposure;
 mod fields;
 mod relations;
@@ -129,6 +130,7 @@ impl Differ<'_> {
         let before = Owner { name: &known.name, records, fields: &known.fields, checks: &known.checks };
         let after = Owner { name, records, fields: &collection.fields, checks: &collection.checks };
         self.fields(before, after);
+        self.sealing(collection);
         self.indexes(known, collection);
         self.checks(before, after);
         self.history(known, collection);

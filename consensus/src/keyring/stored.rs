@@ -1,0 +1,75 @@
+//! The cell with a database's wrapped data keys, and the collections whose writes they seal.
+//!
+//! Invariant: generations are only appended, so that every sealed value in history keeps its key.
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::cipher::{Fingerprint, Generation, WrappedKey};
+use vivarium_storage::engine::catalog_key;
+use vivarium_storage::{CollectionId, DatabaseId, Error, Key, Result};
+
+/// The first byte of the cell's key in [`vivarium_storage::Space::Meta`]. The database's id follows.
+pub const KEYRING_PREFIX: u8 = 0x1d;
+const FORMAT: u8 = 1;
+/// The first of the reserved ids under which the markers of keyrings are kept.
+const MARKERS_START: u32 = (1 << 31) + (1 << 8);
+
+/// The content of the cell.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredKeyring {
+    /// The key of each generation. The last seals new writes.
+    pub(crate) generations: Vec<WrappedKey>,
+    pub(crate) sealed: BTreeSet<CollectionId>,
+    /// For each collection that was ever sealed, the newest generation at that time.
+    pub(crate) first_generations: BTreeMap<CollectionId, Generation>,
+}
+
+impl StoredKeyring {
+    /// The keyring in a cell of the meta space, if it is one.
+    ///
+    /// # Errors
+    /// `Corrupt`.
+    pub fn from_cell(key: &[u8], value: &[u8]) -> Result<Option<(DatabaseId, StoredKeyring)>> {
+        let Some(Ok(id)) = key.strip_prefix(&[KEYRING_PREFIX]).map(TryInto::try_into) else { return Ok(None) };
+        Ok(Some((DatabaseId(u32::from_be_bytes(id)), StoredKeyring::decode(value)?)))
+    }
+
+    /// The key of an empty cell that is written with the keyring. Snapshots have its version in memory.
+    pub fn marker_key(database: DatabaseId) -> Key {
+        catalog_key(StoredKeyring::marker(database))
+    }
+
+    /// The generation of new writes.
+    pub fn newest(&self) -> Generation {
+        Generation(self.generations.len().saturating_sub(1) as u16)
+    }
+
+    /// The master keys that wrap its generations.
+    pub fn masters(&self) -> BTreeSet<Fingerprint> {
+        self.generations.iter().map(|key| key.master).collect()
+    }
+
+    /// The master key of the newest generation, while any collection is sealed.
+    pub fn required_master(&self) -> Option<Fingerprint> {
+        self.generations.last().filter(|_| !self.sealed.is_empty()).map(|key| key.master)
+    }
+
+    pub(crate) fn key(database: DatabaseId) -> Key {
+        [&[KEYRING_PREFIX][..], &database.0.to_be_bytes()].concat().into()
+    }
+
+    pub(crate) fn marker(database: DatabaseId) -> DatabaseId {
+        DatabaseId(MARKERS_START.wrapping_add(database.0))
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<StoredKeyring> {
+        bytes.strip_prefix(&[FORMAT]).and_then(|rest| postcard::from_bytes(rest).ok()).ok_or_else(|| {
+            let detail = format!("{} bytes in format {:?}", bytes.len(), bytes.first());
+            Error::Corrupt { what: "keyring", path: "store".into(), detail }
+        })
+    }
+}

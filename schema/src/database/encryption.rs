@@ -1,0 +1,136 @@
+//! The state of a database's encryption, and the rotation of its keys.
+
+use super::{Applied, Database, Databases, Error, schema_change};
+use crate::auth::Scope;
+use crate::{ApiError, Code, Session, TransactionError};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use vivarium_consensus::{MemberKeys, Node};
+use vivarium_storage::cipher::{Fingerprint, Generation};
+use vivarium_storage::runtime::{self, BoxFuture};
+
+/// How long members may take to notice a new key file, or to connect.
+const MEMBERS_WAIT: Duration = Duration::from_secs(3);
+const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// What a database encrypts, and who can read it.
+#[derive(Debug)]
+pub struct EncryptionStatus {
+    /// The sealed collections.
+    pub collections: Vec<String>,
+    /// The generation of new writes; `None` if nothing was ever encrypted.
+    pub generation: Option<Generation>,
+    /// The oldest generation that current records and indexes may use; `None` if no collection is sealed.
+    pub oldest_generation: Option<Generation>,
+    /// The master keys that its records and its history need.
+    pub needed: BTreeSet<Fingerprint>,
+    /// The master keys that the members have.
+    pub members: MemberKeys,
+}
+
+impl Database {
+    /// Reads the keyring, and asks all members for their keys.
+    ///
+    /// # Errors
+    /// The caller is no admin; node errors.
+    pub fn encryption_status<'f>(
+        &'f self,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<EncryptionStatus, TransactionError>> {
+        Box::pin(async move {
+            let attempt = self.begin_admin_read(session, Scope::Database).await?;
+            let (keyring, catalog) = (attempt.transaction.keyring(self.id())?, attempt.catalog.clone());
+            drop(attempt);
+            let sealed = catalog.collections.iter().filter(|collection| collection.sealed.is_some());
+            Ok(EncryptionStatus {
+                collections: sealed.map(|collection| collection.name.clone()).collect(),
+                generation: keyring.as_ref().map(|keyring| keyring.stored().newest()),
+                oldest_generation: catalog.collections.iter().filter_map(|collection| collection.sealed).min(),
+                needed: keyring.unwrap_or_default().stored().masters(),
+                members: self.node().member_keys().await?,
+            })
+        })
+    }
+
+    /// Wraps all data keys with this node's first master key, and begins a generation for new writes, in one commit.
+    ///
+    /// # Errors
+    /// `PRECONDITION_FAILED` if nothing was ever encrypted, or a member lacks that key; those of a control call.
+    pub fn rotate_encryption<'f>(
+        &'f self,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<Generation, TransactionError>> {
+        Box::pin(self.transact(self.control_options().without_quota(), move |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                if attempt.transaction.keyring(self.id())?.is_none() {
+                    return Err(unmet("The database has no key to rotate: no field has @encrypted.".to_owned()));
+                }
+                let master = require_on_members(self.node()).await?;
+                let generation = attempt.transaction.rotate_keyring(self.id())?;
+                attempt.audit("encryption.rotate", &format!("generation {} under {master}", generation.0))?;
+                Ok(generation)
+            })
+        }))
+    }
+
+    /// Seals all records again and rebuilds the blind indexes, so that only history uses a key before `generation`,
+    /// which [`Database::rotate_encryption`] has returned. It is a schema change, and resumes as one.
+    ///
+    /// # Errors
+    /// As [`Database::apply_schema`].
+    pub fn rewrite_encrypted(&self, generation: Generation, actor: String) -> BoxFuture<'_, Result<Applied, Error>> {
+        Box::pin(async move {
+            let guard = self.inner.active_changes.begin().await;
+            schema_change::reseal((self.node(), self.id(), guard.report()), generation, actor).await
+        })
+    }
+}
+
+impl Databases {
+    /// A master key that this node lacks although a live database seals its writes under it, by the local store.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn missing_master_key(&self) -> Result<Option<(Fingerprint, String)>, TransactionError> {
+        let own = self.main().node().master_keys().fingerprints();
+        for (database, keyring) in self.main().node().keyrings()? {
+            if let Some(master) = keyring.required_master().filter(|master| !own.contains(master))
+                && let Some(info) = self.list_local()?.into_iter().find(|info| info.id == database && info.is_live())
+            {
+                return Ok(Some((master, info.name)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// This node's first master key, once every member has said that it has it too.
+pub(super) async fn require_on_members(node: &Node) -> Result<Fingerprint, TransactionError> {
+    let deadline = runtime::now() + MEMBERS_WAIT;
+    loop {
+        let members = node.member_keys().await?;
+        let Some(master) = node.master_keys().fingerprints().first().copied() else {
+            let advice = "@encrypted needs a master key, and this node has none. Make one with `openssl rand -hex 32`, \
+                          and name its file with --encryption-key-file; if that is set, see the node's log.";
+            return Err(unmet(advice.to_owned()));
+        };
+        let problem = |(id, keys): (u64, Option<Vec<Fingerprint>>)| match keys {
+            Some(keys) if keys.contains(&master) => None,
+            Some(_) => Some(format!("node {id} lacks it")),
+            None => Some(format!("node {id} does not answer")),
+        };
+        let problems = Vec::from_iter(members.into_iter().filter_map(problem));
+        if problems.is_empty() {
+            return Ok(master);
+        }
+        if runtime::now() >= deadline {
+            return Err(unmet(format!("Every member needs the master key {master}, but {}.", problems.join(" and "))));
+        }
+        runtime::sleep(MEMBERS_POLL_INTERVAL).await;
+    }
+}
+
+fn unmet(message: String) -> TransactionError {
+    ApiError::new(Code::PreconditionFailed, message).into()
+}

@@ -1,0 +1,109 @@
+//! Erasures outside of GraphQL: their preview, and their repetition in a database that was restored from a backup.
+
+use super::Database;
+use super::transact::{Attempt, TransactOptions};
+use crate::plan::Limits;
+use crate::plan::bind::IDS_MAX;
+use crate::view::View;
+use crate::write::{Deferred, Origin, Writer};
+use crate::{ApiError, Code, GlobalId, TransactionError};
+use std::collections::BTreeSet;
+use vivarium_consensus::{Error, Node};
+use vivarium_storage::DatabaseId;
+use vivarium_storage::runtime::BoxFuture;
+
+/// Records per commit.
+const BATCH: usize = 500;
+
+impl Database {
+    /// How many records of each collection an admin's erasure of these would erase. Writes nothing.
+    ///
+    /// # Errors
+    /// Those of `eraseXs`; `NOT_FOUND` for an unknown collection.
+    pub fn preview_erasure<'f>(
+        &'f self,
+        collection: &'f str,
+        ids: &'f [String],
+    ) -> BoxFuture<'f, Result<Vec<(String, usize)>, TransactionError>> {
+        Box::pin(async move {
+            if ids.len() > IDS_MAX {
+                let message = format!("At most {IDS_MAX} records are erased at once.");
+                return Err(ApiError::new(Code::PageTooLarge, message).with("limit", IDS_MAX).into());
+            }
+            let catalog = Attempt::begin(self, self.default_deadline()).await?.catalog;
+            let unknown = || ApiError::new(Code::NotFound, format!("There is no collection {collection}."));
+            let own = catalog.collection_named(collection).ok_or_else(unknown)?.id;
+            let parse = |text: &String| {
+                let foreign = || ApiError::new(Code::BadUserInput, format!("{text:.40} is not an id of {collection}."));
+                GlobalId::parse(text).filter(|id| id.collection == own).ok_or_else(foreign)
+            };
+            let records = ids.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+            let erased = self.erase(&records, TransactOptions::until(self.default_deadline()).dry_run()).await?;
+            let count = |ids: &[GlobalId]| Some((catalog.collection(ids[0].collection)?.name.clone(), ids.len()));
+            Ok(erased.chunk_by(|one, next| one.collection == next.collection).filter_map(count).collect())
+        })
+    }
+
+    /// Erases records of any collections, in several commits. A record may restrict another of them.
+    /// Returns them with their cascades.
+    ///
+    /// # Errors
+    /// Those of `eraseXs`, if a record cannot be erased even after all others.
+    pub fn repeat_erasures(
+        node: Node,
+        id: DatabaseId,
+        records: &[GlobalId],
+    ) -> BoxFuture<'_, Result<BTreeSet<GlobalId>, TransactionError>> {
+        Box::pin(async move {
+            // Without its background work, which would delete what has expired since the backup.
+            let database = Database::new(node, id, Limits::default(), None);
+            let collections = records.chunk_by(|one, next| one.collection == next.collection);
+            let mut batches = Vec::from_iter(collections.flat_map(|ids| ids.chunks(BATCH)));
+            let mut erased = BTreeSet::new();
+            loop {
+                let (tried, mut refusal) = (std::mem::take(&mut batches), None);
+                for batch in &tried {
+                    match database.erase(batch, TransactOptions::until(database.default_deadline())).await {
+                        Ok(ids) => erased.extend(ids),
+                        Err(
+                            error @ (TransactionError::Failed(_) | TransactionError::Consensus(Error::TooLarge { .. })),
+                        ) => {
+                            refusal = Some(error);
+                            batches.push(*batch);
+                        }
+                        Err(error) => return Err(error),
+                    }
+                }
+                let Some(refusal) = refusal else { return Ok(erased) };
+                if batches.len() < tried.len() {
+                    continue;
+                }
+                batches = tried.iter().flat_map(|batch| batch.chunks(batch.len().div_ceil(2))).collect();
+                if batches.len() == tried.len() {
+                    return Err(refusal);
+                }
+            }
+        })
+    }
+
+    /// One commit, for records of one collection.
+    async fn erase(&self, records: &[GlobalId], options: TransactOptions) -> Result<Vec<GlobalId>, TransactionError> {
+        let Some(first) = records.first() else { return Ok(Vec::new()) };
+        let ids = &Vec::from_iter(records.iter().map(|record| record.document));
+        let erased = self.transact(options.without_quota(), |attempt| {
+            Box::pin(async move {
+                let mut writer = Writer {
+                    view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),
+                    runtime: self.node().runtime(),
+                    sequences: &self.inner.sequences,
+                    now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
+                    deferred: &mut Deferred::default(),
+                    origin: Origin::Application,
+                };
+                let erased = writer.erase(first.collection, ids, "").await?;
+                writer.check_deferred().await.map(|()| erased)
+            })
+        });
+        erased.await
+    }
+}

@@ -1,0 +1,115 @@
+//! What an erasure writes beside its deletions: markers, the removal of accounts, and audit entries.
+//!
+//! The store does the rest from these cells alone (docs/decisions/0066).
+
+use crate::auth::audit::{self, Event};
+use crate::auth::cells::CellKind;
+use crate::catalog::FieldKind;
+use crate::meta::{self, CATALOG_HISTORY, Marker};
+use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::engine::{ERASURE_COUNT_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, Scan};
+use vivarium_storage::key::successor;
+use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Space, Version};
+
+/// The markers of one database. Every node has them in memory, at about 60 bytes each.
+const MARKERS_MAX: usize = 1_000_000;
+/// The ids that fit into one audit entry.
+const AUDITED_IDS_MAX: usize = 100;
+
+/// One call's erasure.
+pub(crate) struct Erasure<'a> {
+    /// With the cascades, each once.
+    pub records: &'a [GlobalId],
+    pub actor: &'a str,
+    pub time: u64,
+}
+
+impl Erasure<'_> {
+    /// # Errors
+    /// `AFFECTED_LIMIT_EXCEEDED` beyond [`MARKERS_MAX`]; transaction errors.
+    pub(crate) async fn write(
+        &self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        catalog: &Catalog,
+    ) -> Result<(), TransactionError> {
+        let count_key = meta::key(ERASURE_COUNT_PREFIX, database, &[]);
+        let mut count: usize = meta::get(transaction, &count_key)?.unwrap_or(0);
+        for id in self.records {
+            let record = ErasedRecord { database, collection: id.collection, id: id.document };
+            count += usize::from(transaction.erased_at(record).is_none());
+            transaction.put(Space::Meta, record.marker(), Vec::new());
+            // In any collection: it may have had `@account` before.
+            transaction.delete(Space::Meta, CellKind::Account.key(database, id.to_string().as_bytes()));
+        }
+        if count > MARKERS_MAX {
+            let message = format!("At most {MARKERS_MAX} records of one database can be erased: nothing was erased.");
+            return Err(ApiError::new(Code::AffectedLimitExceeded, message).with("limit", MARKERS_MAX).into());
+        }
+        meta::put(transaction, count_key, &count);
+        let collections = BTreeSet::from_iter(self.records.iter().map(|id| id.collection));
+        if catalog.account.is_some_and(|account| collections.contains(&account.collection)) {
+            Marker::Revocation(database).touch(transaction);
+        }
+        let mut all = indexes(transaction, database, catalog).await?;
+        for collection in collections {
+            let (key, mut indexes) =
+                (ErasedIndexes::key(database, collection), all.remove(&collection).unwrap_or_default());
+            if let Some(stored) = transaction.peek(&key)? {
+                indexes.0.extend(ErasedIndexes::decode(&stored.value)?.0);
+            }
+            transaction.put(Space::Meta, key, indexes.encode());
+        }
+        for ids in self.records.chunks(AUDITED_IDS_MAX) {
+            let detail = &Vec::from_iter(ids.iter().map(GlobalId::to_string)).join(" ");
+            audit::append(
+                transaction,
+                database,
+                Event { time: self.time, actor: self.actor, action: "record.erase", detail },
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a commit after `version` has erased records of a collection.
+pub(crate) fn has_erased_since(
+    transaction: &Transaction,
+    (database, collection): (DatabaseId, CollectionId),
+    version: Version,
+) -> Result<bool, Error> {
+    Ok(transaction.last_erasure() > version
+        && transaction.peek(&ErasedIndexes::key(database, collection))?.is_some_and(|cell| cell.version > version))
+}
+
+type Indexes = BTreeMap<CollectionId, ErasedIndexes>;
+
+/// The indexes of each collection under every catalog whose history may be stored.
+async fn indexes(transaction: &mut Transaction, database: DatabaseId, today: &Catalog) -> Result<Indexes, Error> {
+    let mut indexes = Indexes::new();
+    add_indexes(today, &mut indexes);
+    let range = KeyRange::prefix(&meta::key(CATALOG_HISTORY, database, &[]));
+    let mut scan = Scan { range, reverse: false, limit: 1 };
+    while let Some((key, cell)) = transaction.scan_rows(Space::Meta, &scan).await?.pop() {
+        add_indexes(&meta::decode(&cell.value)?, &mut indexes);
+        scan.range.start = successor(&key);
+        tokio::task::yield_now().await;
+    }
+    Ok(indexes)
+}
+
+fn add_indexes(catalog: &Catalog, all: &mut Indexes) {
+    let pending = catalog.pending.iter().flat_map(|pending| &pending.target.collections);
+    for collection in catalog.collections.iter().chain(pending) {
+        let entries = collection.indexes.iter().map(|index| (index.id, EntryEnd::Target));
+        all.entry(collection.id).or_default().0.extend(entries);
+        for field in &collection.fields {
+            let FieldKind::ManyToMany { target, links, inverse_links, .. } = field.kind else { continue };
+            for (side, from, to) in [(collection.id, links, inverse_links), (target, inverse_links, links)] {
+                all.entry(side).or_default().0.extend([(from, EntryEnd::Origin), (to, EntryEnd::Target)]);
+            }
+        }
+    }
+}

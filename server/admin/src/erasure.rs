@@ -1,0 +1,31 @@
+//! What an erasure would take along.
+
+use super::context::database_of;
+use super::error::refused;
+use async_graphql::{Context, Object, Result, SimpleObject};
+
+/// The records of one collection that an erasure reaches.
+#[derive(SimpleObject)]
+pub struct ErasureCount {
+    /// The collection's type name.
+    collection: String,
+    /// How many.
+    records: usize,
+}
+
+#[derive(Default)]
+pub struct ErasureQuery;
+
+#[Object]
+impl ErasureQuery {
+    /// What `eraseXs` would erase now, cascades included. Fails as that would, and writes nothing.
+    async fn erasure_preview(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The collection's type name.")] collection: String,
+        #[graphql(desc = "Ids of its records, at most 1,000.")] ids: Vec<String>,
+    ) -> Result<Vec<ErasureCount>> {
+        let counts = database_of(context)?.preview_erasure(&collection, &ids).await.map_err(refused)?;
+        Ok(counts.into_iter().map(|(collection, records)| ErasureCount { collection, records }).collect())
+    }
+}

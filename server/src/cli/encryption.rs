@@ -1,0 +1,128 @@
+//! `vivarium encryption`: shows which master keys a database needs, and rotates them.
+
+use super::schema_progress;
+use super::server_args::ServerArgs;
+use crate::client::Client;
+use crate::terminal::{CliError, Exit, output, sentence};
+use clap::Subcommand;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::path::Path;
+use vivarium_http::config::EncryptionFlags;
+use vivarium_storage::cipher::MasterKeys;
+
+const FIELDS: &str = "{ collections generation oldestGeneration neededKeys members { node keys } problem }";
+const LOST_RESPONSE_ADVICE: &str = "Run `vivarium encryption status` to see whether the rotation took effect.";
+
+/// Inspect and rotate the keys of encrypted fields.
+#[derive(Subcommand)]
+pub enum Encryption {
+    /// Show what is encrypted, which master keys it needs, and which nodes have them; exit with 1 if one is missing
+    Status {
+        #[command(flatten)]
+        server: ServerArgs,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Move a database to the first master key, and begin a new data key
+    Rotate {
+        #[command(flatten)]
+        server: ServerArgs,
+        /// Also encrypt all records and their indexes again with the new data key
+        #[arg(long)]
+        rewrite: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    collections: Vec<String>,
+    generation: Option<u16>,
+    oldest_generation: Option<u16>,
+    needed_keys: Vec<String>,
+    members: Vec<Member>,
+    problem: Option<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Member {
+    node: String,
+    keys: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct Rotated {
+    status: Status,
+}
+
+impl Encryption {
+    /// Runs the subcommand.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses; `Exit::Found` if a key is missing.
+    pub fn run(self) -> Result<(), CliError> {
+        match self {
+            Encryption::Status { server, json } => {
+                let status: Status = server.client()?.admin_field(&format!("{{ encryption {FIELDS} }}"), &json!({}))?;
+                if json { output::json(&status) } else { output::data(&status.describe()) }?;
+                let problems = status.problems();
+                if problems.is_empty() { Ok(()) } else { Err(CliError::new(Exit::Found, problems.join(" "))) }
+            }
+            Encryption::Rotate { server, rewrite, json } => {
+                let (client, rotate) =
+                    (server.client()?, format!("mutation {{ status: rotateEncryption(rewrite: {rewrite}) {FIELDS} }}"));
+                let ask = move |client: &Client| client.change(&rotate, &json!({}), LOST_RESPONSE_ADVICE);
+                let Rotated { status } = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
+                output::print_info("Rotated. Keep an earlier master key while another database or a backup needs it.");
+                status.problems().iter().for_each(|problem| output::print_info(problem));
+                if json { output::json(&status) } else { output::data(&status.describe()) }
+            }
+        }
+    }
+}
+
+/// The keys for a command that opens the folder `data` itself; none unless the options name a source.
+pub(super) fn master_keys(flags: &EncryptionFlags, data: &Path) -> Result<MasterKeys, CliError> {
+    let keys = flags.clone().source(data)?.map(|source| source.read()).transpose();
+    Ok(keys.map_err(|problem| CliError::new(Exit::File, sentence(&problem)))?.unwrap_or_default())
+}
+
+/// Names the master keys that a backup needs, if any.
+pub(super) fn describe_needed(fingerprints: &BTreeSet<String>) {
+    if !fingerprints.is_empty() {
+        let keys = Vec::from_iter(fingerprints.iter().cloned()).join(", ");
+        output::print_info(&format!("\nMaster keys needed to read its encrypted data: {keys}"));
+    }
+}
+
+impl Status {
+    fn describe(&self) -> String {
+        let list = |items: &[String]| if items.is_empty() { "none".to_owned() } else { items.join(", ") };
+        let mut lines = vec![format!("Encrypted collections: {}", list(&self.collections))];
+        lines.extend(self.generation.map(|newest| match self.oldest_generation.filter(|oldest| *oldest < newest) {
+            Some(oldest) => format!("Data key: generation {newest}; records and indexes use those from {oldest} on"),
+            None => format!("Data key: generation {newest}"),
+        }));
+        lines.push(format!("Master keys needed: {}", list(&self.needed_keys)));
+        lines.extend(self.members.iter().map(|Member { node, keys }| match keys {
+            Some(keys) => format!("Node {node} has: {}", list(keys)),
+            None => format!("Node {node} does not answer"),
+        }));
+        lines.join("\n")
+    }
+
+    fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::from_iter(self.problem.clone());
+        for Member { node, keys } in &self.members {
+            let missing = self.needed_keys.iter().filter(|key| keys.as_ref().is_some_and(|keys| !keys.contains(key)));
+            problems.extend(missing.map(|key| format!("Node {node} lacks the master key {key}.")));
+        }
+        problems
+    }
+}

@@ -1,0 +1,84 @@
+//! `vivarium erase`: calls a collection's `eraseXs`.
+
+use super::import::fetch_catalog;
+use super::server_args::ServerArgs;
+use crate::terminal::{CliError, Exit, output, table};
+use clap::Args;
+use serde_json::{Value, json};
+use vivarium_schema::counted;
+
+const PREVIEW: &str = "query ($collection: String!, $ids: [String!]!) { erasurePreview(collection: $collection, ids: $ids) { collection records } }";
+
+/// Delete records for good, with their cascades and their history.
+#[derive(Args)]
+pub struct Erase {
+    /// The collection's type name
+    collection: String,
+    /// The ids of existing or deleted records, at most 1,000; - reads them from standard input
+    #[arg(value_name = "ID", required = true)]
+    ids: Vec<String>,
+    /// Only count the records that would be erased
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Erase {
+    /// Erases the records in one transaction, and prints their ids and those of their cascades.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses.
+    pub fn run(mut self) -> Result<(), CliError> {
+        if self.ids == ["-"] {
+            let text = super::query::text("-")?;
+            self.ids = text.trim_start_matches('\u{feff}').split_whitespace().map(str::to_owned).collect();
+        }
+        let client = self.server.client()?;
+        let catalog = fetch_catalog(&client)?;
+        let unknown = || {
+            let names =
+                Vec::from_iter(catalog.collections.iter().map(|collection| collection.name.as_str())).join(", ");
+            CliError::new(Exit::Refused, format!("There is no collection {}; available: {names}.", self.collection))
+        };
+        let field = catalog.collection_named(&self.collection).ok_or_else(unknown)?.erase_field();
+        if self.dry_run {
+            let counts: Vec<Value> =
+                client.admin_field(PREVIEW, &json!({ "collection": self.collection, "ids": self.ids }))?;
+            let row = |count: &Value| {
+                [count["collection"].as_str().unwrap_or_default().to_owned(), count["records"].to_string()]
+            };
+            return if self.json {
+                output::json(&counts)
+            } else {
+                output::data(&table(["collection", "records"], counts.iter().map(row)))
+            };
+        }
+        let query =
+            format!("mutation ($ids: [ID!]!) {{ erased: {field}(ids: $ids) {{ deletedIds commit {{ version }} }} }}");
+        let answer =
+            client.graphql(json!({ "query": query, "variables": { "ids": self.ids } }).to_string().as_bytes(), None)?;
+        let response: Value = serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
+        let (error, erased) = (&response["errors"][0], &response["data"]["erased"]);
+        if let Some(message) = error["message"].as_str() {
+            let blamed = error["extensions"]["inputPath"][1].as_u64().and_then(|at| self.ids.get(at as usize));
+            return Err(CliError::new(
+                Exit::Refused,
+                blamed.map_or(message.to_owned(), |id| format!("{id}: {message}")),
+            ));
+        }
+        let ids = erased["deletedIds"].as_array().ok_or_else(|| client.not_vivarium(answer.status))?;
+        if self.json {
+            return output::json(erased);
+        }
+        output::data(&Vec::from_iter(ids.iter().filter_map(Value::as_str)).join("\n"))?;
+        output::print_info(&format!(
+            "Erased {}. To remove the bytes from the disks, run `vivarium compact` for every node.",
+            counted(ids.len(), "record")
+        ));
+        Ok(())
+    }
+}

@@ -1,0 +1,115 @@
+//! `vivarium restore --erasures-from`: repeats in a restored state the erasures that came after it.
+//!
+//! The state is unpacked and erased in a temporary folder, and then copied. So the data folder never has their values.
+
+use super::backup::{offline_settings, runtime, warn};
+use crate::backup::Identities;
+use crate::terminal::{CliError, Exit};
+use clap::Args;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use vivarium_backup::{Erasures, copy_store};
+use vivarium_consensus::{Error, Node};
+use vivarium_http::config::EncryptionFlags;
+use vivarium_schema::database::MAIN_NAME;
+use vivarium_schema::{Database, GlobalId, TransactionError};
+use vivarium_storage::{DatabaseId, Version};
+
+/// The options for later erasures.
+#[derive(Args)]
+pub(super) struct ErasureArgs {
+    /// Erase again what this newer backup records as erased [default with --at: the same continuous backup]
+    #[arg(long, value_name = "NEWER", conflicts_with = "names")]
+    erasures_from: Option<PathBuf>,
+    /// With --at: also bring back the records that were erased later
+    #[arg(long, requires = "at", conflicts_with_all = ["names", "erasures_from"])]
+    without_erasures: bool,
+}
+
+/// The records to erase, by database.
+pub(super) struct LaterErasures(BTreeMap<DatabaseId, Vec<GlobalId>>);
+
+impl ErasureArgs {
+    /// The erasures after the state of `backup` as of `at`. `None` if there are none, and its log replays none either.
+    pub(super) fn find(
+        &self,
+        backup: &Path,
+        at: Option<Version>,
+        identities: &Identities,
+    ) -> Result<Option<LaterErasures>, CliError> {
+        if self.erasures_from.is_none() && !backup.is_dir() {
+            return Ok(None);
+        }
+        let mut own = Erasures::default();
+        match own.read(backup, identities) {
+            // `--at` is also the way to the commits before a damage.
+            Err(error) if at.is_some() => warn([format!("Warning: later erasures may be missed. {}", error.message)]),
+            // The restore reports it, with its advice.
+            Err(_) if self.erasures_from.is_none() => {}
+            read => read?,
+        }
+        let version = at.unwrap_or(own.through);
+        let mut later = if self.without_erasures { BTreeMap::new() } else { own.after(version) };
+        if let Some(path) = &self.erasures_from {
+            let mut newer = Erasures::default();
+            newer.read(path, identities)?;
+            let is_same =
+                |id: &DatabaseId| own.origins.get(id).zip(newer.origins.get(id)).map(|(one, other)| one == other);
+            let problem = match own.origins.keys().filter_map(is_same).max() {
+                Some(false) => Some("is a backup of other databases than"),
+                None if !own.origins.is_empty() => Some("has none of the databases of"),
+                _ => (newer.through < version.min(own.through)).then_some("is older than"),
+            };
+            if let Some(problem) = problem {
+                let message = format!("{} {problem} {}. Nothing was restored.", path.display(), backup.display());
+                return Err(CliError::new(Exit::Usage, message));
+            }
+            warn(own.origins.keys().filter(|id| is_same(id) != Some(true)).map(|id| {
+                let name = own.names.get(id).map_or(MAIN_NAME, String::as_str);
+                format!("Warning: {} lacks the database {name}, whose erased records may come back.", path.display())
+            }));
+            for (id, records) in newer.after(version).into_iter().filter(|(id, _)| is_same(id) != Some(false)) {
+                let all = later.entry(id).or_default();
+                all.extend(records);
+                all.sort_unstable();
+                all.dedup();
+            }
+        }
+        Ok((!later.is_empty() || own.is_any_replayed(backup, version)).then_some(LaterErasures(later)))
+    }
+}
+
+impl LaterErasures {
+    /// Erases in the folder `unpacked`, and makes the data folder `data` from it. Returns the number of records.
+    pub(super) fn apply(&self, unpacked: &Path, data: &Path, encryption: &EncryptionFlags) -> Result<usize, CliError> {
+        let failed = |error: Error| crate::serve::folder_failure(unpacked, &error);
+        runtime()?.block_on(async {
+            let node = Node::open(offline_settings(unpacked)?.node()).await.map_err(failed)?;
+            node.set_master_keys(super::encryption::master_keys(encryption, data)?);
+            let (store, mut count) = (node.store().map_err(failed)?, 0);
+            for (id, records) in self.0.iter().filter(|(id, _)| store.snapshot().catalog_version(**id) > Version(0)) {
+                let erased = Database::repeat_erasures(node.clone(), *id, records).await.map_err(refused)?;
+                warn(erased.iter().filter(|id| records.binary_search(id).is_err()).map(|id| {
+                    format!("Warning: {id} is erased too. In the restored state, it belongs to an erased record.")
+                }));
+                count += records.len();
+            }
+            copy_store(&offline_settings(data)?.node(), store).await?;
+            node.close().await.map_err(failed)?;
+            Ok(count)
+        })
+    }
+}
+
+fn refused(error: TransactionError) -> CliError {
+    let reason = match error {
+        TransactionError::Consensus(Error::KeyMissing(master)) => {
+            format!("It needs the master key {master}: run this again with --encryption-key-file.")
+        }
+        error => format!(
+            "{} Restore without --erasures-from (with --at: add --without-erasures), and then use `vivarium erase`.",
+            error.into_failure().message
+        ),
+    };
+    CliError::new(Exit::Refused, format!("Nothing was restored: a later erasure cannot be repeated. {reason}"))
+}

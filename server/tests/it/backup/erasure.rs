@@ -1,0 +1,130 @@
+//! `vivarium erase`: canaries are sought in data folders, in new backups and in restores of old ones.
+
+use super::continuous::{Follower, await_coverage, put};
+use crate::harness::cluster::{Cluster, Deployment};
+use crate::harness::{Server, TestDir, fail, files, succeed};
+use serde_json::{Value, json};
+use std::path::Path;
+use vivarium_backup::Decoder;
+
+const SCHEMA: &str = r#"
+type User @collection @history(retain: "P1D") { id: ID! name: String! @unique city: String @index
+  posts: [Post!]! @relation(inverse: "author", onDelete: CASCADE) }
+type Post @collection { id: ID! text: String! author: User! @relation(inverse: "posts") }"#;
+const CONFIG: &str = "[storage]\nsegment_bytes = 1048576\n";
+/// A first name, a later name, a city and a post. No four letters repeat, so compression keeps the first of each whole.
+const ANN: [&str; 4] = ["QzJxWvKpYbHd", "MfTgRcLnVsXa", "ZuEoBiDwGyNq", "KrPhSjCmFtUl"];
+const BOB: [&str; 4] = ["HxAqOzIvTbWe", "YnLdGkRuJcMp", "VwCsNfXiQgBo", "DlUyEtPaZmSr"];
+const NAMES: &str = "{ users(orderBy: { name: ASC }) { totalCount nodes { name } } posts { totalCount } }";
+
+/// Creates a user under an idempotency key, and renames it. Returns its id and the version of that.
+fn create(server: &Server, [name, later, city, text]: [&str; 4]) -> (String, String) {
+    let data = json!({ "name": name, "city": city, "posts": { "create": [{ "text": text }] } });
+    let body = json!({ "query": "mutation ($data: UserCreate!) { createUser(data: $data) { user { id name } } }", "variables": { "data": data } });
+    let created = server.call("/graphql", None, &[("idempotency-key", city)], Some(&body)).json();
+    let id = created["data"]["createUser"]["user"]["id"].as_str().unwrap_or_else(|| panic!("{created}"));
+    let rename = format!(
+        "mutation {{ updateUser(by: {{ id: {id:?} }}, data: {{ name: {later:?} }}) {{ commit {{ version }} }} }}"
+    );
+    (id.into(), server.data(&rename, json!({}))["updateUser"]["commit"]["version"].as_str().unwrap().into())
+}
+
+fn only_bob() -> Value {
+    json!({ "users": { "totalCount": 1, "nodes": [{ "name": BOB[1] }] }, "posts": { "totalCount": 1 } })
+}
+
+/// How many of Ann's and of Bob's values occur. Their ends may be part of a longer match of the compression.
+fn count(bytes: &[u8]) -> [usize; 2] {
+    let text = String::from_utf8_lossy(bytes);
+    [ANN, BOB].map(|values| values.iter().filter(|value| text.contains(&value[2..10])).count())
+}
+
+fn in_folders(dirs: &[&str]) -> [usize; 2] {
+    let mut bytes = Vec::new();
+    for path in dirs.iter().flat_map(|dir| files(Path::new(dir))) {
+        // Logs and journals are mostly zeros, which a debug build searches slowly.
+        let read = std::fs::read(path).unwrap();
+        read.chunks(4_096).filter(|block| **block != [0; 4_096]).for_each(|block| bytes.extend_from_slice(block));
+    }
+    count(&bytes)
+}
+
+fn in_new_backup(url: &str, path: &str) -> [usize; 2] {
+    succeed(&["backup", "--url", url, "--out", path]);
+    let (_, mut decoder) = Decoder::begin(std::fs::File::open(path).unwrap()).unwrap();
+    count(&Vec::from_iter(std::iter::from_fn(|| decoder.next_chunk().unwrap())).concat())
+}
+
+fn serve(dir: &TestDir) -> Server {
+    let (schema, config) = (dir.write("schema.graphql", SCHEMA), dir.write("config.toml", CONFIG));
+    Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--config", &config])
+}
+
+#[test]
+fn an_erased_user_is_in_no_file_no_new_backup_and_no_restore() {
+    let dir = TestDir::new();
+    let [data, store, old, new, copy] = ["data", "data/store", "old", "new", "copy"].map(|name| dir.text(name));
+    let server = serve(&dir);
+    let ((ann, _), (_, then)) = (create(&server, ANN), create(&server, BOB));
+    succeed(&["compact", "--url", &server.url]);
+    assert_eq!([in_folders(&[&store]), in_new_backup(&server.url, &old)], [[4, 4]; 2]);
+
+    assert!(fail(4, &["erase", "Post", &ann, "--url", &server.url]).contains("not an id of Post"));
+    assert!(succeed(&["erase", "User", &ann, "--dry-run", "--url", &server.url]).contains("Post"));
+    assert_eq!(succeed(&["erase", "User", &ann, "--url", &server.url]).lines().count(), 2);
+    server.kill();
+    let server = serve(&dir);
+    assert_eq!([in_folders(&[&data]), in_new_backup(&server.url, &new)], [[4, 4], [0, 4]]);
+    let report = succeed(&["restore", &old, "--collection", "User", "--collection", "Post", "--url", &server.url]);
+    assert!(report.contains("stay erased"), "{report}");
+    std::fs::create_dir(dir.path("data/store.damaged-1")).unwrap();
+    assert!(fail(4, &["compact", "--url", &server.url]).contains("store.damaged-1 is another copy"));
+    assert_eq!(in_folders(&[&data]), [0, 4]);
+    server.kill();
+    assert_eq!(serve(&dir).data(&format!("query @asOf(version: {then:?}) {NAMES}"), json!({})), only_bob());
+
+    assert!(fail(2, &["restore", &new, "--erasures-from", &old, "--data", &copy]).contains("is older than"));
+    succeed(&["restore", &old, "--erasures-from", &new, "--data", &copy]);
+    assert_eq!(in_folders(&[&copy]), [0, 4]);
+    succeed(&["check", "--data", &copy]);
+}
+
+#[test]
+fn a_restore_to_an_earlier_moment_repeats_the_later_erasures() {
+    let dir = TestDir::new();
+    let server = serve(&dir);
+    let _follower = Follower::start(&dir, &server.url, "");
+    await_coverage(&dir, put(&server, "first"), &[]);
+    let ((ann, _), (_, then)) = (create(&server, ANN), create(&server, BOB));
+    succeed(&["erase", "User", &ann, "--url", &server.url]);
+    succeed(&["compact", "--url", &server.url]);
+    let report = await_coverage(&dir, put(&server, "last"), &[]);
+    assert_eq!(report["generations"].as_array().unwrap().len(), 1, "the cut of the log leaves no gap");
+    let [copy, erased, whole] = ["copy", "erased", "whole"].map(|name| dir.text(name));
+    succeed(&["restore", &copy, "--at", &then, "--data", &erased]);
+    succeed(&["restore", &copy, "--at", &then, "--without-erasures", "--data", &whole]);
+    assert_eq!([in_folders(&[&erased]), in_folders(&[&whole])], [[0, 4], [4, 4]]);
+    succeed(&["restore", &copy, "--data", &dir.text("newest")]);
+    assert_eq!(in_folders(&[&dir.text("newest")]), [0, 4], "the replayed log has the values");
+}
+
+#[test]
+fn an_erasure_reaches_every_node_of_a_sharded_cluster() {
+    let mut deployment = Deployment::new(2, SCHEMA);
+    deployment.arguments = vec!["--config".into(), deployment.test_dir.write("config.toml", CONFIG)];
+    let (cluster, dir) = (Cluster::bootstrap(deployment), TestDir::new());
+    cluster.spread(1);
+    let ((ann, _), (_, then)) = cluster.with(1, |server| (create(server, ANN), create(server, BOB)));
+    let queries = [NAMES.to_owned(), format!("query @asOf(version: {then:?}) {NAMES}")];
+    let read = |number| queries.clone().map(|query| cluster.with(number, |server| server.data(&query, json!({}))));
+    let found = || in_folders(&[&cluster.data(1), &cluster.data(2)]);
+    assert!([1, 2].map(read).concat().iter().all(|data| data["users"]["totalCount"] == 2));
+    assert_eq!(found(), [4, 4]);
+    succeed(&["erase", "User", &ann, "--url", &cluster.url(2)]);
+    assert_eq!([1, 2].map(read).concat(), vec![only_bob(); 4]);
+    assert_eq!(in_new_backup(&cluster.url(1), &dir.text("new")), [0, 4]);
+    for number in [1, 2] {
+        succeed(&["compact", "--url", &cluster.url(number)]);
+    }
+    assert_eq!(found(), [0, 4]);
+}
