@@ -32,7 +32,7 @@ done
 "$sim" run --reports --from $commit --seeds $((12 * scale)) --images 10
 fresh 8 --profile mix
 for profile in cluster-calm cluster-crash cluster-disk rot machine partition membership recover cluster found shards \
-  procedures databases backups upgrades; do
+  procedures databases backups upgrades encryption erasure; do
   fresh 2 --profile $profile
 done
 for workloads in append,bank,register set,index,pagination unique,relation,counter schema,import access live,stream \

@@ -10,7 +10,7 @@ use madsim::task::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use vivarium_storage::runtime::{MessageFault, set_network};
+use vivarium_storage::runtime::{MessageFault, set_network, set_wiretap};
 
 /// The network.
 pub struct Network {
@@ -36,6 +36,7 @@ impl Network {
         let message_faults = Arc::new(Mutex::new(MessageFaults { messages: Messages::default(), rng, faulted: 0 }));
         let (fates, resets) = (Arc::clone(&message_faults), Arc::clone(&message_faults));
         set_network(move |_, _| locked(&fates).fate(), move |_, _| locked(&resets).reset_due());
+        set_wiretap(|bytes| crate::check::canary::inspect("a peer", bytes));
         Network { machines, partitions: BTreeMap::new(), split: 0, cut: BTreeSet::new(), message_faults }
     }
 

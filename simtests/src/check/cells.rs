@@ -17,6 +17,7 @@ pub(super) const LOST_VERSIONS: u8 = 0x13;
 const CATALOGS: u8 = 0x01;
 /// Database ids are below this; markers use the rest.
 const DATABASE_ID_END: u32 = 1 << 30;
+const CLUSTER_MARKERS: u32 = 1 << 8;
 
 /// The id of the database that a cell belongs to; `None` for the cluster's. It does not ask the product, so that a
 /// prefix that a purge or a backup forgets is noticed.
@@ -25,9 +26,9 @@ pub fn owner(space: Space, key: &[u8]) -> Option<u32> {
     let id = match (space, *key.first()?) {
         (Space::Meta, IDEMPOTENCY | VOTERS | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS) => return None,
         (Space::Meta, CATALOGS) => match number(1)? {
-            // The markers of revocations, of the cluster, and of link tombstones.
+            // The markers of revocations, of the cluster and of keyrings, and of link tombstones.
             marker if marker / DATABASE_ID_END == 1 => marker - DATABASE_ID_END,
-            marker if marker / DATABASE_ID_END == 2 => return None,
+            marker if marker / DATABASE_ID_END == 2 => (marker % DATABASE_ID_END).checked_sub(CLUSTER_MARKERS)?,
             marker if marker / DATABASE_ID_END == 3 => u32::MAX - marker,
             id => id,
         },

@@ -2,12 +2,14 @@
 
 pub mod access;
 pub mod backups;
+pub mod canary;
 pub mod cells;
 pub mod certificate;
 pub mod content;
 pub mod databases;
 pub mod dump;
 pub mod elle;
+pub mod erasure;
 pub mod explain;
 pub mod import;
 pub mod isolation;
@@ -37,7 +39,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 32] = [
+pub const CHECKERS: [&str; 34] = [
     "access",
     "backup",
     "bank",
@@ -46,6 +48,8 @@ pub const CHECKERS: [&str; 32] = [
     "databases",
     "durability",
     "elle",
+    "encryption",
+    "erasure",
     "expiry",
     "import",
     "index",

@@ -48,11 +48,12 @@ impl Dump {
     }
 }
 
-/// All cells of a space, as a transaction reads them.
+/// All cells of a space at the version of a transaction. Sealed ones stay sealed.
 ///
 /// # Errors
 /// If a read fails.
 pub async fn read_cells(transaction: &mut Transaction, space: Space) -> Result<Cells> {
+    transaction.leave_sealed();
     let range = KeyRange { start: Box::from(&b""[..]), end: Box::from(GREATEST_KEY) };
     let rows = transaction.scan_many(space, &[Scan { range, reverse: false, limit: usize::MAX }]).await?;
     let rows = rows.into_iter().flatten();

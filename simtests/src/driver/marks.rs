@@ -23,6 +23,8 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Backups if runs >= LONG => &["backups", "long_backup_runs"],
         Profile::Backups => &["backups"],
         Profile::Upgrades => &["upgrades"],
+        Profile::Encryption => &["encryption"],
+        Profile::Erasure => &["erasure"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

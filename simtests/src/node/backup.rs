@@ -89,7 +89,9 @@ async fn encode(node: &Node, source: SnapshotSource) -> Vec<u8> {
 
 async fn read_point(mut newest: Transaction, back_micros: u64) -> vivarium_consensus::Result<RecoveryPoint> {
     newest.read_only();
-    let version = newest.version().0.saturating_sub(back_micros).max(newest.watermark().0).min(newest.version().0);
+    // An erasure changes what is read of the states before it.
+    let oldest = newest.watermark().max(newest.last_erasure());
+    let version = newest.version().0.saturating_sub(back_micros).max(oldest.0).min(newest.version().0);
     let mut past = newest.at(Version(version))?;
     let mut point = RecoveryPoint { version, is_past: past.is_historical(), cells: Default::default() };
     for space in SPACES {

@@ -3,6 +3,7 @@
 //!
 //! An interactive commit has no idempotency key, so a block stores its reply in a `Receipt`, as an application would.
 
+use super::encryption::{marked, unmarked};
 use crate::workload::Reply;
 use crate::workload::task::{Part, reads_first};
 use madsim::time::sleep;
@@ -169,10 +170,10 @@ impl Block<'_> {
 
     /// Replaces whichever of two pieces the schema has by the other.
     pub(super) async fn swap_in_schema(&mut self, [one, other]: [&str; 2]) -> Result<(), TransactionError> {
-        let sdl = self.open.catalog().sdl.clone();
+        let sdl = unmarked(&self.open.catalog().sdl);
         let next = if sdl.contains(one) { sdl.replace(one, other) } else { sdl.replace(other, one) };
         assert_ne!(next, sdl, "the schema has one of the pieces");
-        match self.open.change_schema(SchemaEdit { sdl: &next, records_max: usize::MAX }).await {
+        match self.open.change_schema(SchemaEdit { sdl: &marked(&next), records_max: usize::MAX }).await {
             Ok(()) => Ok(()),
             Err(SchemaRefusal::Invalid(SchemaError::Consensus(error))) => Err(error.into()),
             Err(SchemaRefusal::TooLarge(reason)) if reason.contains("older release") => {

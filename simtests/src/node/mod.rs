@@ -5,6 +5,7 @@
 
 mod access;
 mod backup;
+mod encryption;
 mod handle;
 mod interactive;
 mod ledger;
@@ -12,6 +13,7 @@ mod notes;
 mod schema_edit;
 mod shards;
 
+pub use encryption::{MASTER_KEYS, master_keys};
 pub use handle::{AdminResult, NodeHandle};
 pub use notes::Pull;
 
@@ -264,7 +266,7 @@ async fn respond(databases: Databases, number: u64, workload: Workloads, ask: No
         }
         NodeRequest::Schema(answer) => {
             let schema = database.schema().await;
-            let _ = answer.send(schema.map(|(sdl, _)| sdl).map_err(|error| error.to_string()));
+            let _ = answer.send(schema.map(|(sdl, _)| encryption::unmarked(&sdl)).map_err(|error| error.to_string()));
         }
         NodeRequest::Revise(declaration, answer) => {
             let _ = answer.send(schema_change::declared(schema_edit::declare(&database, declaration).await));
@@ -314,6 +316,8 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
     let token = init_or_join(start_options, &runtime).await?;
     let options = start_options.options(runtime);
     let node = Node::open(options).await.map_err(|error| format!("the node does not open: {error}"))?;
+    node.set_master_keys(master_keys(MASTER_KEYS));
+    encryption::set_draw(knobs.encrypted);
     let stopped = Arc::new(Mutex::new(None));
     let (watched, noted) = (node.clone(), Arc::clone(&stopped));
     madsim::task::spawn(async move {
@@ -389,7 +393,7 @@ async fn publish_status(node: Node, published: SharedStatus) {
 }
 
 async fn declare(database: &Database, workload: Workloads) -> Result<(), String> {
-    let sdl = workload.schema();
+    let sdl = encryption::marked(&workload.schema());
     let applied = database.apply_schema(&sdl, ApplyOptions::default()).await;
     applied.map(|_| ()).map_err(|error| format!("the schema is not applied: {error:?}"))
 }

@@ -1,6 +1,7 @@
 //! The schema changes of workloads. Each edits its own part of the text, and undoes no concurrent change of another.
 
 use super::ANSWER_TIME_MAX;
+use super::encryption::{marked, unmarked};
 use crate::workload::revision::Revision;
 use crate::workload::schema_change::Declaration;
 use crate::workload::with_section;
@@ -32,7 +33,7 @@ pub(super) async fn edit(
 ) -> Result<(), Error> {
     loop {
         let (sdl, version) = database.schema().await?;
-        let (sdl, force) = (edited(&sdl), breaking == Breaking::Forced);
+        let (sdl, force) = (marked(&edited(&unmarked(&sdl))), breaking == Breaking::Forced);
         let mut options = ApplyOptions { force, expected_version: Some(version), ..ApplyOptions::default() };
         if breaking == Breaking::Accepted {
             let changes = database.diff_schema(&sdl).await?;

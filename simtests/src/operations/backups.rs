@@ -3,9 +3,9 @@
 //! A backup may fail under faults. One that is complete has every acknowledged commit, and restores to what the cluster held.
 
 use super::{Nodes, RETRY_DELAY, note};
-use crate::check::Violation;
 use crate::check::backups::{self, RecoveryPoint};
 use crate::check::replica::Dump;
+use crate::check::{Violation, canary};
 use crate::node::NodeHandle;
 use crate::plan::Plan;
 use madsim::time::sleep;
@@ -118,6 +118,7 @@ pub(super) async fn compare(
     let (dir, failed) = (folder.dir.clone(), |error| Violation::new("backup", "does-not-open", format!("{error}")));
     let node = Node::open(folder).await.map_err(failed)?;
     let dump = Dump::of(&node).await.map_err(failed)?;
+    node.store().map_err(failed)?.snapshot().export().flatten().for_each(|chunk| canary::inspect("a backup", &chunk));
     node.close().await.map_err(failed)?;
     drop(node);
     std::fs::remove_dir_all(dir).map_err(|error| Violation::new("harness", "disk", error.to_string()))?;

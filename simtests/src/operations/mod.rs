@@ -4,10 +4,12 @@
 
 mod backups;
 mod databases;
+mod erasure;
 mod features;
 mod follower;
+mod vault;
 
-use crate::check::{Violation, muted_checkers};
+use crate::check::{Violation, canary, muted_checkers};
 use crate::client::Shared;
 use crate::node::NodeHandle;
 use crate::plan::{Operation, Plan};
@@ -66,16 +68,25 @@ impl Operators {
     /// Begins the plan's operations, whose times count from now.
     pub fn start(&self, plan: &Plan) {
         let began = Instant::now();
-        let mut changes = Vec::new();
+        let (mut changes, mut steps) = (Vec::new(), Vec::new());
+        let mut erasures = Vec::new();
         for scheduled in &plan.operations {
             let (at, operators) = (began + Duration::from_millis(scheduled.at_ms), self.clone());
             match scheduled.operation {
                 Operation::Database { name, change } => changes.push((at, name, change)),
+                Operation::Vault { step } => steps.push((at, step)),
+                Operation::Erasure { step } => erasures.push((at, step)),
                 operation => self.spawn(async move {
                     sleep_until(at).await;
                     operators.perform(operation).await
                 }),
             }
+        }
+        if !steps.is_empty() {
+            self.spawn(vault::run(self.nodes.clone(), steps));
+        }
+        if !erasures.is_empty() {
+            self.spawn(erasure::run(self.nodes.clone(), erasures));
         }
         if changes.is_empty() {
             return;
@@ -121,7 +132,8 @@ impl Operators {
     /// The first violation.
     pub async fn audit(&self) -> Result<(), Violation> {
         in_time("the further databases are read", self.tenants.audit()).await?;
-        in_time("a backup succeeds", self.backups.insist()).await
+        in_time("a backup succeeds", self.backups.insist()).await?;
+        muted_checkers::unless_muted(canary::check()).map(drop)
     }
 
     async fn perform(&self, operation: Operation) -> Result<(), Violation> {
@@ -144,8 +156,10 @@ impl Operators {
                 Ok(())
             }
             Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
-            // Changes of databases have one task together, and the cluster starts its machines.
+            // Each kind of ordered steps has its own task, and the cluster starts its machines.
             Operation::Database { .. }
+            | Operation::Vault { .. }
+            | Operation::Erasure { .. }
             | Operation::OlderRelease { .. }
             | Operation::Upgrade { .. }
             | Operation::Join => Ok(()),

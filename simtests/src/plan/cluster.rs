@@ -165,7 +165,13 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::Partition => FaultKinds { partitions: true, ..FaultKinds::default() },
         // Occasionally a run has no faults at all.
         Profile::Swarm if rng.chance(1, 16) => FaultKinds::default(),
-        Profile::Cluster | Profile::Swarm | Profile::Databases | Profile::Backups | Profile::Upgrades => {
+        Profile::Cluster
+        | Profile::Swarm
+        | Profile::Databases
+        | Profile::Backups
+        | Profile::Upgrades
+        | Profile::Encryption
+        | Profile::Erasure => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, clocks) = (on(), on(), on(), on());
             let enabled = FaultKinds {

@@ -12,7 +12,7 @@ mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
-pub use operations::{DatabaseChange, Feature, Operation, ScheduledOperation};
+pub use operations::{DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, VaultStep};
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
@@ -38,6 +38,8 @@ const STEPS_MAX: u64 = 300;
 const CLIENTS_OF_EACH_MIN: u64 = 2;
 /// One in this many clusters of the swarm runs a workload file.
 const FILES_ONE_IN: u64 = 6;
+/// One in this many swarm runs encrypts fields of its workload.
+const ENCRYPTED_ONE_IN: u64 = 4;
 /// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
 const BLACK_BOX_ONE_IN: u64 = 6;
 /// The approximate length of a burst in a cluster, and with a single node.
@@ -89,6 +91,10 @@ pub enum Profile {
     Backups,
     /// A cluster of an older release is upgraded node by node, and its feature level is raised.
     Upgrades,
+    /// A database with encrypted fields is written while its keys rotate and go missing.
+    Encryption,
+    /// Records are erased, and their values are sought in the past, in backups and in compacted folders.
+    Erasure,
 }
 
 impl Profile {
@@ -112,6 +118,8 @@ impl Profile {
             | Profile::Databases
             | Profile::Backups
             | Profile::Upgrades
+            | Profile::Encryption
+            | Profile::Erasure
             | Profile::Cluster => true,
         }
     }
@@ -144,6 +152,9 @@ pub struct Knobs {
     /// Whether `runtime::buggify` sites in the product make rare events common.
     #[serde(default, skip_serializing_if = "is_default")]
     pub buggify: bool,
+    /// Decides which fields of the workload are encrypted; 0 for none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub encrypted: u64,
     /// The settings of nodes that matter once there are more nodes than replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sharding: Option<ShardingKnobs>,
@@ -244,13 +255,22 @@ pub struct RunOptions {
 impl Plan {
     /// The plan of a seed.
     pub fn draw(seed: u64, options: &RunOptions) -> Plan {
-        let (plan, mut rng) = (Plan::draw_with_clients(seed, options), Rng::stream(seed, "files"));
+        let (mut plan, mut rng) = (Plan::draw_with_clients(seed, options), Rng::stream(seed, "files"));
         let is_free = options.profile == Profile::Swarm && options.workload.is_none() && !options.black_box;
         if is_free && plan.cluster.is_some() && rng.chance(1, FILES_ONE_IN) {
             built_in::adopt(plan, &mut rng)
         } else {
+            plan.knobs.encrypted = plan.draw_encrypted(options.profile);
             plan
         }
+    }
+
+    /// Older releases encrypt nothing, and the model of the workload `schema` counts every rewrite of a record.
+    fn draw_encrypted(&self, profile: Profile) -> u64 {
+        let mut rng = Rng::stream(self.seed, "encrypted fields");
+        let is_wanted = profile == Profile::Encryption || profile == Profile::Swarm && rng.chance(1, ENCRYPTED_ONE_IN);
+        let is_possible = self.older_level().is_none() && self.knobs.workload.iter().all(|it| it != Workload::Schema);
+        if is_wanted && is_possible { rng.between(1, 1 << 20) } else { 0 }
     }
 
     /// The plan of a seed, whose clients run no workload file.
@@ -386,6 +406,7 @@ fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
         cache_bytes: rng.spread(64 << 10, 4 << 20),
         maintain_ms: rng.spread(5, 200),
         buggify: false,
+        encrypted: 0,
         sharding: None,
         // Half of the runs keep none, so that checkpoints stay common.
         segments_kept: if rng.chance(1, 2) { 0 } else { rng.between(1, 2) as u32 },

@@ -1,6 +1,6 @@
-//! What operators do beside the workload: keep further databases, take backups, and upgrade the nodes.
+//! What operators do beside the workload: keep further databases, take backups, rotate keys, and upgrade the nodes.
 //!
-//! Each of the three has its own random stream, and an operation that does not apply at its time does nothing.
+//! Each kind has its own random stream, and an operation that does not apply at its time does nothing.
 
 use super::bursts::Bursts;
 use super::{BURST_MS, Cluster, Plan, Profile};
@@ -90,6 +90,16 @@ pub enum Operation {
         /// Virtual milliseconds that it stays down.
         down_ms: u64,
     },
+    /// A step in the database with encrypted fields. These steps are taken in order.
+    Vault {
+        /// Which.
+        step: VaultStep,
+    },
+    /// A step in the database whose records are erased. These steps are taken in order.
+    Erasure {
+        /// Which.
+        step: ErasureStep,
+    },
     /// A spare machine joins with the release that it has, if there is one.
     Join,
     /// Asks once for a feature that raises the level, which is refused while a member lacks it.
@@ -111,6 +121,38 @@ pub enum DatabaseChange {
     Undrop,
     /// Deletes a dropped one for good.
     Purge,
+}
+
+/// What happens in the database with encrypted fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum VaultStep {
+    /// Writes records, and reads them now and as of an earlier write.
+    Write,
+    /// Imports a record.
+    Import,
+    /// Moves to a drawn master key.
+    Rotate,
+    /// Rewrites all records, and rotates again meanwhile.
+    Rewrite,
+    /// Encrypts a collection that has records, or decrypts it, and rotates meanwhile.
+    Convert,
+    /// One node has a wrong key for a moment.
+    LoseKey,
+}
+
+/// What happens in the database whose records are erased.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ErasureStep {
+    /// Creates a person with a letter, and renames the person.
+    Create,
+    /// Erases a person.
+    Erase,
+    /// Compacts a node, and searches its folder.
+    Compact,
+    /// Searches a new backup.
+    BackUp,
 }
 
 /// A feature that needs a level.
@@ -152,6 +194,8 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
         Profile::Databases => &[Profile::Disk, Profile::Cluster, Profile::Cluster, Profile::Shards],
         Profile::Backups => &[Profile::Crash, Profile::Cluster, Profile::Partition, Profile::Shards, Profile::Shards],
         Profile::Upgrades => &[Profile::Cluster, Profile::Membership, Profile::Membership],
+        Profile::Encryption => &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards],
+        Profile::Erasure => &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards],
         other => return other,
     };
     *Rng::stream(seed, "faults of operations").pick(choices)
@@ -178,8 +222,13 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     if profile == Profile::Backups && Rng::stream(seed, "databases in backups").chance(1, 3) {
         add(Profile::Backups, "databases", draw_databases);
     }
+    add(Profile::Encryption, "vault", draw_vault);
+    add(Profile::Erasure, "erasures", draw_erasures);
     if cluster.is_some() {
         add(Profile::Upgrades, "upgrades", draw_upgrades);
+    }
+    if all.iter().any(|scheduled| matches!(scheduled.operation, Operation::OlderRelease { .. })) {
+        all.retain(|scheduled| !matches!(scheduled.operation, Operation::Vault { .. }));
     }
     all.sort_by_key(|scheduled| scheduled.at_ms);
     all
@@ -259,6 +308,29 @@ fn draw_backups(draft: &mut Draft) {
     }
 }
 
+fn draw_vault(draft: &mut Draft) {
+    use VaultStep::{Convert, Import, LoseKey, Rewrite, Rotate, Write};
+    draft.add(0, Operation::Vault { step: Write });
+    for _ in 0..draft.rng.between(5, 10) {
+        let step = *draft.rng.pick(&[Write, Write, Import, Rotate, Rewrite, Convert, LoseKey]);
+        draft.scatter(Operation::Vault { step });
+    }
+    let node = draft.rng.between(1, draft.machines);
+    draft.scatter(Operation::BackUp { node });
+}
+
+fn draw_erasures(draft: &mut Draft) {
+    use ErasureStep::{BackUp, Compact, Create, Erase};
+    draft.add(0, Operation::Erasure { step: Create });
+    for _ in 0..2 {
+        draft.scatter(Operation::Erasure { step: Create });
+        let at_ms = draft.moment_ms();
+        for step in [Erase, BackUp, Compact] {
+            draft.add(at_ms, Operation::Erasure { step });
+        }
+    }
+}
+
 fn draw_upgrades(draft: &mut Draft) {
     let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
     draft.add(0, Operation::OlderRelease { level });
@@ -313,6 +385,8 @@ mod tests {
         check(Profile::Databases, |operation| matches!(operation, Operation::Database { .. }));
         check(Profile::Backups, |operation| matches!(operation, Operation::Follow { .. }));
         check(Profile::Upgrades, |operation| matches!(operation, Operation::OlderRelease { .. }));
+        check(Profile::Encryption, |operation| matches!(operation, Operation::Vault { .. }));
+        check(Profile::Erasure, |operation| matches!(operation, Operation::Erasure { .. }));
         assert!(plans(Profile::Cluster).iter().all(|plan| plan.operations.is_empty()));
     }
 }

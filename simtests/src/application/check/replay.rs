@@ -83,6 +83,7 @@ impl Replay {
         let wal = WalOptions { segment_bytes: SEGMENT_BYTES, ..WalOptions::default() };
         let node = Node::open(NodeOptions { dir, store, wal, runtime, cluster: None }).await;
         let node = node.map_err(|error| failed(error.to_string()))?;
+        node.set_master_keys(crate::node::master_keys(crate::node::MASTER_KEYS));
         let database =
             Database::open(node, MAIN, Limits::default()).await.map_err(|error| failed(error.to_string()))?;
         let applied = database.apply_schema(&self.workload.schema, ApplyOptions::default()).await;

@@ -40,6 +40,7 @@ unsafe fn write_at(fd: c_int, bytes: *const c_void, count: size_t, offset: Optio
             };
             // SAFETY: the caller's contract, and `length` is at most `count`.
             let data = unsafe { std::slice::from_raw_parts(bytes.cast::<u8>(), length) };
+            crate::check::canary::inspect("a disk", data);
             recorder.record(Op::Write { ino, offset: u64::try_from(start).unwrap_or(0), data: data.into() });
         }
         Some(written)
