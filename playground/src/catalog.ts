@@ -76,6 +76,7 @@ function writesOf(
       update: present(`update${name}`),
       delete: present(`delete${name}`),
       restore: present(`restore${plural.replace(/^./, char => char.toUpperCase())}`),
+      erase: present(`erase${plural.replace(/^./, char => char.toUpperCase())}`),
     },
     payload:
       (isObjectType(payload) &&

@@ -29,7 +29,7 @@ export interface Collection {
   create: Input[];
   update: Input[];
   /** The mutations that write it, as far as the API has them. */
-  writes: { create?: string; createMany?: string; update?: string; delete?: string; restore?: string };
+  writes: { create?: string; createMany?: string; update?: string; delete?: string; restore?: string; erase?: string };
   /** The field of a mutation's payload that holds the record. */
   payload: string;
   /** The fields that one of its orders can begin with. */

@@ -204,3 +204,18 @@ export const COSTLIEST = `costliestOperations(limit: 50) { document cut operatio
 /** The operations that took it the most time since it started. */
 export const costliestOperations = async () =>
   (await admin<{ costliestOperations: OperationCost[] }>(`{ ${COSTLIEST} }`)).costliestOperations;
+
+export interface ErasureCount {
+  collection: string;
+  records: number;
+}
+
+/** What an erasure of these records would erase, with its cascades. Fails as the erasure would. */
+export const erasurePreview = async (collection: string, ids: readonly string[]) =>
+  (
+    await admin<{ erasurePreview: ErasureCount[] }>(
+      `query ($collection: String!, $ids: [String!]!) {
+        erasurePreview(collection: $collection, ids: $ids) { collection records } }`,
+      { collection, ids },
+    )
+  ).erasurePreview;

@@ -64,6 +64,7 @@ export const DIRECTIVES: Directive[] = [
   { name: 'updatedAt', on: ['field'], info: 'The time of the last change.', args: [] },
   { name: 'readOnly', on: ['field'], info: 'Cannot be changed after it is set.', args: [] },
   { name: 'hidden', on: ['field'], info: 'Stored, but not part of the API.', args: [] },
+  { name: 'encrypted', on: ['field'], info: 'Stored encrypted. The server needs a master key.', args: [] },
   {
     name: 'computed',
     on: ['field'],

@@ -39,6 +39,24 @@ describe('data', () => {
     await page.getByRole('button', { name: 'Filter', exact: true }).click();
   };
 
+  test('encrypted columns have a lock, and show their values', async context => {
+    const clinic = new Server(`type Home { street: String @encrypted town: String }
+      type Patient @collection { id: ID! name: String ssn: String @encrypted home: Home
+        loud: String @computed(expr: "upper(ssn)") town: String @computed(expr: "home.town") }`);
+    clinic.options = ['--encryption-key-command', `echo ${'ab'.repeat(32)}`];
+    await clinic.start();
+    await clinic.data('mutation { createPatient(data: { name: "Ann", ssn: "x-17" }) { __typename } }');
+    const watched = await open(chrome, clinic, { hash: '#/data/Patient' });
+    context.after(() => watched.context.close().then(() => clinic.remove()));
+    const { page } = watched;
+    await page.getByText('X-17', { exact: true }).waitFor();
+    const locked = page.locator('th', { has: page.getByRole('img', { name: 'encrypted' }) });
+    await locked.first().waitFor();
+    assert.deepEqual(await locked.locator('.sort, .ellipsis').allTextContents(), ['ssn', 'home', 'loud']);
+    await shot(page, 'data-encrypted');
+    await watched.clean();
+  });
+
   test('a collection opens with its first page, and the rest comes as it is scrolled to', async () => {
     const watched = await show();
     const { page } = watched;

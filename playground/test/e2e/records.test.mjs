@@ -20,6 +20,10 @@ type Post @collection @history {
 type Comment @collection @history { id: ID! text: String! @unique post: Post! @relation(inverse: "comments") }
 type Like @collection @history { id: ID! comment: Comment! @relation(onDelete: CASCADE) }
 type Visit @collection { id: ID! post: Post! @relation(onDelete: CASCADE) }
+type Member @collection @history { id: ID! name: String! @unique }
+type Letter @collection { id: ID! text: String! @unique member: Member! @relation(onDelete: CASCADE) }
+type Stamp @collection { id: ID! letter: Letter! @relation(onDelete: CASCADE) }
+type Fee @collection { id: ID! member: Member! @relation(onDelete: RESTRICT) }
 type Link @collection { id: ID! post: Post @relation(onDelete: SET_NULL) }`;
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
@@ -59,6 +63,33 @@ describe('records', () => {
   const create = (name, data) =>
     server.data(`mutation ($data: [${name}Create!]!) { create${name}s(data: $data) { affectedCount } }`, { data });
   const all = async (plural, fields) => (await server.data(`{ ${plural} { nodes { ${fields} } } }`))[plural].nodes;
+
+  test('an erasure shows all that it takes along, or what prevents it', async () => {
+    await create('Member', [{ name: 'Ann' }, { name: 'Bob' }]);
+    await create('Letter', [{ text: 'hello', member: { connect: { name: 'Ann' } } }]);
+    await create('Stamp', Array(2).fill({ letter: { connect: { text: 'hello' } } }));
+    await create('Fee', [{ member: { connect: { name: 'Bob' } } }]);
+    const [ann] = await all('members', 'id');
+    const watched = await show('Member');
+    const { page } = watched;
+    const dialog = page.getByRole('dialog');
+    await openRecord(page, 'Bob');
+    await button(page, 'Erase…').click();
+    await dialog.getByRole('alert').getByText('Fee').waitFor();
+    assert.ok(await button(dialog, 'Erase for good').isDisabled());
+    await button(dialog, 'Cancel').click();
+    await openRecord(page, 'Ann');
+    await button(page, 'Erase…').click();
+    await dialog.getByText('This cannot be undone.').waitFor();
+    assert.deepEqual(await dialog.getByRole('listitem').allTextContents(), ['1 member', '1 letter', '2 stamps']);
+    await shot(page, 'records-erase');
+    await watched.accessible('what an erasure takes along');
+    await button(dialog, 'Erase for good').click();
+    await page.getByText('Erased 4 records.').waitFor();
+    await status(page, '1 record');
+    assert.deepEqual(await server.data(`{ memberHistory(by: { id: "${ann.id}" }) { kind } }`), { memberHistory: [] });
+    await watched.clean();
+  });
 
   test('a form with an invalid field is not committed, says so at the field, and keeps all that is typed', async () => {
     await create('Note', [{ title: 'one', price: 1, stock: 1 }]);

@@ -4,6 +4,7 @@ import type { TargetedPointerEvent } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Collection, Field } from '../../collection';
 import { isAdmin } from '../../state/session';
+import { Icon } from '../../ui/Icon';
 import { moveColumn, resizeColumn } from './layout';
 import type { Sort } from './read';
 import { show } from './view';
@@ -15,11 +16,13 @@ interface Props {
   sort?: Sort;
   /** The index that begins with the field. */
   index?: string;
+  isEncrypted: boolean;
 }
 
+const LOCK = 'M5 9h10v7H5zM7 9V7a3 3 0 0 1 6 0v2';
 const DRAGGED = 'application/x-vivarium-column';
 
-export function Head({ collection, field, width, sort, index }: Props) {
+export function Head({ collection, field, width, sort, index, isEncrypted }: Props) {
   const { name } = field;
   const [isTarget, setTarget] = useState(false);
   const grabbed = useRef<{ x: number; width: number } | undefined>(undefined);
@@ -31,6 +34,7 @@ export function Head({ collection, field, width, sort, index }: Props) {
   const indexed = index
     ? `Indexed by ${index}`
     : isAdmin.value && isSortable && 'Not indexed: sorting reads all records';
+  const encrypted = isEncrypted && 'Encrypted: an index serves only equality';
   const grab = (event: TargetedPointerEvent<HTMLElement>) => {
     event.preventDefault();
     event.currentTarget.setPointerCapture(event.pointerId);
@@ -40,7 +44,7 @@ export function Head({ collection, field, width, sort, index }: Props) {
     <>
       <div
         class={isTarget ? 'head target' : 'head'}
-        title={[`${name}: ${type}`, field.description, indexed].filter(Boolean).join('\n')}
+        title={[`${name}: ${type}`, field.description, indexed, encrypted].filter(Boolean).join('\n')}
         draggable={name !== 'id'}
         onDragStart={event => event.dataTransfer?.setData(DRAGGED, name)}
         onDragOver={event => {
@@ -61,6 +65,11 @@ export function Head({ collection, field, width, sort, index }: Props) {
           </button>
         ) : (
           <span class="ellipsis">{name}</span>
+        )}
+        {isEncrypted && (
+          <span class="lock" role="img" aria-label="encrypted">
+            <Icon path={LOCK} size={14} />
+          </span>
         )}
         <MenuButton />
       </div>

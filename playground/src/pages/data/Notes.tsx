@@ -5,8 +5,9 @@ import type { Collection } from '../../collection';
 import { asOf } from '../../state/past';
 import { isAdmin, isUnrestricted } from '../../state/session';
 import { recordsOf } from '../../words';
-import { again, browse, found, served, trouble, type View, waiting } from './browse';
+import { again, browse, declared, found, served, trouble, type View, waiting } from './browse';
 import { firstFieldOf, tellScan } from './read';
+import { encryptedFields } from './rules';
 import { suggestIndex } from './suggest-index';
 import { type Query, show } from './view';
 
@@ -24,8 +25,9 @@ export function Notes({ collection, query, view, indexes }: Props) {
   const field = first && !['and', 'or', 'not'].includes(first) ? first : undefined;
   // What is looked for within a text, for instance, no index leads to.
   const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
+  const mayHelp = !isIndexed && !(sorted && encryptedFields(declared.value, view.collection).has(sorted));
   const suggest =
-    isAdmin.value && !asOf.value && field && !isIndexed ? () => void suggestIndex(view.collection, field) : undefined;
+    isAdmin.value && !asOf.value && field && mayHelp ? () => void suggestIndex(view.collection, field) : undefined;
   // No index serves a search, so there is nothing to advise.
   const isWorthSaying = waiting.value || query.where !== '' || sorted !== undefined;
   return (

@@ -13,6 +13,7 @@ import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
 import { askAsOf } from '../past/as-of';
 import { found, inverses } from './browse';
+import { EraseDialog } from './Erase';
 import type { Edit } from './edits';
 import { Form } from './Form';
 import type { RestoreTarget } from './history';
@@ -49,10 +50,11 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
   }, []);
   const [view, setView] = useState('Fields');
   const [restoring, setRestoring] = useState<RestoreTarget>();
+  const [isErasing, setErasing] = useState(false);
   const pastVersion = asOf.value && found.value.version;
   const views = row ? named('Fields', 'Relations', 'Versions', 'JSON') : named('Fields');
   const onKeyDown = (event: KeyboardEvent) => {
-    if (event.key !== 'Escape' || restoring || event.defaultPrevented || event.isComposing) return;
+    if (event.key !== 'Escape' || restoring || isErasing || event.defaultPrevented || event.isComposing) return;
     event.preventDefault();
     onClose();
   };
@@ -75,6 +77,11 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
             Delete
           </button>
         )}
+        {row && !asOf.value && collection.writes.erase && (
+          <button type="button" class="ghost" onClick={() => setErasing(true)}>
+            Erase…
+          </button>
+        )}
         <button type="button" class="ghost icon" aria-label="Close the record" onClick={onClose}>
           ×
         </button>
@@ -91,6 +98,9 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
         {view === 'Versions' && row && <Versions collection={collection} row={row} onRestore={setRestoring} />}
         {view === 'JSON' && row && <pre>{JSON.stringify(row, null, 2)}</pre>}
       </div>
+      {row && isErasing && (
+        <EraseDialog collection={collection} row={row} onClose={() => setErasing(false)} onErased={onClose} />
+      )}
       {restoring && (
         <RestoreDialog collection={collection} target={restoring} onClose={() => setRestoring(undefined)} />
       )}

@@ -22,6 +22,7 @@ import { followRows, fresh } from './live';
 import { cellMenu, columnMenu } from './menus';
 import { serves } from './Notes';
 import { overlay } from './overlay';
+import { encryptedFields } from './rules';
 import { SelectionBar } from './Selection';
 import { fixed } from './typing';
 import { type Actions, useCells } from './useCells';
@@ -76,6 +77,7 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
     () => new Set(collection.fields.map(field => field.name).filter(name => fixed(collection, name))),
     [collection, asOf.value, declared.value],
   );
+  const encrypted = useMemo(() => encryptedFields(declared.value, collection.name), [collection, declared.value]);
   const editor = draft.value?.collection.name === collection.name ? draft.value : undefined;
   const marks = fresh.value;
 
@@ -83,7 +85,16 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
     const { name } = field;
     const width = Number(layout.widths[name]) || (fitting.get(name) as number);
     const index = name === 'id' ? 'id' : serves(indexes, collection.name, name)?.name;
-    const head = <Head collection={collection} field={field} width={width} sort={view.sort} index={index} />;
+    const head = (
+      <Head
+        collection={collection}
+        field={field}
+        width={width}
+        sort={view.sort}
+        index={index}
+        isEncrypted={encrypted.has(name)}
+      />
+    );
     const column = {
       name,
       width,

@@ -195,6 +195,26 @@ export function restoreRulesOf(sdl: string, name: string): RestoreRules | undefi
   };
 }
 
+/** The fields of a type that are encrypted, hold an encrypted member, or are computed from either. */
+export function encryptedFields(sdl: string, name: string): ReadonlySet<string> {
+  if (!sdl.includes('@encrypted')) return new Set();
+  const types = typesOf(sdl);
+  const has = (of: { directives?: readonly DirectiveNode[] }, wanted: string) =>
+    of.directives?.find(one => one.name.value === wanted);
+  const membersOf = (field: FieldDefinitionNode) =>
+    types.find(one => one.name.value === nameOf(field.type) && !has(one, 'collection'))?.fields ?? [];
+  /** Without a path, any of the fields counts. */
+  const reaches = (fields: readonly FieldDefinitionNode[], [first, ...rest]: string[]): boolean =>
+    fields
+      .filter(field => first === undefined || field.name.value === first)
+      .some(field => has(field, 'encrypted') || reaches(membersOf(field), rest));
+  const pathsOf = (field: FieldDefinitionNode) =>
+    (argument(has(field, 'computed'), 'expr') ?? '').replace(/'[^']*'/g, ' ').match(/[\w.]+/g) ?? [];
+  const own = types.find(one => one.name.value === name)?.fields ?? [];
+  const found = own.filter(field => [field.name.value, ...pathsOf(field)].some(path => reaches(own, path.split('.'))));
+  return new Set(found.map(field => field.name.value));
+}
+
 const UNIT_SECONDS: Record<string, number> = { W: 604_800, D: 86_400, H: 3_600, M: 60, S: 1 };
 
 /** Of an ISO 8601 duration that the server has accepted: it has no months and years. */

@@ -39,7 +39,7 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
     form.set(
       isRelation(outline, { type: name }) === relates
         ? { type: name }
-        : { type: name, preset: '', index: false, inverse: '', onDelete: '' },
+        : { type: name, preset: '', index: false, encrypted: false, inverse: '', onDelete: '' },
     );
   return (
     <SdlForm
@@ -76,6 +76,7 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
         {!(relates && values.list) && <Check label="Required" {...bind('required')} />}
         {type.isCollection && (!values.list || values.unique) && <Check label="Unique" {...bind('unique')} />}
         {type.isCollection && !relates && <Check label="Index" {...bind('index')} />}
+        {!relates && <Check label="Encrypted" {...bind('encrypted')} />}
       </div>
       {relates && type.isCollection && <RelationInputs form={form} owner={type.name} />}
       {!relates && (

@@ -37,6 +37,7 @@ export interface FieldValues {
   required: boolean;
   unique: boolean;
   index: boolean;
+  encrypted: boolean;
   /**
    * As it is typed: a text without quotes, `now` for the time of the write. Any other default is its
    * argument, such as `uuid: true`. Empty for none.
@@ -83,6 +84,7 @@ export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
     required: field?.required ?? false,
     unique: has('unique'),
     index: has('index'),
+    encrypted: has('encrypted'),
     preset: field ? presetOf(field) : '',
     inverse: inverse?.name ?? '',
     inverseList: inverse?.list ?? true,
@@ -193,6 +195,7 @@ export function addField(place: FieldPlace, values: FieldValues): Splice[] {
     relation: relationOf(outline, values),
     unique: values.unique ? {} : undefined,
     index: values.index ? {} : undefined,
+    encrypted: values.encrypted ? {} : undefined,
     default: defaultOf(values),
   };
   const declaration = [
@@ -224,7 +227,7 @@ export function changeField(place: FieldPlace, field: DeclaredField, values: Fie
     splices.push(...setDirective(field, 'relation', relation && { ...relation, field: undefined }));
     if (inverse) splices.push(...remove(inverse.node));
   }
-  for (const flag of ['unique', 'index'] as const) {
+  for (const flag of ['unique', 'index', 'encrypted'] as const) {
     if (values[flag] === before[flag]) continue;
     // With names in SQL, a field can have several.
     const present = field.directives?.filter(one => one.name.value === flag) ?? [];

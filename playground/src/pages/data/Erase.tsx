@@ -1,0 +1,84 @@
+//! Shows what the erasure of a record takes along, as the server counts it, and erases it on confirmation.
+
+import { useEffect, useState } from 'preact/hooks';
+import { type ErasureCount, erasurePreview } from '../../api/admin';
+import { messageOf } from '../../api/errors';
+import { ask } from '../../api/http';
+import type { Collection } from '../../collection';
+import { refreshCounts } from '../../state/counts';
+import { collections } from '../../state/server';
+import { Dialog } from '../../ui/Dialog';
+import { type Row, summary } from '../../ui/Grid';
+import { toast } from '../../ui/Toast';
+import { counted, countedRecords } from '../../words';
+import { again } from './browse';
+import { withdrawUndo } from './commit';
+import { isPending, PENDING } from './edits';
+
+interface Props {
+  collection: Collection;
+  row: Row;
+  onClose(): void;
+  onErased(): void;
+}
+
+const named = (name: string) => collections.value.find(one => one.name === name) ?? { name, plural: name };
+
+export function EraseDialog({ collection, row, onClose, onErased }: Props) {
+  const [counts, setCounts] = useState<ErasureCount[]>();
+  const [fault, setFault] = useState('');
+  const [isBusy, setBusy] = useState(false);
+  useEffect(() => {
+    if (isPending(row)) setFault(PENDING);
+    else erasurePreview(collection.name, [row.id]).then(setCounts, error => setFault(messageOf(error)));
+  }, []);
+  const erase = async () => {
+    setBusy(true);
+    try {
+      const mutation = `mutation ($ids: [ID!]!) { erased: ${collection.writes.erase}(ids: $ids) { affectedCount } }`;
+      const { erased } = await ask(mutation, { ids: [row.id] });
+      withdrawUndo();
+      onErased();
+      toast(`Erased ${counted(erased.affectedCount, 'record')}.`);
+      refreshCounts();
+      await again();
+    } catch (error) {
+      setFault(messageOf(error));
+      setBusy(false);
+    }
+  };
+  return (
+    <Dialog label={`Erase ${collection.name}`} onClose={onClose}>
+      <div class="body">
+        <h2>Erase {summary(row)}?</h2>
+        {fault && (
+          <p class="bad" role="alert">
+            {fault}
+          </p>
+        )}
+        {!counts && !fault && <p class="muted">Looking for related records.</p>}
+        {counts && (
+          <>
+            <p>These records are deleted with all their versions. This cannot be undone.</p>
+            <ul>
+              {counts.map(one => (
+                <li key={one.collection}>{countedRecords(one.records, named(one.collection))}</li>
+              ))}
+            </ul>
+            <p class="muted">
+              Their bytes leave a node's disk with <code>vivarium compact</code>. Older backups keep them.
+            </p>
+          </>
+        )}
+      </div>
+      <div class="buttons">
+        <button type="button" class="ghost" onClick={onClose}>
+          Cancel
+        </button>
+        <button type="button" class="run writes" disabled={!counts || isBusy} onClick={erase}>
+          Erase for good
+        </button>
+      </div>
+    </Dialog>
+  );
+}
