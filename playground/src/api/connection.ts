@@ -58,7 +58,11 @@ export function storeCredential(next: Credential): void {
   sessionStorage.setItem(SLOTS[next.kind], JSON.stringify(next));
 }
 
+/** The page is about to reload with another credential, or with none. */
+export let isCredentialChanged = false;
+
 export function switchCredential(next: Credential): void {
+  isCredentialChanged = true;
   storeCredential(next);
   switchView(undefined);
 }
@@ -70,6 +74,7 @@ export function switchView(next: ViewAs | undefined): void {
 
 /** Removes this tab's credentials, typed headers and unsaved records. */
 export function forgetCredentials(): void {
+  isCredentialChanged = true;
   sessionStorage.clear();
   // Pages store their unsaved records while they unload, so the next load clears the storage again.
   sessionStorage.setItem(SIGNED_OUT, 'true');
@@ -94,7 +99,11 @@ export function restoreConnection(): void {
   if (read(SIGNED_OUT)) sessionStorage.clear();
   takeKeyFromAddress();
   viewAs = read(VIEW_SLOT);
-  addEventListener('hashchange', () => takeKeyFromAddress() && location.reload());
+  addEventListener('hashchange', () => {
+    if (!takeKeyFromAddress()) return;
+    isCredentialChanged = true;
+    location.reload();
+  });
   // A page from the back-forward cache may show the data of a caller that has signed out since.
   addEventListener('pageshow', event => event.persisted && location.reload());
 }

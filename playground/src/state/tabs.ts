@@ -17,12 +17,15 @@ export interface Tab {
   writer?: string;
   /** The saved operation that it was opened from. */
   saved?: string;
+  /** It may hold encrypted values: it stays in memory, and its runs are not in the history. */
+  isSecret?: boolean;
 }
 
 export interface Content {
   query: string;
   variables: string;
   saved?: string;
+  isSecret?: boolean;
 }
 
 /** More tabs than these are a pile: the oldest must be closed first. */
@@ -53,7 +56,7 @@ export async function loadTabs(first: Content, wanted?: string): Promise<void> {
     await write(tab, tab.writer);
     leavings.settle(tab.id);
   }
-  const kept = inOrder(await all<Tab>('tabs'));
+  const kept = inOrder([...(await all<Tab>('tabs')), ...tabs.value.filter(tab => tab.isSecret)]);
   tabs.value = kept;
   const remembered = wanted ?? sessionStorage.getItem('tab') ?? '';
   if (kept.length === 0) await openTab(first);
@@ -82,7 +85,7 @@ async function merge(): Promise<void> {
   const kept = await all<Tab>('tabs');
   tabs.value = inOrder([
     ...kept.filter(tab => !unwritten.has(tab.id)),
-    ...tabs.value.filter(tab => unwritten.has(tab.id)),
+    ...tabs.value.filter(tab => tab.isSecret || unwritten.has(tab.id)),
   ]);
 }
 
@@ -99,6 +102,7 @@ export async function openTab(content: Content): Promise<Tab> {
   const tab: Tab = { ...content, id: newId(), order, revision: 1, writer: PAGE };
   tabs.value = [...tabs.value, tab];
   selectTab(tab.id);
+  if (tab.isSecret) return tab;
   await put('tabs', tab);
   announce('tabs');
   return tab;
@@ -138,7 +142,7 @@ let writing: Promise<void> = Promise.resolve();
 export function edit(change: Partial<Content>): void {
   const id = activeId.value;
   tabs.value = tabs.value.map(tab => (tab.id === id ? { ...tab, ...change } : tab));
-  writeSoon(id);
+  if (!activeTab()?.isSecret) writeSoon(id);
 }
 
 function writeSoon(id: string): void {

@@ -39,10 +39,12 @@ describe('data', () => {
     await page.getByRole('button', { name: 'Filter', exact: true }).click();
   };
 
-  test('encrypted columns have a lock, and show their values', async context => {
+  test('encrypted fields have a lock, and their values stay out of the storage of the browser', async context => {
     const clinic = new Server(`type Home { street: String @encrypted town: String }
       type Patient @collection { id: ID! name: String ssn: String @encrypted home: Home
-        loud: String @computed(expr: "upper(ssn)") town: String @computed(expr: "home.town") }`);
+        loud: String @computed(expr: "upper(ssn)") town: String @computed(expr: "home.town") }
+      type Visit @collection { id: ID! note: String patient: Patient }
+      type Ward @collection @access(to: [READ, CREATE], role: "public") { id: ID! name: String }`);
     clinic.options = ['--encryption-key-command', `echo ${'ab'.repeat(32)}`];
     await clinic.start();
     await clinic.data('mutation { createPatient(data: { name: "Ann", ssn: "x-17" }) { __typename } }');
@@ -53,8 +55,91 @@ describe('data', () => {
     const locked = page.locator('th', { has: page.getByRole('img', { name: 'encrypted' }) });
     await locked.first().waitFor();
     assert.deepEqual(await locked.locator('.sort, .ellipsis').allTextContents(), ['ssn', 'home', 'loud']);
-    await shot(page, 'data-encrypted');
+    const button = name => page.getByRole('button', { name, exact: true });
+    const lock = page.getByRole('img', { name: 'encrypted' });
+    const look = async name => {
+      for (const colorScheme of SCHEMES) {
+        await page.emulateMedia({ colorScheme });
+        await shot(page, `${name}-${colorScheme}`);
+        await watched.accessible(name);
+      }
+    };
+    await page.locator('.grid tbody button.link').click();
+    await page.locator('#field-ssn').waitFor();
+    assert.deepEqual(await page.locator('.form label', { has: lock }).locator('.field').allTextContents(), [
+      'ssn',
+      'home',
+    ]);
+    await look('data-encrypted');
+    await button('Erase…').click();
+    await page.getByRole('heading', { name: 'Erase Patient Ann?' }).waitFor();
+    await page.getByText('This cannot be undone.').waitFor();
+    await look('data-erase');
+    await button('Cancel').click();
+
+    /** Reloads. Returns whether the browser asked first, and all that it has stored. */
+    const reload = async () => {
+      let asked = false;
+      const accept = dialog => {
+        asked = true;
+        return dialog.accept();
+      };
+      page.on('dialog', accept);
+      await page.reload();
+      page.off('dialog', accept);
+      const session = await page.evaluate(() => ({ ...sessionStorage }));
+      return { asked, stored: JSON.stringify([session, await watched.context.storageState({ indexedDB: true })]) };
+    };
+    const forgets = async what => {
+      const { asked, stored } = await reload();
+      assert.ok(asked, what);
+      assert.doesNotMatch(stored, /x-17|typed/i, what);
+    };
+    const draft = async (collection, field) => {
+      await page.goto(`${clinic.url}/#/data/${collection}`);
+      await button('New').click();
+      await page.locator(`#field-${field}`).fill('typed');
+    };
+    await page.locator('#field-name').fill('typed');
+    await button('Show mutation').click();
+    await shows(page, 'Operation', 'updatePatient');
+    await forgets('a pending change, and its mutation');
+    await draft('Patient', 'ssn');
+    await button('Add to pending changes').click();
+    await button('Show mutation').click();
+    await shows(page, 'Operation', 'createPatient');
+    await page.locator('.cm-content[aria-label="Operation"]').click();
+    await page.keyboard.press('Control+Home');
+    await page.keyboard.type(' ');
+    await page.keyboard.press('Control+Enter');
+    await page.getByText('Committed 1 change from the Data page.').waitFor();
+    await draft('Patient', 'ssn');
+    await forgets('a new record, and a mutation that was run');
+    await draft('Visit', 'note');
+    await forgets('a record that refers to an encrypted one');
+    await draft('Ward', 'name');
+    await button('Add to pending changes').click();
+    assert.equal((await reload()).asked, false);
+    await button('Discard all').click();
+
+    await page.goto(`${clinic.url}/#/schema`);
+    const marked = page.locator('.map-rows > :has(.lock) > :first-child');
+    await page.getByRole('option', { name: /^Patient.*encrypted: ssn, home, loud$/ }).waitFor();
+    assert.deepEqual(await marked.allTextContents(), ['ssn', 'home', 'loud']);
+    await look('map-encrypted');
+    await page.locator('[data-collection="Ward"] [data-field="name"]').dblclick();
+    const note = page.getByText('a lost key loses the whole collection');
+    await page.getByRole('checkbox', { name: 'Encrypted' }).check();
+    await note.waitFor();
+    await look('field-encrypted');
+    await page.getByRole('checkbox', { name: 'Encrypted' }).uncheck();
+    await note.waitFor({ state: 'detached' });
     await watched.clean();
+
+    await page.goto('about:blank');
+    await clinic.createKey('owner', 'admin');
+    await draft('Ward', 'name');
+    await forgets('a caller who cannot tell which fields are encrypted');
   });
 
   test('a collection opens with its first page, and the rest comes as it is scrolled to', async () => {

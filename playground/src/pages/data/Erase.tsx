@@ -50,7 +50,9 @@ export function EraseDialog({ collection, row, onClose, onErased }: Props) {
   return (
     <Dialog label={`Erase ${collection.name}`} onClose={onClose}>
       <div class="body">
-        <h2>Erase {summary(row)}?</h2>
+        <h2>
+          Erase {collection.name} {summary(row)}?
+        </h2>
         {fault && (
           <p class="bad" role="alert">
             {fault}

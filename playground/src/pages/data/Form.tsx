@@ -8,13 +8,14 @@ import { collections } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
+import { Lock } from '../../ui/Lock';
 import { recordsOf } from '../../words';
 import { declared } from './browse';
 import { editOf, TO_BE_DELETED } from './draft';
 import { type Cell, editsById, isCommitting, obstacleTo, put } from './edits';
 import { areLinked } from './Finder';
 import { RelationField } from './RelationField';
-import { defaultsOf } from './rules';
+import { defaultsOf, encryptedFields } from './rules';
 import { cellIn, cellOf, isNullable, isPartly, type Typed, untouched, withCell } from './typing';
 import { unfinished } from './unsaved';
 import { ValueEditor } from './ValueEditor';
@@ -76,6 +77,7 @@ export function Form(props: Props) {
   const { latest, change, obstacle } = useEdit(props);
   const [fault, setFault] = useState('');
   const defaults = useMemo(() => defaultsOf(declared.value, collection.name), [declared.value, collection.name]);
+  const encrypted = useMemo(() => encryptedFields(declared.value, collection.name), [declared.value, collection.name]);
   const add = async (event: SubmitEvent) => {
     event.preventDefault();
     // What is changed in a record is pending already.
@@ -115,6 +117,7 @@ export function Form(props: Props) {
           hint={hintOf(input)}
           isOptional={row ? isNullable(collection, input.name) : !input.required}
           isFixed={row !== undefined && input.list && isPartly(collection, input)}
+          isEncrypted={encrypted.has(input.name)}
           isLocked={Boolean(obstacle)}
           onChange={cell => change(input, cell)}
         />
@@ -149,6 +152,7 @@ interface FieldInputProps {
   isOptional: boolean;
   /** A list whose values hold more than the page sees: writing it would lose that. */
   isFixed: boolean;
+  isEncrypted: boolean;
   /** The record cannot get a pending change now. */
   isLocked: boolean;
   onChange(cell: Cell): void;
@@ -161,24 +165,24 @@ const targetOf = ({ fields }: Collection, { name, kind }: Input): Collection | u
 
 /** Drawn again only when what it shows has changed: a form may have hundreds. */
 function FieldInput(props: FieldInputProps) {
-  const { input, cell, fault, of, hint, isFixed, isLocked } = props;
+  const { input, cell, fault, of, hint, isFixed, isEncrypted, isLocked } = props;
   const latest = useRef(props);
   latest.current = props;
   return useMemo(
     () => <Field {...props} onChange={next => latest.current.onChange(next)} />,
-    [input, cell.text, cell.empty, fault, of?.id, hint, isFixed, isLocked],
+    [input, cell.text, cell.empty, fault, of?.id, hint, isFixed, isEncrypted, isLocked],
   );
 }
 
 function Field(props: FieldInputProps) {
-  const { input, cell, fault, of, target, hint, isOptional, isFixed, isLocked, onChange } = props;
+  const { input, cell, fault, of, target, hint, isOptional, isFixed, isEncrypted, isLocked, onChange } = props;
   const id = idOf(input);
   const named = target?.name ?? (input.kind === 'value' ? input.type.replace(/Input$/, '') : input.type);
   const type = `${input.list || input.many ? `[${named}]` : named}${input.required ? '!' : ''}`;
   return (
     <div class="form-row">
       <label htmlFor={id}>
-        <span class="field">{input.name}</span> <small class="type">{type}</small>
+        <span class="field">{input.name}</span> {isEncrypted && <Lock />} <small class="type">{type}</small>
       </label>
       {target ? (
         <RelationField

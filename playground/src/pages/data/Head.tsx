@@ -4,7 +4,7 @@ import type { TargetedPointerEvent } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Collection, Field } from '../../collection';
 import { isAdmin } from '../../state/session';
-import { Icon } from '../../ui/Icon';
+import { Lock } from '../../ui/Lock';
 import { moveColumn, resizeColumn } from './layout';
 import type { Sort } from './read';
 import { show } from './view';
@@ -19,7 +19,6 @@ interface Props {
   isEncrypted: boolean;
 }
 
-const LOCK = 'M5 9h10v7H5zM7 9V7a3 3 0 0 1 6 0v2';
 const DRAGGED = 'application/x-vivarium-column';
 
 export function Head({ collection, field, width, sort, index, isEncrypted }: Props) {
@@ -66,11 +65,7 @@ export function Head({ collection, field, width, sort, index, isEncrypted }: Pro
         ) : (
           <span class="ellipsis">{name}</span>
         )}
-        {isEncrypted && (
-          <span class="lock" role="img" aria-label="encrypted">
-            <Icon path={LOCK} size={14} />
-          </span>
-        )}
+        {isEncrypted && <Lock />}
         <MenuButton />
       </div>
       <span

@@ -23,6 +23,7 @@ import {
   textOf,
   transactionsOf,
 } from './edits';
+import { areEditsSecret } from './unsaved';
 
 /** Listed at once, and added by each "Show more". */
 const LISTED = 50;
@@ -43,7 +44,7 @@ function discard(id?: string): void {
 async function showMutation(): Promise<void> {
   if (!(await isAllTaken())) return;
   const { query, variables } = mutationOf(nextTransaction());
-  void openTab({ query, variables: textOf(variables) });
+  void openTab({ query, variables: textOf(variables), isSecret: areEditsSecret() });
   go('query');
 }
 

@@ -13,8 +13,16 @@ import {
 import { isNumeric } from '../../collection';
 import type { Holds } from './lines';
 
-/** The declared types, each with what its extensions add. */
+/** The map asks about each collection of one text. */
+let last = { sdl: '', types: [] as ObjectTypeDefinitionNode[] };
+
 function typesOf(sdl: string): ObjectTypeDefinitionNode[] {
+  if (sdl !== last.sdl) last = { sdl, types: parseTypes(sdl) };
+  return last.types;
+}
+
+/** The declared types, each with what its extensions add. */
+function parseTypes(sdl: string): ObjectTypeDefinitionNode[] {
   const definitions = sdl.trim() === '' ? [] : parse(sdl, { noLocation: true }).definitions;
   const extensions = definitions.filter(one => one.kind === Kind.OBJECT_TYPE_EXTENSION);
   return definitions
@@ -203,16 +211,28 @@ export function encryptedFields(sdl: string, name: string): ReadonlySet<string> 
     of.directives?.find(one => one.name.value === wanted);
   const membersOf = (field: FieldDefinitionNode) =>
     types.find(one => one.name.value === nameOf(field.type) && !has(one, 'collection'))?.fields ?? [];
-  /** Without a path, any of the fields counts. */
-  const reaches = (fields: readonly FieldDefinitionNode[], [first, ...rest]: string[]): boolean =>
+  /** Without a path, any of the fields counts. A draft may nest types in a circle. */
+  const reaches = (fields: readonly FieldDefinitionNode[], [first, ...rest]: string[], seen = new Set()): boolean =>
     fields
       .filter(field => first === undefined || field.name.value === first)
-      .some(field => has(field, 'encrypted') || reaches(membersOf(field), rest));
+      .some(field => has(field, 'encrypted') || (!seen.has(field) && reaches(membersOf(field), rest, seen.add(field))));
   const pathsOf = (field: FieldDefinitionNode) =>
     (argument(has(field, 'computed'), 'expr') ?? '').replace(/'[^']*'/g, ' ').match(/[\w.]+/g) ?? [];
   const own = types.find(one => one.name.value === name)?.fields ?? [];
   const found = own.filter(field => [field.name.value, ...pathsOf(field)].some(path => reaches(own, path.split('.'))));
   return new Set(found.map(field => field.name.value));
+}
+
+/** Whether a collection has an encrypted field, or refers to one that has: its rows hold names and keys of that one. */
+export function touchesEncrypted(sdl: string, name: string): boolean {
+  const types = typesOf(sdl);
+  const reached = new Set([name]);
+  for (const each of reached) {
+    const type = types.find(one => one.name.value === each);
+    if (each !== name && type?.directives?.some(one => one.name.value === 'collection')) continue;
+    for (const field of type?.fields ?? []) reached.add(nameOf(field.type));
+  }
+  return [...reached].some(each => encryptedFields(sdl, each).size > 0);
 }
 
 const UNIT_SECONDS: Record<string, number> = { W: 604_800, D: 86_400, H: 3_600, M: 60, S: 1 };

@@ -1,18 +1,21 @@
 //! What is typed and not saved outlives a reload: the forms of new records, and the changes that wait for their
 //! commit. The next page of this browser tab has them, with the records as they were seen: so a save meets what others
-//! changed meanwhile, as it would have before.
+//! changed meanwhile, as it would have before. What may hold an encrypted value stays in memory, and the browser asks
+//! before it leaves the page.
 
-import { effect } from '@preact/signals';
-import { credential, viewAs } from '../../api/connection';
+import { computed, effect } from '@preact/signals';
+import { credential, isCredentialChanged, viewAs } from '../../api/connection';
 import { Leavings, whenLeaving } from '../../state/leaving';
-import { collections } from '../../state/server';
+import { collections, health } from '../../state/server';
 import type { Stored } from '../../state/store';
 import type { Row } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
+import { declared, loadDeclared } from './browse';
 import { editOf } from './draft';
 import { type Cell, edits, pack, put, unpack } from './edits';
 import { names } from './linking';
+import { touchesEncrypted } from './rules';
 import { isNullable, withCell } from './typing';
 
 /** Changes made as one user or in one view are never offered to another. */
@@ -47,6 +50,15 @@ const pending = new Leavings<Packed>('sessionStorage', ofCaller('edits'));
 /** Earlier releases kept the text of an open cell apart from the pending changes. */
 const leavings = new Leavings<Unsaved>('sessionStorage', ofCaller('cells'));
 
+/** Only admins can read the declared schema. Without it, any field may be encrypted. */
+const isSecret = (collection: string): boolean => declared.value === '' || touchesEncrypted(declared.value, collection);
+
+/** Pending changes are committed together, so they are stored together or not at all. */
+export const areEditsSecret = (): boolean => [...new Set(edits.value.map(edit => edit.collection.name))].some(isSecret);
+
+const areFormsSecret = (): boolean =>
+  [...unfinished].some(([id, cells]) => Object.values(cells).some(cell => !cell.empty) && isSecret(id));
+
 let isTakenUp = false;
 
 /** Takes up what the page before left, once the collections are known, and leaves its own from then on. */
@@ -67,8 +79,18 @@ export function takeUp(): void {
   effect(() => {
     if (edits.value.length === 0) pending.settle(PENDING);
   });
+  // A new `@encrypted` does not change the generated schema, and may be applied while Data is closed.
+  computed(() => health.value?.schema.version).subscribe(() => void loadDeclared());
+  addEventListener('beforeunload', event => {
+    // The page of one caller must not stay open with the credential of another.
+    if (!isCredentialChanged && (areEditsSecret() || areFormsSecret())) event.preventDefault();
+  });
   whenLeaving(() => {
-    for (const [id, cells] of unfinished) forms.leave({ id, cells });
+    for (const [id, cells] of unfinished) {
+      if (isSecret(id)) forms.settle(id);
+      else forms.leave({ id, cells });
+    }
+    if (areEditsSecret()) return pending.settle(PENDING);
     const text = pack();
     if (text) pending.leave({ id: PENDING, text, names: [...names].filter(([id]) => text.includes(id)) });
   });

@@ -127,6 +127,7 @@ export async function run(cursor: number): Promise<void> {
   const moment = asOf.value;
   await alone(tab, meant, async signal => {
     const reply = await send(tab, meant, { signal });
+    if (tab.isSecret) return { reply, moment };
     const fault = reply.body.errors?.[0];
     await record({
       name: meant.name ?? titleOf(tab.query),

@@ -78,6 +78,12 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
         {type.isCollection && !relates && <Check label="Index" {...bind('index')} />}
         {!relates && <Check label="Encrypted" {...bind('encrypted')} />}
       </div>
+      {values.encrypted && (
+        <p class="warn" role="note">
+          The server needs a master key (<code>--encryption-key-file</code>). Keep a copy: a lost key loses the whole
+          collection, not only this field.
+        </p>
+      )}
       {relates && type.isCollection && <RelationInputs form={form} owner={type.name} />}
       {!relates && (
         <TextInput

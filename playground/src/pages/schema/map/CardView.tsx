@@ -1,6 +1,7 @@
 //! A collection on the map. Its measures are known without drawing it; map.css has the same.
 
 import { useMemo } from 'preact/hooks';
+import { Lock } from '../../../ui/Lock';
 import { counted } from '../../../words';
 import { COSTS } from '../cost';
 import { type Card, type Marked, shownRows } from './diagram';
@@ -41,6 +42,7 @@ export function CardView({ card, box, records, related, hasFields, focus }: Prop
   const state = card.state === 'added' ? 'new' : card.state;
   const facts = [records, card.history && 'history', card.rules > 0 && counted(card.rules, 'rule')].filter(Boolean);
   const label = [card.name, ...facts, state, cost && `change: ${cost.name}`, related && `related to ${related}`];
+  if (card.encrypted.size > 0) label.push(`encrypted: ${[...card.encrypted].join(', ')}`);
   // Choosing another card renders no rows again.
   const rows = useMemo(() => hasFields && card.rows.length > 0 && <Rows card={card} />, [card, hasFields]);
   return (
@@ -86,6 +88,7 @@ function Rows({ card }: { card: Card }) {
           {...marksOf(row)}
         >
           <span>{row.name}</span>
+          {card.encrypted.has(row.name) && <Lock />}
           <span>{row.type}</span>
           {row.cost && <i>{COSTS[row.cost].sign}</i>}
         </div>

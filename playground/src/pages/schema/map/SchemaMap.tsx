@@ -2,6 +2,7 @@
 
 import { useComputed } from '@preact/signals';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { Lock } from '../../../ui/Lock';
 import { COSTS, SAFETIES } from '../cost';
 import { CardView, offsetIn, sizeOf } from './CardView';
 import type { Card, Diagram, End } from './diagram';
@@ -187,6 +188,11 @@ function Legend({ diagram, hasFields }: { diagram: Diagram; hasFields: boolean }
         ))}
       {hasFields && <li data-role="unique">unique</li>}
       {hasFields && <li data-role="index">index</li>}
+      {hasFields && diagram.cards.some(card => card.encrypted.size > 0) && (
+        <li>
+          <Lock /> <span aria-hidden="true">encrypted</span>
+        </li>
+      )}
       {diagram.relations.length > 0 && (
         <li>
           <svg width="30" height="12" aria-hidden="true">

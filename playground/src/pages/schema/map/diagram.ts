@@ -2,6 +2,7 @@
 //! What the draft removes is still shown, and marked.
 
 import type { Change, Safety } from '../../../api/admin';
+import { encryptedFields } from '../../data/rules';
 import { costsOf, worst } from '../cost';
 import { sourceOf } from '../forms/splice';
 import {
@@ -33,6 +34,8 @@ export interface Card extends Marked {
   /** The name under which its records are counted. */
   appliedName?: string;
   rows: Row[];
+  /** The names of its encrypted fields. */
+  encrypted: ReadonlySet<string>;
   history: boolean;
   rules: number;
 }
@@ -81,21 +84,27 @@ export function diagramOf(draft: Outline, applied: Outline | undefined, changes:
         state: 'removed',
       });
     const cost = worst([typeCosts.get(type.name), ...rows.map(row => row.cost)]);
-    return { ...cardOf(type, rows), cost, appliedName: before?.name, state: before ? undefined : 'added' };
+    return { ...cardOf(draft, type, rows), cost, appliedName: before?.name, state: before ? undefined : 'added' };
   });
   for (const type of applied ? collectionsIn(applied) : []) {
     if (kept.has(type)) continue;
     const rows = type.fields.map(field => rowOf(applied as Outline, field));
-    cards.push({ ...cardOf(type, rows), cost: costs.get(type.name), appliedName: type.name, state: 'removed' });
+    cards.push({
+      ...cardOf(applied as Outline, type, rows),
+      cost: costs.get(type.name),
+      appliedName: type.name,
+      state: 'removed',
+    });
   }
   return { cards, relations: markedRelations(cards, draft, applied) };
 }
 
-function cardOf(type: DeclaredType, rows: Row[]): Card {
+function cardOf(outline: Outline, type: DeclaredType, rows: Row[]): Card {
   return {
     name: type.name,
     // Every collection has it.
     rows: rows.filter(row => row.name !== 'id'),
+    encrypted: encryptedFields(outline.sdl, type.name),
     history: directiveOf(type, 'history') !== undefined,
     rules: [type, ...type.fields].flatMap(rulesOf).length,
   };
