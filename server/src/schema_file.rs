@@ -1,6 +1,6 @@
 //! A schema that is applied when the server starts, and again when its file changes.
 
-use crate::terminal::{CliError, Exit, changes, diagnostic, output};
+use crate::terminal::{CliError, Exit, changes, diagnostic, output, sentence};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_consensus::Error as NodeError;
@@ -45,6 +45,14 @@ impl StartError {
             ) => StartError::Transient(below),
             error => StartError::Fatal(fail(&error)),
         }
+    }
+
+    /// Adds what is wrong with the master keys, as a sentence fragment.
+    pub fn with_cause(mut self, problem: Option<String>) -> StartError {
+        if let (StartError::Fatal(error), Some(problem)) = (&mut self, problem) {
+            error.message = format!("{}\n{}", error.message, sentence(&problem));
+        }
+        self
     }
 }
 
@@ -129,7 +137,7 @@ impl SchemaFile {
                     changes::refusal(&breaking)
                 )
             }
-            error => format!("{}: {error}.", self.name),
+            error => format!("{}: {}.", self.name, error.to_string().trim_end_matches('.')),
         };
         CliError::new(Exit::Refused, message)
     }

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use vivarium_admin::MailWarning;
 use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
 use vivarium_http::config::Settings;
-use vivarium_http::master_keys::KeyLoader;
+use vivarium_http::master_keys::{KeyLoader, KeySource};
 use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, Providers, ServiceOptions, Tls};
 use vivarium_schema::Database;
 use vivarium_schema::database;
@@ -131,6 +131,9 @@ async fn serve(
     if let Some(mode) = DataFolder::exposed_mode(&settings.data) {
         let (path, mode) = (settings.data.display(), format!("{mode:o}"));
         tracing::warn!(%path, mode, "other users of this machine can read the data folder: close it with `chmod 700`");
+    }
+    if let Some(path) = settings.key_source.as_ref().and_then(KeySource::exposed_file) {
+        tracing::warn!(path = %path.display(), "other users of this machine can read the key file: close it with `chmod 600`");
     }
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data, keys);
@@ -315,7 +318,7 @@ async fn apply(
     };
     let mut applying = std::pin::pin!(applying);
     if let Ok(applied) = tokio::time::timeout(SCHEMA_WAIT_MAX, &mut applying).await {
-        return applied;
+        return applied.map_err(|error| error.with_cause(state.keys().problem()));
     }
     if database.schema_version() > 0 && state.database().is_none() {
         tracing::info!("the schema is being changed: requests use the old one until the change is complete");

@@ -9,11 +9,22 @@ use crate::write::{Deferred, Origin, Writer};
 use crate::{ApiError, Code, GlobalId, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_consensus::{Error, Node};
-use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::{DatabaseId, Space, key};
 
 /// Records per commit.
 const BATCH: usize = 500;
+
+/// What an erasure reaches in one collection.
+#[derive(Debug)]
+pub struct ErasureCount {
+    /// The collection's name.
+    pub collection: String,
+    /// How many records get a marker.
+    pub records: usize,
+    /// Those of them that do not exist now: they were deleted earlier, or their ids are wrong.
+    pub absent: Vec<GlobalId>,
+}
 
 impl Database {
     /// How many records of each collection an admin's erasure of these would erase. Writes nothing.
@@ -24,22 +35,38 @@ impl Database {
         &'f self,
         collection: &'f str,
         ids: &'f [String],
-    ) -> BoxFuture<'f, Result<Vec<(String, usize)>, TransactionError>> {
+    ) -> BoxFuture<'f, Result<Vec<ErasureCount>, TransactionError>> {
         Box::pin(async move {
             if ids.len() > IDS_MAX {
                 let message = format!("At most {IDS_MAX} records are erased at once.");
                 return Err(ApiError::new(Code::PageTooLarge, message).with("limit", IDS_MAX).into());
             }
-            let catalog = Attempt::begin(self, self.default_deadline()).await?.catalog;
+            let Attempt { catalog, mut transaction, .. } = Attempt::begin(self, self.default_deadline()).await?;
             let unknown = || ApiError::new(Code::NotFound, format!("There is no collection {collection}."));
             let own = catalog.collection_named(collection).ok_or_else(unknown)?.id;
             let parse = |text: &String| {
-                let foreign = || ApiError::new(Code::BadUserInput, format!("{text:.40} is not an id of {collection}."));
-                GlobalId::parse(text).filter(|id| id.collection == own).ok_or_else(foreign)
+                let message =
+                    || format!("{text:.40} is not an id of {collection}: give the whole field `id`, not a key.");
+                let id = GlobalId::parse(text).filter(|id| id.collection == own);
+                id.ok_or_else(|| ApiError::new(Code::BadUserInput, message()))
             };
-            let records = ids.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+            let records = Vec::from_iter(ids.iter().map(parse).collect::<Result<BTreeSet<_>, _>>()?);
+            let keys = Vec::from_iter(records.iter().map(|id| key::document(self.id(), own, id.document)));
+            let stored = transaction.get_many(Space::Document, &keys).await?;
+            drop(transaction);
+            let absent = |collection| {
+                let all = records.iter().zip(&stored);
+                all.filter(|(id, cell)| id.collection == collection && cell.is_none()).map(|(id, _)| *id).collect()
+            };
             let erased = self.erase(&records, TransactOptions::until(self.default_deadline()).dry_run()).await?;
-            let count = |ids: &[GlobalId]| Some((catalog.collection(ids[0].collection)?.name.clone(), ids.len()));
+            let count = |ids: &[GlobalId]| {
+                let collection = catalog.collection(ids[0].collection)?;
+                Some(ErasureCount {
+                    collection: collection.name.clone(),
+                    records: ids.len(),
+                    absent: absent(collection.id),
+                })
+            };
             Ok(erased.chunk_by(|one, next| one.collection == next.collection).filter_map(count).collect())
         })
     }

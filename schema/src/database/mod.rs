@@ -67,6 +67,7 @@ pub use cancellation::Cancellation;
 pub use counters::Counters;
 pub use databases::Databases;
 pub use encryption::EncryptionStatus;
+pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use index_usage::IndexUse;
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};

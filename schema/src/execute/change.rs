@@ -167,9 +167,10 @@ impl Resolver<'_> {
     }
 
     /// Whether a commit takes a record that has since been erased out of the stream. Nothing else of it is reported.
+    /// The stream's filter has no say: it could test guesses at the erased values.
     fn leaves_erased(&self, write: Option<WriteKind>, states: [&Seen; 2]) -> bool {
         match self.reader.view.includes_erased() {
-            true => states.map(|state| matches!(state, Some((_, true)))) == [true, false],
+            true => states.map(Option::is_some) == [true, false],
             false => write == Some(WriteKind::Deleted),
         }
     }

@@ -156,7 +156,6 @@ impl<'a> View<'a> {
     ) -> Result<Vec<DocumentId>, TransactionError> {
         ids.sort_unstable();
         ids.dedup();
-        ids.retain(|id| !self.is_erased_later(collection, *id));
         let ids = self.screened(collection, ids).await?;
         match self.policy.and_then(|policy| policy.filter(collection, operation)) {
             Some(rule) => self.satisfying(rule, &ids).await,

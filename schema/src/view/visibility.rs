@@ -17,12 +17,13 @@ impl View<'_> {
             || self.backlog(collection).await?.is_some() && !mutant("index-count-includes-expired"))
     }
 
-    /// Those of the ids that pass screening, in the same order.
+    /// Those of the ids that pass screening and were not erased later, in the same order.
     pub(crate) async fn screened(
         &mut self,
         collection: CollectionId,
         mut ids: Vec<DocumentId>,
     ) -> Result<Vec<DocumentId>, TransactionError> {
+        ids.retain(|id| !self.is_erased_later(collection, *id));
         if self.screens(collection).await? {
             let passing = self.passing(collection, &ids).await?;
             ids.retain(|id| passing.contains(id));

@@ -68,6 +68,16 @@ impl Writer<'_> {
         let argument = [PathItem::Name("ids".to_owned())];
         let path = InputPath::Whole(&argument);
         let deletable = working_set.permit_delete(collection.id, &existing, &path).await?;
-        delete::delete(&mut working_set, collection, deletable, &path).await
+        delete::delete(&mut working_set, collection, deletable, &path).await.map_err(with_advice)
     }
+}
+
+/// The advice for a delete alone would leave the person's data in the history of the referring records.
+fn with_advice(mut error: TransactionError) -> TransactionError {
+    if let TransactionError::Failed(failure) = &mut error
+        && failure.code == Code::ReferenceViolation
+    {
+        failure.message += " If it has data of the same person, erase that too: a delete leaves it in history.";
+    }
+    error
 }

@@ -3,6 +3,7 @@
 use super::context::database_of;
 use super::error::refused;
 use async_graphql::{Context, Object, Result, SimpleObject};
+use vivarium_schema::database;
 
 /// The records of one collection that an erasure reaches.
 #[derive(SimpleObject)]
@@ -11,6 +12,8 @@ pub struct ErasureCount {
     collection: String,
     /// How many.
     records: usize,
+    /// The given ids that name no current record: it was deleted earlier, or the id is wrong.
+    absent: Vec<String>,
 }
 
 #[derive(Default)]
@@ -26,6 +29,11 @@ impl ErasureQuery {
         #[graphql(desc = "Ids of its records, at most 1,000.")] ids: Vec<String>,
     ) -> Result<Vec<ErasureCount>> {
         let counts = database_of(context)?.preview_erasure(&collection, &ids).await.map_err(refused)?;
-        Ok(counts.into_iter().map(|(collection, records)| ErasureCount { collection, records }).collect())
+        let convert = |count: database::ErasureCount| ErasureCount {
+            collection: count.collection,
+            records: count.records,
+            absent: count.absent.iter().map(ToString::to_string).collect(),
+        };
+        Ok(counts.into_iter().map(convert).collect())
     }
 }

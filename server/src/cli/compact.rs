@@ -10,7 +10,7 @@ use serde_json::json;
 
 const SIZES: &str = "storeBytesBefore storeBytesAfter logBytesBefore logBytesAfter complete";
 
-/// Free the disk space of deleted data on a running node.
+/// Free the disk space of deleted data on a running node, and remove the bytes of erased records.
 #[derive(Args)]
 pub struct Compact {
     #[command(flatten)]

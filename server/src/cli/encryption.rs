@@ -10,7 +10,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
 use vivarium_http::config::EncryptionFlags;
-use vivarium_storage::cipher::MasterKeys;
+use vivarium_storage::cipher::{Fingerprint, MasterKeys};
 
 const FIELDS: &str = "{ collections generation oldestGeneration neededKeys members { node keys } problem }";
 const LOST_RESPONSE_ADVICE: &str = "Run `vivarium encryption status` to see whether the rotation took effect.";
@@ -69,7 +69,7 @@ impl Encryption {
     pub fn run(self) -> Result<(), CliError> {
         match self {
             Encryption::Status { server, json } => {
-                let status: Status = server.client()?.admin_field(&format!("{{ encryption {FIELDS} }}"), &json!({}))?;
+                let status = Status::fetch(&server.client()?)?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }?;
                 let problems = status.problems();
                 if problems.is_empty() { Ok(()) } else { Err(CliError::new(Exit::Found, problems.join(" "))) }
@@ -77,9 +77,15 @@ impl Encryption {
             Encryption::Rotate { server, rewrite, json } => {
                 let (client, rotate) =
                     (server.client()?, format!("mutation {{ status: rotateEncryption(rewrite: {rewrite}) {FIELDS} }}"));
+                let earlier = Status::fetch(&client)?.needed_keys;
                 let ask = move |client: &Client| client.change(&rotate, &json!({}), LOST_RESPONSE_ADVICE);
                 let Rotated { status } = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
-                output::print_info("Rotated. Keep an earlier master key while another database or a backup needs it.");
+                output::print_info(if status.needed_keys == earlier {
+                    "The data key is new, but the master key is the same. To change it, put a new key first among the \
+                     keys of every node, and rotate again."
+                } else {
+                    "Rotated. Keep an earlier master key while another database or a backup needs it."
+                });
                 status.problems().iter().for_each(|problem| output::print_info(problem));
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
@@ -93,20 +99,33 @@ pub(super) fn master_keys(flags: &EncryptionFlags, data: &Path) -> Result<Master
     Ok(keys.map_err(|problem| CliError::new(Exit::File, sentence(&problem)))?.unwrap_or_default())
 }
 
+/// What to do if a command that opens a folder itself lacks a master key.
+pub(super) fn key_advice(master: Fingerprint) -> String {
+    format!("It needs the master key {master}: give --encryption-key-file a file that has this key.")
+}
+
 /// Names the master keys that a backup needs, if any.
 pub(super) fn describe_needed(fingerprints: &BTreeSet<String>) {
     if !fingerprints.is_empty() {
         let keys = Vec::from_iter(fingerprints.iter().cloned()).join(", ");
-        output::print_info(&format!("\nMaster keys needed to read its encrypted data: {keys}"));
+        output::print_info(&format!(
+            "\nMaster keys needed to read its encrypted data, with --encryption-key-file: {keys}"
+        ));
     }
 }
 
 impl Status {
+    fn fetch(client: &Client) -> Result<Status, CliError> {
+        client.admin_field(&format!("{{ encryption {FIELDS} }}"), &json!({}))
+    }
+
     fn describe(&self) -> String {
         let list = |items: &[String]| if items.is_empty() { "none".to_owned() } else { items.join(", ") };
         let mut lines = vec![format!("Encrypted collections: {}", list(&self.collections))];
         lines.extend(self.generation.map(|newest| match self.oldest_generation.filter(|oldest| *oldest < newest) {
-            Some(oldest) => format!("Data key: generation {newest}; records and indexes use those from {oldest} on"),
+            Some(oldest) => {
+                format!("Data key: generation {newest} for new writes; older records use {oldest} or later")
+            }
             None => format!("Data key: generation {newest}"),
         }));
         lines.push(format!("Master keys needed: {}", list(&self.needed_keys)));

@@ -4,10 +4,13 @@ use super::import::fetch_catalog;
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use vivarium_schema::counted;
+use vivarium_schema::{Catalog, GlobalId, counted};
 
-const PREVIEW: &str = "query ($collection: String!, $ids: [String!]!) { erasurePreview(collection: $collection, ids: $ids) { collection records } }";
+const PREVIEW: &str = "query ($collection: String!, $ids: [String!]!) { erasurePreview(collection: $collection, ids: $ids) { collection records absent } }";
+/// How many ids a warning lists.
+const NAMED_MAX: usize = 5;
 
 /// Delete records for good, with their cascades and their history.
 #[derive(Args)]
@@ -27,6 +30,13 @@ pub struct Erase {
     json: bool,
 }
 
+#[derive(Deserialize, Serialize)]
+struct Count {
+    collection: String,
+    records: usize,
+    absent: Vec<String>,
+}
+
 impl Erase {
     /// Erases the records in one transaction, and prints their ids and those of their cascades.
     ///
@@ -37,6 +47,9 @@ impl Erase {
             let text = super::query::text("-")?;
             self.ids = text.trim_start_matches('\u{feff}').split_whitespace().map(str::to_owned).collect();
         }
+        if self.ids.is_empty() {
+            return Err(CliError::new(Exit::Usage, "Standard input has no id: nothing was erased."));
+        }
         let client = self.server.client()?;
         let catalog = fetch_catalog(&client)?;
         let unknown = || {
@@ -45,12 +58,11 @@ impl Erase {
             CliError::new(Exit::Refused, format!("There is no collection {}; available: {names}.", self.collection))
         };
         let field = catalog.collection_named(&self.collection).ok_or_else(unknown)?.erase_field();
+        let counts: Vec<Count> =
+            client.admin_field(PREVIEW, &json!({ "collection": self.collection, "ids": self.ids }))?;
+        counts.iter().for_each(warn_of_absent);
         if self.dry_run {
-            let counts: Vec<Value> =
-                client.admin_field(PREVIEW, &json!({ "collection": self.collection, "ids": self.ids }))?;
-            let row = |count: &Value| {
-                [count["collection"].as_str().unwrap_or_default().to_owned(), count["records"].to_string()]
-            };
+            let row = |count: &Count| [count.collection.clone(), count.records.to_string()];
             return if self.json {
                 output::json(&counts)
             } else {
@@ -64,21 +76,38 @@ impl Erase {
         let response: Value = serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
         let (error, erased) = (&response["errors"][0], &response["data"]["erased"]);
         if let Some(message) = error["message"].as_str() {
-            let blamed = error["extensions"]["inputPath"][1].as_u64().and_then(|at| self.ids.get(at as usize));
-            return Err(CliError::new(
-                Exit::Refused,
-                blamed.map_or(message.to_owned(), |id| format!("{id}: {message}")),
-            ));
+            return Err(CliError::new(Exit::Refused, message));
         }
         let ids = erased["deletedIds"].as_array().ok_or_else(|| client.not_vivarium(answer.status))?;
         if self.json {
             return output::json(erased);
         }
-        output::data(&Vec::from_iter(ids.iter().filter_map(Value::as_str)).join("\n"))?;
+        let ids = Vec::from_iter(ids.iter().filter_map(Value::as_str));
+        output::data(&ids.join("\n"))?;
         output::print_info(&format!(
             "Erased {}. To remove the bytes from the disks, run `vivarium compact` for every node.",
-            counted(ids.len(), "record")
+            by_collection(&catalog, &ids)
         ));
         Ok(())
     }
+}
+
+fn warn_of_absent(Count { absent, .. }: &Count) {
+    if !absent.is_empty() {
+        let more = if absent.len() > NAMED_MAX { ", ..." } else { "" };
+        output::print_info(&format!(
+            "Warning: no current record has {}: {}{more}. Unless it was deleted earlier, check for a mistake.",
+            if absent.len() == 1 { "this id".to_owned() } else { format!("these {} ids", absent.len()) },
+            absent[..absent.len().min(NAMED_MAX)].join(", ")
+        ));
+    }
+}
+
+/// As in "1 record of User, 2 records of Post".
+fn by_collection(catalog: &Catalog, ids: &[&str]) -> String {
+    let ids = Vec::from_iter(ids.iter().filter_map(|id| GlobalId::parse(id)));
+    let describe = |ids: &[GlobalId]| {
+        Some(format!("{} of {}", counted(ids.len(), "record"), catalog.collection(ids[0].collection)?.name))
+    };
+    Vec::from_iter(ids.chunk_by(|one, next| one.collection == next.collection).filter_map(describe)).join(", ")
 }

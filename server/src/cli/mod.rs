@@ -116,7 +116,7 @@ enum Command {
     Erase(erase::Erase),
     /// Verify every checksum and index in a stopped server's data folder
     Check(check::Check),
-    /// Free the disk space of deleted data on a running node
+    /// Free the disk space of deleted data on a running node, and remove the bytes of erased records
     Compact(compact::Compact),
     /// Show how an operation would be executed
     Explain(explain::Explain),

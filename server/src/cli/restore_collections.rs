@@ -135,9 +135,7 @@ pub(super) enum Verbosity {
 fn unreadable(error: TransactionError) -> CliError {
     let reason = match error {
         TransactionError::Consensus(vivarium_consensus::Error::KeyMissing(master)) => {
-            format!(
-                "These records are encrypted under the master key {master}: run this again with --encryption-key-file."
-            )
+            super::encryption::key_advice(master)
         }
         error => error.into_failure().message,
     };

@@ -103,9 +103,7 @@ impl LaterErasures {
 
 fn refused(error: TransactionError) -> CliError {
     let reason = match error {
-        TransactionError::Consensus(Error::KeyMissing(master)) => {
-            format!("It needs the master key {master}: run this again with --encryption-key-file.")
-        }
+        TransactionError::Consensus(Error::KeyMissing(master)) => super::encryption::key_advice(master),
         error => format!(
             "{} Restore without --erasures-from (with --at: add --without-erasures), and then use `vivarium erase`.",
             error.into_failure().message

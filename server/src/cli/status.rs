@@ -60,6 +60,8 @@ impl Status {
         }
         if let Some(failure) = unknown {
             output::print_info(&format!("The schema version is unknown: {failure}"));
+        } else if let Ok(Some(reason)) = client.not_ready_reason() {
+            output::print_info(&format!("The node is not ready: {reason}"));
         }
         Ok(())
     }

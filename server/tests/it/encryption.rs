@@ -5,8 +5,10 @@ use crate::harness::{Server, TestDir, files};
 use crate::instance::cli;
 use crate::sql::fixture::SqlServer;
 use serde_json::{Value, json};
+use std::fs::Permissions;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex};
 use vivarium_backup::Decoder;
 
@@ -91,6 +93,8 @@ fn no_disk_peer_or_backup_sees_a_value_while_the_keys_rotate() {
     }
     run(&format!("import {}", dir.write("Patient.csv", "ssn,age\ncanary-2,8\n"))).succeed();
     let old = run("encryption status").json()["neededKeys"].take();
+    save_keys(&dir, "ab");
+    assert!(run("encryption rotate").exit(0).1.contains("the master key is the same"));
     save_keys(&dir, "ba");
     let new = run("encryption rotate --rewrite").json()["neededKeys"].take();
     assert!(new != old && new.as_array().unwrap().len() == 1 && age(&nodes[1]) == 7, "{new}");
@@ -120,7 +124,12 @@ fn a_node_without_its_key_names_it_and_serves_once_it_is_back() {
     cli(&dir, "serve --data data --encryption-key-file data/../data/keys").fail(2, "inside the data folder");
     cli(&dir, &format!("serve --data data --encryption-key-file {}", "a".repeat(64))).fail(2, "a path, not a key");
     let serve = || Server::start(&["--data", &data, "--schema", &schema, "--encryption-key-file", &keys]);
+    let quoted = dir.write("quoted", &format!("{:?}", "a".repeat(64)));
+    cli(&dir, &format!("serve --data other --listen 127.0.0.1:0 --schema {schema} --encryption-key-file {quoted}"))
+        .fail(4, "is unusable: line 1 is not a key");
+    std::fs::set_permissions(&keys, Permissions::from_mode(0o644)).unwrap();
     let server = serve();
+    server.await_log("can read the key file");
     server.data(ADMIT, json!({}));
     let needed = cli(&dir, "encryption status").env("VIVARIUM_URL", &server.url).json()["neededKeys"][0].take();
     let needed = needed.as_str().unwrap();
@@ -138,6 +147,7 @@ fn a_node_without_its_key_names_it_and_serves_once_it_is_back() {
         for reply in [ready, query(READ), query(ADMIT)] {
             assert!(reply.status == 503 && reply.text().contains(needed), "{} {}", reply.status, reply.text());
         }
+        assert!(cli(&dir, "status").env("VIVARIUM_URL", &server.url).exit(0).1.contains(needed));
         assert_eq!(server.data("{ wards { totalCount } }", json!({}))["wards"]["totalCount"], 1);
         save_keys(&dir, next);
     }
@@ -189,7 +199,9 @@ fn a_restore_repeats_the_erasure_of_an_encrypted_record_and_warns_of_what_differ
     run("schema apply schema --database other").succeed();
     run("backup --out old").succeed();
     server.data("mutation { deleteNote(by: { n: 1 }) { __typename } }", json!({}));
-    run(&format!("erase Patient {}", note["patient"]["id"].as_str().unwrap())).succeed();
+    let erase = format!("erase Patient {}", note["patient"]["id"].as_str().unwrap());
+    assert!(run(&erase).exit(0).1.starts_with("Erased 1 record of Patient."));
+    assert!(run(&format!("{erase} --dry-run")).exit(0).1.contains("no current record has this id"));
     run("backup --out new --database main").succeed();
 
     let restore = "restore old --erasures-from new --data copy";

@@ -19,7 +19,7 @@ use crate::{ApiError, Code, Database, ResumeToken, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
 use vivarium_storage::runtime::{self, mutant, sometimes};
-use vivarium_storage::{CollectionId, DatabaseId, Version};
+use vivarium_storage::{CollectionId, Version};
 
 /// No more commits are added to a message once it reaches one of these limits.
 const CHANGES_MAX: usize = 1_000;
@@ -70,7 +70,7 @@ impl Batch {
         transaction.read_only();
         let continuity = Continuity::new(subscriber, &ready, collection, token);
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
-        let erased = erased_records(&ready.caller, &transaction, (database.id(), collection), &related, after)?;
+        let erased = erased_records((subscriber, &ready.caller), &transaction, collection, &related, after)?;
         let rendered = render(database, &ready, &mut transaction, &page, &related, erased).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
@@ -102,32 +102,35 @@ pub(super) fn changed_kind() -> ApiError {
 }
 
 /// A stream needs erased records to tell whether its rules showed them, and which others matched through them.
+/// The filter of one that was opened after the erasure could test guesses at their values, so that one is refused.
 fn erased_records(
-    caller: &Authorization,
+    (subscriber, caller): (&Subscriber, &Authorization),
     transaction: &Transaction,
-    (database, collection): (DatabaseId, CollectionId),
+    collection: CollectionId,
     related: &RelatedChanges<'_>,
     after: Version,
 ) -> Result<ErasedRecords, TransactionError> {
-    let mut needed = related.collections();
+    let mut needed = related.targets();
     if caller
         .policy()
         .is_some_and(|it| it.hides(collection) || it.filter(collection, AccessOperation::Subscribe).is_some())
     {
         needed.insert(collection);
     }
+    let mut erased = ErasedRecords::Omitted;
     for collection in needed {
-        if !has_erased_since(transaction, (database, collection), after)? {
+        if !has_erased_since(transaction, (subscriber.database.id(), collection), after)? {
             continue;
         }
-        let message = "Records that the stream's filter or rules read were erased after the token. Query the data again, \
-                       and stream from that query's version.";
-        return match transaction.at_including_erased(after) {
-            Ok(_) => Ok(ErasedRecords::Included),
-            Err(_) => Err(too_old(message.to_owned(), transaction.last_erasure()).into()),
-        };
+        let could_guess = after < subscriber.last_erasure && related.is_filtered_by(collection);
+        if could_guess || transaction.at_including_erased(after).is_err() {
+            let message = "Records that the stream's filter or rules read were erased after the token. Query the data \
+                           again, and stream from that query's version.";
+            return Err(too_old(message.to_owned(), transaction.last_erasure()).into());
+        }
+        erased = ErasedRecords::Included;
     }
-    Ok(ErasedRecords::Omitted)
+    Ok(erased)
 }
 
 async fn render(

@@ -35,6 +35,15 @@ pub(super) struct Dependency<'a> {
     pub(super) parent: Option<usize>,
 }
 
+/// The relations of a stream's filter and rules.
+#[derive(Default)]
+pub(super) struct Found<'a> {
+    /// Each comes after its parent.
+    pub(super) dependencies: Vec<Dependency<'a>>,
+    /// The targets of the other relations, of which only the id is read.
+    pub(super) referenced: BTreeSet<CollectionId>,
+}
+
 /// What a commit did at the far end of a relation.
 #[derive(Default)]
 pub(super) struct Suspects {
@@ -49,7 +58,7 @@ pub(super) fn collect<'a>(
     (catalog, policy): (&Catalog, Option<&'a Policy>),
     filter: &'a Filter,
     (follower, parent): (Follower, Option<usize>),
-    found: &mut Vec<Dependency<'a>>,
+    found: &mut Found<'a>,
 ) {
     for relation in &filter.relations {
         let dependency = Dependency { relation, follower, holder: filter.collection, parent };
@@ -58,13 +67,13 @@ pub(super) fn collect<'a>(
             Follower::Caller => policy_there.is_some_and(|policy| policy.hides(relation.target)),
             Follower::Rule => catalog.may_expire(relation.target),
         };
-        let (inner, at) = (dependency.filter(), Some(found.len()));
-        let reads_only_id = inner.is_none_or(|inner| matches!(inner.root, Predicate::Id { .. }));
+        let (inner, at) = (dependency.filter(), Some(found.dependencies.len()));
         // The holder has the id, and is written when its target is deleted.
-        if matches!(relation.kind, RelationKind::Reference { .. }) && reads_only_id && !may_be_hidden {
+        if matches!(relation.kind, RelationKind::Reference { .. }) && dependency.reads_only_id() && !may_be_hidden {
+            found.referenced.insert(relation.target);
             continue;
         }
-        found.push(dependency);
+        found.dependencies.push(dependency);
         if let Some(inner) = inner {
             collect((catalog, policy), inner, (follower, at), found);
         }
@@ -114,6 +123,10 @@ impl<'a> Dependency<'a> {
             holders.extend(before.including_hidden().relatives(index, &ids, HOLDERS_MAX + 1).await?.concat());
         }
         Ok((holders.len() <= HOLDERS_MAX).then_some(holders))
+    }
+
+    pub(super) fn reads_only_id(&self) -> bool {
+        self.filter().is_none_or(|inner| matches!(inner.root, Predicate::Id { .. }))
     }
 
     fn filter(&self) -> Option<&'a Filter> {

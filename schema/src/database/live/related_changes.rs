@@ -20,6 +20,8 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, 
 pub(super) struct RelatedChanges<'a> {
     /// Each comes after its parent.
     dependencies: Vec<Dependency<'a>>,
+    /// See [`dependency::Found`].
+    referenced: BTreeSet<CollectionId>,
     /// The collections whose expiry hides records that the rules read.
     expiring: BTreeSet<CollectionId>,
     writes: BTreeMap<(Version, Source), Vec<DocumentId>>,
@@ -41,27 +43,39 @@ impl<'a> RelatedChanges<'a> {
     /// Has no writes yet.
     pub(super) fn of(ready: &'a PreparedOperation, collection: CollectionId) -> RelatedChanges<'a> {
         let catalog: &Catalog = &ready.caller.schema.catalog;
-        let (policy, mut dependencies) = (ready.caller.policy(), Vec::new());
+        let (policy, mut found) = (ready.caller.policy(), dependency::Found::default());
         if let Some(filter) = &ready.bound.changes(0).filter {
-            dependency::collect((catalog, policy), filter, (Follower::Caller, None), &mut dependencies);
+            dependency::collect((catalog, policy), filter, (Follower::Caller, None), &mut found);
         }
         if let Some(rules) = policy.filter(|_| !mutant("stream-ignores-relations-of-rules")) {
             for rule in rules.read_conditions(collection).chain(rules.filter(collection, AccessOperation::Subscribe)) {
-                dependency::collect((catalog, policy), rule, (Follower::Rule, None), &mut dependencies);
+                dependency::collect((catalog, policy), rule, (Follower::Rule, None), &mut found);
             }
         }
-        let mut expiring = BTreeSet::new();
+        let (dependency::Found { dependencies, referenced }, mut expiring) = (found, BTreeSet::new());
         for dependency in dependencies.iter().filter(|each| each.follower == Follower::Rule) {
             let cascades = |id: &CollectionId| catalog.cascades_from(dependency.relation.target, |each| each.id == *id);
             let all = catalog.collections.iter().map(|each| each.id);
             expiring.extend(all.filter(|id| catalog.may_expire(*id) && cascades(id)));
         }
-        RelatedChanges { dependencies, expiring, writes: BTreeMap::new() }
+        RelatedChanges { dependencies, referenced, expiring, writes: BTreeMap::new() }
     }
 
     /// The collections whose records the filter and the rules read through relations.
-    pub(super) fn collections(&self) -> BTreeSet<CollectionId> {
+    fn collections(&self) -> BTreeSet<CollectionId> {
         self.dependencies.iter().map(|each| each.relation.target).chain(self.expiring.iter().copied()).collect()
+    }
+
+    /// Those, and the collections of which they read only ids.
+    pub(super) fn targets(&self) -> BTreeSet<CollectionId> {
+        &self.collections() | &self.referenced
+    }
+
+    /// Whether the stream's own filter tests values of the collection through a relation.
+    pub(super) fn is_filtered_by(&self, collection: CollectionId) -> bool {
+        self.dependencies.iter().any(|each| {
+            each.follower == Follower::Caller && each.relation.target == collection && !each.reads_only_id()
+        })
     }
 
     /// Reads the related writes after `after`, and adds them to the read set. Adds their commits to the stream's page,

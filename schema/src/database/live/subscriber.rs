@@ -22,6 +22,8 @@ pub(super) struct Subscriber {
     pub(super) database: Database,
     pub(super) request: Request,
     session: Session,
+    /// The last erasure that the node had applied when it subscribed.
+    pub(super) last_erasure: Version,
 }
 
 /// A subscriber's rights in one snapshot.
@@ -36,7 +38,8 @@ pub(super) struct Checked {
 impl Subscriber {
     pub(super) fn new(database: &Database, request: Request, session: &Session) -> Subscriber {
         let request = Request { want_version: true, explain: None, idempotency_key: None, ..request };
-        Subscriber { database: database.clone(), request, session: session.clone().established() }
+        let last_erasure = database.node().store().map_or(Version(u64::MAX), |store| store.snapshot().last_erasure());
+        Subscriber { database: database.clone(), request, session: session.clone().established(), last_erasure }
     }
 
     /// Authorizes the subscriber in a recent snapshot that includes `at_least`.

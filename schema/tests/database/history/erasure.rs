@@ -55,7 +55,11 @@ async fn the_past_loses_the_record_and_its_cascade_and_nothing_else() {
     let past = async || values(&as_of(db, &Session::admin(), then, EVERYTHING).await);
     update(db, "User", "ann-name", r#"name: "ann-later""#).await;
     apply(db, &BLOG.replace("city: String @index", "city: String")).await;
-    assert_eq!(db.preview_erasure("User", &[ann.to_string()]).await.unwrap(), [("User".into(), 1), ("Post".into(), 1)]);
+    let typo = GlobalId { document: DocumentId([7; 16]), ..ann };
+    let preview = db.preview_erasure("User", &[ann, typo].map(|id| id.to_string())).await.unwrap();
+    let counts =
+        Vec::from_iter(preview.iter().map(|count| (count.collection.as_str(), count.records, &count.absent[..])));
+    assert_eq!(counts, [("User", 2, &[typo][..]), ("Post", 1, &[])]);
     assert_eq!(past().await, "2 ann-name bob-name ann-post bob-post ann-city ann-name 2");
     let erased =
         admin(db, &format!(r#"mutation {{ eraseUsers(ids: ["{ann}", "{ann}"]) {{ deletedIds affectedCount }} }}"#))
@@ -132,7 +136,8 @@ async fn a_refused_erasure_erases_nothing() {
     let foreign = GlobalId { collection: CollectionId(99), ..ann };
     assert_error(&admin(db, &mutation(&[ann, foreign], "")).await, "BAD_USER_INPUT", "not an id of User");
     create(db, "Bill", "open", r#"payer: { connect: { name: "ann-name" } }"#).await;
-    assert_error(&admin(db, &mutation(&[ann], "")).await, "REFERENCE_VIOLATION", "Bill");
+    assert_error(&admin(db, &mutation(&[ann], "")).await, "REFERENCE_VIOLATION", "Bill.payer: delete");
+    assert_error(&admin(db, &mutation(&[ann], "")).await, "REFERENCE_VIOLATION", "erase that too");
     assert!(Database::repeat_erasures(db.node().clone(), db.id(), &[ann]).await.is_err());
     assert_eq!(db.node().store().unwrap().snapshot().last_erasure(), Version(0));
 
@@ -203,6 +208,8 @@ async fn a_stream_reports_only_the_deletion_and_only_to_those_who_saw_the_record
     assert_eq!(running.next().await, "DELETED null null");
     assert_eq!(replay(db, &red, changes, start, end).await, ["DELETED null null"]);
     assert_eq!(replay(db, &blue, changes, start, end).await, [""; 0]);
+    let guess = r#"fileChanges(where: { name: { eq: "wrong" } }) { kind }"#;
+    assert_eq!(replay(db, &red, guess, start, end).await, ["DELETED"], "a wrong guess is answered as a right one");
     db.node().store().unwrap().compact().await.unwrap();
     assert_eq!(replay(db, &role("auditor"), changes, start, end).await, ["DELETED null null"]);
     let resumed = format!(r#"fileChanges(after: "{start}") {{ kind }}"#);
@@ -210,13 +217,22 @@ async fn a_stream_reports_only_the_deletion_and_only_to_those_who_saw_the_record
 }
 
 #[tokio::test]
-async fn a_record_leaves_a_stream_that_it_matched_through_an_erased_one() {
+async fn a_record_leaves_a_running_stream_through_an_erased_one_whose_values_no_later_stream_can_test() {
     let Host { main: db, .. } = &Host::open(BLOG).await;
-    let (ann, start) = fill(db).await;
+    let ((ann, start), admin) = (fill(db).await, &Session::admin());
+    let changes = |chair: &str| {
+        format!("clubChanges(where: {{ chair: {chair} }}) {{ kind previous {{ name chair {{ name }} }} }}")
+    };
+    let mut running = subscribe_as(db, admin, &changes(r#"{ city: { eq: "ann-city" } }"#), "").await;
     let end = erase(db, "Users", ann).await;
-    let changes =
-        r#"clubChanges(where: { chair: { city: { eq: "ann-city" } } }) { kind previous { name chair { name } } }"#;
-    assert_eq!(replay(db, &Session::admin(), changes, start, end).await, ["LEFT chess null"]);
+    assert_eq!(running.next().await, "LEFT chess null");
+    let guess = format!(r#"clubChanges(after: "{start}", where: {{ chair: {{ city: {{ gt: "a" }} }} }}) {{ kind }}"#);
+    assert_error(&refusal(db, admin, &guess).await, "INVALID_CURSOR", "erased");
+    for (chair, expected) in
+        [(format!(r#"{{ id: {{ eq: "{ann}" }} }}"#), "LEFT"), ("{ isNull: true }".into(), "ENTERED")]
+    {
+        assert_eq!(replay(db, admin, &changes(&chair), start, end).await, [format!("{expected} chess null")]);
+    }
 }
 
 #[tokio::test]

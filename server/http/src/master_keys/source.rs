@@ -6,6 +6,7 @@ use crate::text_file;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fmt;
 use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -39,6 +40,12 @@ impl KeySource {
         let keys =
             bytes.map_err(|error| error.to_string()).and_then(|bytes| MasterKeys::parse(&text_file::decode(&bytes)));
         keys.map_err(|reason| format!("{self} is unusable: {reason}"))
+    }
+
+    /// Its file, if the mode lets everybody read it. A group may: that is how containers get their secrets.
+    pub fn exposed_file(&self) -> Option<&Path> {
+        let KeySource::File(path) = self else { return None };
+        (path.metadata().ok()?.mode() & 0o004 != 0).then_some(path)
     }
 }
 
