@@ -133,9 +133,10 @@ upgrade: nextest $(call release,$(LAST_RELEASE)) $(call release,$(FIRST_RELEASE)
 	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(LAST_RELEASE))" $(UPGRADE_TESTS) -- --skip first_release::
 	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(FIRST_RELEASE))" $(UPGRADE_TESTS)
 
+# Debug builds, like the binary beside them: optimised ones take about an hour of CPU time.
 $(call release,%):
-	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target" cargo install --quiet --locked --git "file://$(CURDIR)" --rev $* \
-		--root target/releases/$* vivarium-server
+	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target/releases/build" CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \
+		cargo install --quiet --locked --debug --git "file://$(CURDIR)" --rev $* --root target/releases/$* vivarium-server
 
 ROUNDS ?= 500
 worlds: ## ROUNDS=500: over 100,000 random operations, without and with access rules, against a model and a twin database
