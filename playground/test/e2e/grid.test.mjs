@@ -119,6 +119,8 @@ describe('grid', () => {
   });
 
   test('a cell keeps what is no value, over a reload too, and says what the server or others hold against it', async () => {
+    // The link and the head are there before the rows, and without rows Control+Home stays in the head.
+    await status('120 in total');
     await page.getByRole('link', { name: 'Skip to the grid' }).focus();
     await press('Enter', 'Control+Home', 'ArrowDown', 'ArrowRight', 'ArrowRight', 'ArrowRight');
     await page.keyboard.type('1,200');
