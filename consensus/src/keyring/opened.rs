@@ -36,6 +36,14 @@ impl Keyring {
         }
     }
 
+    /// Fails without the key of new writes, while any collection is sealed.
+    ///
+    /// # Errors
+    /// As [`Keyring::key`].
+    pub fn require_current(&self) -> Result<()> {
+        self.stored.required_master().map_or(Ok(()), |_| self.key(self.stored.newest()).map(drop))
+    }
+
     /// A key for hashes about the records of a collection, which no rotation changes; `None` if it was never sealed.
     ///
     /// # Errors

@@ -14,7 +14,7 @@ use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
-/// The fingerprints of each member's master keys; `None` for one that does not answer.
+/// The fingerprints of each member's configured master keys; `None` for one that does not answer.
 pub type MemberKeys = BTreeMap<u64, Option<Vec<Fingerprint>>>;
 
 impl Node {
@@ -58,7 +58,7 @@ impl Node {
             let others =
                 Vec::from_iter(members.iter().map(|Member { node, .. }| *node).filter(|id| *id != leader.node));
             let answers = join_all(others.iter().map(|id| leader.probe_master_keys(*id))).await;
-            let own = (leader.node, Some(self.master_keys().fingerprints()));
+            let own = (leader.node, Some(self.master_keys().configured()));
             Ok(others.into_iter().zip(answers).chain([own]).collect())
         })
     }

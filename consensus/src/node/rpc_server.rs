@@ -212,7 +212,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
         Request::VotersMax => Ok(Response::VotersMax(node.address_book.voters_max())),
         Request::MasterKeys => {
             node.keys.is_inquired.store(true, Ordering::Relaxed);
-            Ok(Response::MasterKeys(node.keys.masters().fingerprints()))
+            Ok(Response::MasterKeys(node.keys.masters().configured()))
         }
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),

@@ -34,9 +34,7 @@ impl Transaction {
     /// generation.
     pub fn rotate_keyring(&mut self, database: DatabaseId) -> Result<Generation> {
         let keyring = self.keyring(database)?.unwrap_or_default();
-        if keyring.stored().required_master().is_some() {
-            keyring.key(keyring.stored().newest())?;
-        }
+        keyring.require_current()?;
         let stored = keyring.rotated(database, &self.node.keys.masters(), &self.node.runtime)?;
         self.put_keyring(database, &stored);
         Ok(stored.newest())

@@ -63,9 +63,11 @@ impl Database {
         Box::pin(self.transact(self.control_options().without_quota(), move |attempt| {
             Box::pin(async move {
                 attempt.require_admin(session, Scope::Database).await?;
-                if attempt.transaction.keyring(self.id())?.is_none() {
+                let Some(keyring) = attempt.transaction.keyring(self.id())? else {
                     return Err(unmet("The database has no key to rotate: no field has @encrypted.".to_owned()));
-                }
+                };
+                // Before the advice to make a new key.
+                keyring.require_current()?;
                 let master = require_on_members(self.node()).await?;
                 let generation = attempt.transaction.rotate_keyring(self.id())?;
                 attempt.audit("encryption.rotate", &format!("generation {} under {master}", generation.0))?;

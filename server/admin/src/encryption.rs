@@ -20,7 +20,7 @@ pub struct Encryption {
     needed_keys: Vec<String>,
     /// The master keys of each node.
     members: Vec<MemberKeys>,
-    /// What is wrong with this node's key file or key command.
+    /// What is wrong with this node's keys, also for another database.
     problem: Option<String>,
 }
 
@@ -29,7 +29,7 @@ pub struct Encryption {
 pub struct MemberKeys {
     /// Its number.
     node: BigInt,
-    /// Its keys, of which the first encrypts; null if it does not answer.
+    /// Its configured keys, of which the first encrypts; null if it does not answer.
     keys: Option<Vec<String>>,
 }
 
@@ -79,6 +79,8 @@ impl EncryptionMutation {
 
 async fn status(context: &Context<'_>) -> Result<Encryption> {
     let status = database_of(context)?.encryption_status(session_of(context)?).await.map_err(refused)?;
+    let state = context.data::<AppState>()?;
+    let problem = state.keys().shortfall(state.databases()).or_else(|| state.keys().problem());
     Ok(Encryption {
         collections: status.collections,
         generation: status.generation.map(|generation| generation.0),
@@ -89,7 +91,7 @@ async fn status(context: &Context<'_>) -> Result<Encryption> {
             .into_iter()
             .map(|(node, keys)| MemberKeys { node: node.into(), keys: keys.map(texts) })
             .collect(),
-        problem: context.data::<AppState>()?.keys().problem().map(|problem| sentence(&problem)),
+        problem: problem.map(|problem| sentence(&problem)),
     })
 }
 

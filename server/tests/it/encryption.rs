@@ -92,6 +92,16 @@ fn no_disk_peer_or_backup_sees_a_value_while_the_keys_rotate() {
         assert_eq!(reply.json()["data"]["createPatient"]["patient"]["ssn"], "canary");
     }
     run(&format!("import {}", dir.write("Patient.csv", "ssn,age\ncanary-2,8\n"))).succeed();
+    std::fs::remove_file(dir.path("keys")).unwrap();
+    let await_lacking = |count| {
+        let query = json!({ "query": "{ encryption { members { keys } } }" });
+        let lacking = |node: &Server| node.post("/admin/graphql", None, &query).text().matches("[]").count();
+        until("each node knows which would lose its key", || nodes.iter().all(|it| lacking(it) == count).then_some(()));
+    };
+    await_lacking(2);
+    assert_eq!(age(&nodes[1]), 7);
+    save_keys(&dir, "a");
+    await_lacking(0);
     let old = run("encryption status").json()["neededKeys"].take();
     save_keys(&dir, "ab");
     assert!(run("encryption rotate").exit(0).1.contains("the master key is the same"));

@@ -9,7 +9,11 @@ use std::fmt;
 
 /// Master keys. The first wraps, and all unwrap.
 #[derive(Clone, Default)]
-pub struct MasterKeys(Vec<(Fingerprint, DataKey)>);
+pub struct MasterKeys {
+    keys: Vec<(Fingerprint, DataKey)>,
+    /// How many of them were parsed. The adopted ones follow.
+    configured: usize,
+}
 
 /// Names a master key, and reveals nothing of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -37,12 +41,18 @@ impl MasterKeys {
             let digest = key.blinder(b"fingerprint").digest(&[]);
             keys.add(Fingerprint(*digest.first_chunk().expect("a digest has 16 bytes")), &key);
         }
-        if keys.0.is_empty() { Err("it has no key".to_owned()) } else { Ok(keys) }
+        keys.configured = keys.keys.len();
+        if keys.keys.is_empty() { Err("it has no key".to_owned()) } else { Ok(keys) }
     }
 
     /// Their fingerprints, in their order.
     pub fn fingerprints(&self) -> Vec<Fingerprint> {
-        self.0.iter().map(|(fingerprint, _)| *fingerprint).collect()
+        self.keys.iter().map(|(fingerprint, _)| *fingerprint).collect()
+    }
+
+    /// The fingerprints of those that were not adopted: a restarted node would have only these.
+    pub fn configured(&self) -> Vec<Fingerprint> {
+        self.keys[..self.configured].iter().map(|(fingerprint, _)| *fingerprint).collect()
     }
 
     /// Appends one of `others`. False if that lacks it, or this has it.
@@ -52,7 +62,7 @@ impl MasterKeys {
 
     /// Wraps the key of a generation for the cell `place`; `None` if there is no master key.
     pub fn wrap(&self, key: &DataKey, generation: Generation, place: &[u8], runtime: &Runtime) -> Option<WrappedKey> {
-        let (master, wrapping) = self.0.first()?;
+        let (master, wrapping) = self.keys.first()?;
         Some(WrappedKey { master: *master, sealed: wrapping.seal_value(generation, place, &key.bytes, runtime) })
     }
 
@@ -68,12 +78,12 @@ impl MasterKeys {
     }
 
     fn find(&self, fingerprint: Fingerprint) -> Option<&DataKey> {
-        self.0.iter().find(|(own, _)| *own == fingerprint).map(|(_, key)| key)
+        self.keys.iter().find(|(own, _)| *own == fingerprint).map(|(_, key)| key)
     }
 
     fn add(&mut self, fingerprint: Fingerprint, key: &DataKey) -> bool {
         let is_new = self.find(fingerprint).is_none();
-        self.0.extend(is_new.then(|| (fingerprint, key.clone())));
+        self.keys.extend(is_new.then(|| (fingerprint, key.clone())));
         is_new
     }
 }

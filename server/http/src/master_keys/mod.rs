@@ -44,12 +44,13 @@ impl KeyLoader {
         }
         let read =
             tokio::task::spawn_blocking(move || source.read()).await.unwrap_or_else(|error| Err(error.to_string()));
-        let kept = read.map(|keys| install(node, keys));
+        let kept = read.map(|keys| install(node, keys)).inspect_err(|_| keep_all(node));
         let problem = match &kept {
             Ok(kept) => kept.map(|master| {
                 format!(
                     "the master key {master} is in use, but no longer among the configured keys, and a restart would \
-                     lose it: put it back, or run `vivarium encryption rotate` for each database"
+                     lose it: put it back, or run `vivarium encryption rotate` for each database. A dropped one \
+                     needs the key until it is purged"
                 )
             }),
             Err(problem) => Some(problem.clone()),
@@ -112,12 +113,23 @@ fn install(node: &Node, mut keys: MasterKeys) -> Option<Fingerprint> {
         Err(_) => earlier.fingerprints(),
     };
     needed.retain(|master| keys.adopt(&earlier, *master));
-    if keys.fingerprints() != earlier.fingerprints() {
+    if (keys.fingerprints(), keys.configured()) != (earlier.fingerprints(), earlier.configured()) {
         let fingerprints = Vec::from_iter(keys.fingerprints().iter().map(ToString::to_string)).join(", ");
         tracing::info!(fingerprints, "master keys loaded");
         node.set_master_keys(keys);
     }
     needed.pop()
+}
+
+/// Keeps the node's keys, but no longer as configured ones, so that its peers learn that a restart would lose them.
+fn keep_all(node: &Node) {
+    let (earlier, mut kept) = (node.master_keys(), MasterKeys::default());
+    if !earlier.configured().is_empty() {
+        for master in earlier.fingerprints() {
+            kept.adopt(&earlier, master);
+        }
+        node.set_master_keys(kept);
+    }
 }
 
 /// The leader deletes expired records and takes over schema changes, for which it has to read them.
