@@ -85,7 +85,7 @@ struct Style {
 fn an_import_stores_what_the_file_says() {
     for seed in law_seeds(2, CASES) {
         let rng = &mut Rng::stream(seed, "import");
-        let mut world = World::draw(rng, Rules::draw(&mut Rng::stream(seed, "import rules")));
+        let mut world = World::draw(rng, Rules::draw(&mut Rng::stream(seed, "import rules")), seed);
         for number in 0..CASES {
             let rows = rng.between(1, 8);
             let case = world.case(rng, number, rows);
@@ -127,7 +127,7 @@ impl Rules {
 }
 
 impl World {
-    fn draw(rng: &mut Rng, rules: Rules) -> World {
+    fn draw(rng: &mut Rng, rules: Rules, seed: u64) -> World {
         let keys = *rng.pick(&[Keys::One, Keys::Two, Keys::Two, Keys::TwoWithFormerId, Keys::TwoWithFormerId]);
         let old = match keys {
             Keys::One => "",
@@ -153,8 +153,10 @@ impl World {
             rng.pick(&["mW MW", "MW mW"])
         );
         let dir = TestDir::new();
-        let (folder, schema, key) = (dir.text("data"), dir.write("s.graphql", &schema), dir.text("key"));
-        let server = Server::start(&["--data", &folder, "--schema", &schema, "--admin-key-file", &key]);
+        let schema = dir.write("s.graphql", &super::with_drawn_encryption(&schema, seed));
+        let (folder, config, key) = (dir.text("data"), dir.write("config.toml", super::WITH_KEY), dir.text("key"));
+        let server =
+            Server::start(&["--data", &folder, "--schema", &schema, "--config", &config, "--admin-key-file", &key]);
         let admin = std::fs::read_to_string(key).unwrap().trim().to_owned();
         let member = (role != "public")
             .then(|| create_key(&server, "", Some(&admin), &format!("name: \"member\", roles: [{role:?}]")));

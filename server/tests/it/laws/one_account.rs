@@ -98,6 +98,8 @@ impl<'a> World<'a> {
             |sdl: &str| administer(&prefix, "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename } }", sdl);
         administer("", &format!("mutation {{ createDatabase(name: {name:?}) {{ name }} }}"), "");
         let sdl = schema(&mut rng, if is_text { "String" } else { "Email" });
+        // Not the login: an encrypted one cannot have the older spellings that this law is about.
+        let sdl = if seed.is_multiple_of(2) { sdl.replace("age: Int", "age: Int @encrypted") } else { sdl };
         apply(&sdl.replace("ACCOUNT", ""));
         let keys = ["admin", "staff"]
             .map(|role| create_key(server, &prefix, Some(root), &format!("name: \"{role}-key\", roles: [{role:?}]")));
@@ -362,7 +364,7 @@ impl<'a> World<'a> {
 #[test]
 fn one_person_has_one_account_and_none_inherits() {
     for seeds in Vec::from_iter(law_seeds(4, STEPS)).chunks(DATABASES_MAX) {
-        let server = SqlServer::with("", &format!("{UNLIMITED}user_requests_per_second = 0"));
+        let server = SqlServer::with("", &format!("{UNLIMITED}user_requests_per_second = 0\n{}", super::WITH_KEY));
         let root = first_key(&server);
         seeds.iter().for_each(|seed| World::new(&server, &root, *seed).run(*seed));
     }

@@ -19,7 +19,7 @@ fn a_write_changes_only_what_it_means_to() {
     for seed in law_seeds(3, CASES_PER_SEED) {
         let dice = Dice::new(seed);
         let schema = Schema::draw(&dice);
-        let server = SqlServer::with(&schema.sdl, "");
+        let server = SqlServer::with(&super::with_drawn_encryption(&schema.sdl, seed), super::WITH_KEY);
         let admin = first_key(&server);
         let key = |role: &str| create_key(&server, "", Some(&admin), &format!("name: {role:?}, roles: [{role:?}]"));
         let mut callers =
