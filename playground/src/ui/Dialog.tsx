@@ -41,7 +41,9 @@ export function Dialog(props: Props) {
     <dialog
       ref={element}
       aria-label={props.label}
-      onClose={props.onClose}
+      // "close" comes a frame after Escape, and would undo a key that opens the dialog again meanwhile.
+      onCancel={event => event.target === element.current && props.onClose()}
+      onClose={() => element.current && props.onClose()}
       onClick={event => !props.ignoresBackdrop && event.target === element.current && element.current?.close()}
     >
       {props.children}

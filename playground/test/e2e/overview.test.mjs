@@ -201,6 +201,21 @@ describe('overview, databases and palette', () => {
     }
   });
 
+  test('the palette opens again in the frame in which it was closed', async () => {
+    await find('sql', /^SQL/);
+    await dialog.evaluate(async element => {
+      const closed = new Promise(resolve => element.addEventListener('close', resolve));
+      element.dispatchEvent(new Event('cancel'));
+      element.close();
+      await Promise.resolve();
+      document.body.dispatchEvent(new KeyboardEvent('keydown', { key: 'k', ctrlKey: true, bubbles: true }));
+      await closed;
+    });
+    await dialog.getByRole('combobox').fill('');
+    await page.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'detached' });
+  });
+
   if (IS_LONG) {
     test("a database's admin and a monitor see what their keys open", async () => {
       const signIn = async (roles, cluster) => {
