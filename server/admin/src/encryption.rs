@@ -71,15 +71,15 @@ impl EncryptionMutation {
                 error => unexpected(&error),
             })?;
         }
-        // A key that was kept only for this database is dropped. An error shows as `problem`.
-        let _ = context.data::<AppState>()?.keys().load(database.node()).await;
         status(context).await
     }
 }
 
 async fn status(context: &Context<'_>) -> Result<Encryption> {
-    let status = database_of(context)?.encryption_status(session_of(context)?).await.map_err(refused)?;
     let state = context.data::<AppState>()?;
+    // A command may give other keys by now, and a rotation may have made a kept one needless. An error is the `problem`.
+    let _ = state.keys().load(state.node()).await;
+    let status = database_of(context)?.encryption_status(session_of(context)?).await.map_err(refused)?;
     let problem = state.keys().shortfall(state.databases()).or_else(|| state.keys().problem());
     Ok(Encryption {
         collections: status.collections,
