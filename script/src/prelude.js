@@ -1,0 +1,202 @@
+// @ts-check
+// The first module of every engine: `tx`, `console`, and a clock and random numbers that come from the host.
+//
+// The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", { log },
+// { fail }, { later }, { send } and { verify }. Operations wait in a queue until the host resumes the call.
+// The host trusts nothing here, so code that tampers with a built-in harms only itself.
+
+/** @typedef {{ text: string, error: Error, resolve(data: unknown): void, reject(error: Error): void }} Operation */
+/** @typedef {[kind: "ask" | "done" | "threw", text: string, stack: string, operation: number | undefined]} Step */
+
+const { parse, stringify } = JSON;
+/** @type {(question: string) => string | undefined} */
+let host;
+let isCalled = false;
+/** @type {Operation[]} */
+let queue = [];
+/** The error of each answered operation. @type {(Error | undefined)[]} */
+let errors = [];
+/** @type {Step | undefined} */
+let outcome;
+
+/** @param {typeof host} answer */
+export function connect(answer) {
+  host = answer;
+}
+
+/** @param {(argument: unknown, tx: unknown) => unknown} run @param {string} argument */
+export function start(run, argument) {
+  isCalled = true;
+  queue = [];
+  errors = [];
+  outcome = undefined;
+  finish(run, parse(argument));
+}
+
+/** @param {string} text */
+export function resume(text) {
+  const { error, resolve, reject } = /** @type {Operation} */ (queue.shift());
+  const answer = parse(text);
+  errors.push(answer.errors && error);
+  if (answer.abort) {
+    error.message = answer.abort;
+    outcome = threw(error);
+  } else if (answer.errors) {
+    const [{ message, extensions }] = answer.errors;
+    reject(Object.assign(error, { name: "OperationError", message, code: extensions.code, extensions, errors: answer.errors }));
+  } else {
+    resolve(answer.data);
+  }
+}
+
+/** @param {unknown[]} unhandled The reasons of rejected promises without a handler. @returns {Step} */
+export function next(unhandled) {
+  const waiting = queue[0];
+  if (outcome?.[0] === "threw") return outcome;
+  if (!outcome) return waiting ? ["ask", waiting.text, "", undefined] : threw(new Error("it awaits a promise that nothing can settle"));
+  if (waiting) return threw(Object.assign(waiting.error, { message: "it returned before this operation had run: await it" }));
+  return unhandled.length ? threw(unhandled[0]) : outcome;
+}
+
+/** @param {(argument: unknown, tx: unknown) => unknown} run @param {unknown} argument */
+async function finish(run, argument) {
+  try {
+    const text = encode(await run(argument, tx));
+    outcome ??= ["done", text, "", undefined];
+  } catch (error) {
+    outcome ??= threw(error);
+  }
+}
+
+/** @param {unknown} error @returns {Step} */
+function threw(error) {
+  if (!(error instanceof Error)) return ["threw", show(error).toWellFormed(), "", undefined];
+  const operation = errors.indexOf(error);
+  return ["threw", String(error).toWellFormed(), String(error.stack).toWellFormed(), operation < 0 ? undefined : operation];
+}
+
+/** JSON, which would turn some values into null or {} without a word. @param {unknown} value */
+function encode(value) {
+  return stringify(value, checked) ?? "null";
+}
+
+/** @this {Record<string, unknown>} @param {string} key @param {unknown} value */
+function checked(key, value) {
+  let what;
+  if (typeof value === "bigint") return String(value);
+  if (typeof value === "number" && !Number.isFinite(value)) what = value;
+  else if (typeof value === "function") what = "a function";
+  else if (value === null && this[key] !== null) what = "an invalid Date";
+  else if (value instanceof Promise) what = "a promise, which must be awaited,";
+  else if (value instanceof Map || value instanceof Set) what = "a Map or a Set";
+  else return value;
+  throw new TypeError(`${what} has no JSON form${key ? ` (at "${key}")` : ""}`);
+}
+
+/** @param {unknown} value @returns {string} */
+function show(value) {
+  if (value instanceof Error || typeof value !== "object") return String(value);
+  try {
+    return stringify(value, (_, each) => (each instanceof Map || each instanceof Set ? [...each] : typeof each === "bigint" ? String(each) : each));
+  } catch {
+    return Object.prototype.toString.call(value);
+  }
+}
+
+/** @param {unknown} question */
+function ask(question) {
+  if (!isCalled) throw new Error("top-level code has no clock and no random numbers");
+  const { value, error } = parse(host(encode(question)) ?? '{ "error": "the call has ended" }');
+  if (error !== undefined) throw new Error(error);
+  return value;
+}
+
+/** @param {boolean} isAdmin @param {unknown} document @param {unknown} variables */
+function operate(isAdmin, document, variables) {
+  if (typeof document !== "string") throw new TypeError("an operation is a string of GraphQL");
+  // Made here, so that its stack has the line that issued the operation.
+  const error = new Error();
+  const text = encode({ document, variables, isAdmin });
+  return new Promise((resolve, reject) => queue.push({ text, error, resolve, reject }));
+}
+
+/** @type {Record<string, any>} */
+const tx = {
+  run: (/** @type {unknown} */ document, /** @type {unknown} */ variables) => operate(false, document, variables),
+  admin: (/** @type {unknown} */ document, /** @type {unknown} */ variables) => operate(true, document, variables),
+  get user() {
+    return ask("user");
+  },
+  get now() {
+    return ask("now");
+  },
+  token: () => ask("token"),
+  fail: (/** @type {unknown} */ reason, /** @type {unknown} */ message) => ask({ fail: { reason, message } }),
+  later: (/** @type {unknown} */ name, /** @type {unknown} */ argument, /** @type {unknown} */ delay) => ask({ later: { name, argument, delay } }),
+  send: (/** @type {unknown} */ destination, request = {}) => ask({ send: { destination, request } }),
+  verify: (/** @type {unknown} */ text, /** @type {unknown} */ signature) =>
+    typeof text === "string" && typeof signature === "string" && ask({ verify: { text, signature } }),
+};
+
+/** @param {string} level */
+const logger = (level) => (/** @type {unknown[]} */ ...values) => {
+  if (isCalled) ask({ log: { level, text: values.map(show).join(" ").slice(0, 2000).toWellFormed() } });
+};
+const info = logger("INFO");
+Object.assign(globalThis, { console: { log: info, info, debug: info, warn: logger("WARN"), error: logger("ERROR") } });
+
+/** @type {(() => number) | undefined} */
+let generator;
+const { random } = Math;
+Math.random = () => (generator ??= seeded(ask("seed")))();
+
+/** The generator sfc32. Only a planted bug gives no seed. @param {[number, number, number, number] | null} seed */
+function seeded(seed) {
+  if (!seed) return random;
+  let [a, b, c, count] = seed;
+  const next = () => {
+    const sum = (a + b + count++) | 0;
+    [a, b, c] = [b ^ (b >>> 9), (c + (c << 3)) | 0, (((c << 21) | (c >>> 11)) + sum) | 0];
+    return sum >>> 0;
+  };
+  return () => ((next() >>> 5) * 2 ** 26 + (next() >>> 6)) / 2 ** 53;
+}
+
+// Most calls use no Date, so it is replaced on first use.
+const NativeDate = Date;
+Object.defineProperty(globalThis, "Date", {
+  configurable: true,
+  get: () => Object.defineProperty(globalThis, "Date", { value: utcDate(), writable: true }).Date,
+});
+
+/** A Date whose clock is the transaction's, and whose time zone is UTC on every machine. */
+function utcDate() {
+  /** @type {Record<string, any>} */
+  const methods = NativeDate.prototype;
+  for (const part of ["FullYear", "Month", "Date", "Day", "Hours", "Minutes", "Seconds", "Milliseconds"]) {
+    methods[`get${part}`] = methods[`getUTC${part}`];
+    if (part !== "Day") methods[`set${part}`] = methods[`setUTC${part}`];
+  }
+  delete methods.getYear;
+  delete methods.setYear;
+  methods.getTimezoneOffset = () => 0;
+  for (const [name, form] of [["", "$1 $3 $2 $4 $5+0000"], ["Date", "$1 $3 $2 $4"], ["Time", "$5+0000"]]) {
+    methods[`to${name}String`] = methods[`toLocale${name}String`] = function () {
+      return this.toUTCString().replace(/(\w+), (\d+) (\w+) (\S+) (.*)/, form);
+    };
+  }
+  const now = () => NativeDate.parse(tx.now);
+  const parseUtc = (/** @type {unknown} */ value) => {
+    const text = String(value).trim();
+    const isUtcOrZoned = /^[+-]?\d{4,6}(-\d\d){0,2}$|\dZ$|\b(GMT|UTC?|[ECMP][SD]T|Z)\b|\d:\d\d.*[+-]\d\d/i.test(text);
+    return NativeDate.parse(isUtcOrZoned ? text : text + (/\dT\d/.test(text) ? "Z" : " UTC"));
+  };
+  /** @param {[any, any]} parts @returns {unknown} */
+  function Date(...parts) {
+    if (!new.target) return String(new NativeDate(now()));
+    const [first] = parts;
+    const time = !parts.length ? now() : parts.length > 1 ? NativeDate.UTC(...parts) : typeof first === "string" ? parseUtc(first) : first;
+    return Reflect.construct(NativeDate, [time], new.target);
+  }
+  return (methods.constructor = Object.assign(Date, { prototype: methods, now, parse: parseUtc, UTC: NativeDate.UTC }));
+}
