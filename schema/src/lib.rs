@@ -35,7 +35,7 @@ pub use vivarium_catalog::counted;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
 pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, scalar, sdl, spelling};
 
-use vivarium_catalog::{enum_value, error, field_path, input_path, migrate, reinstate, suggest};
+use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, reinstate, suggest};
 
 #[doc(hidden)]
 pub use ApiError as Failure;

@@ -18,6 +18,7 @@ pub(crate) const REGISTRY: u8 = 0x0d;
 pub(crate) const EXPIRY: u8 = 0x12;
 pub(crate) const CATALOG_HISTORY: u8 = 0x18;
 pub(crate) const ADVISORY_LOCKS: u8 = 0x19;
+pub(crate) const JOBS: u8 = 0x1e;
 
 /// An empty cell under the catalog key of a reserved id. Every snapshot has the versions of these cells in memory.
 #[derive(Clone, Copy)]

@@ -33,8 +33,10 @@ impl FeatureLevel {
     pub const EXTENDED_SDL: FeatureLevel = FeatureLevel(5);
     /// Adds erasures and encrypted fields.
     pub const PRIVACY: FeatureLevel = FeatureLevel(6);
+    /// Adds functions, triggers and the queue of jobs.
+    pub const FUNCTIONS: FeatureLevel = FeatureLevel(7);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::PRIVACY;
+    pub const CURRENT: FeatureLevel = FeatureLevel::FUNCTIONS;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub(crate) fn running() -> FeatureLevel {

@@ -24,7 +24,7 @@ pub use begin::Consistency;
 pub use cluster_snapshot::ClusterSnapshot;
 pub use commit::{CommitOptions, RetryTicket};
 pub use read_budget::ReadLimit;
-pub use savepoint::Savepoint;
+pub use savepoint::{Savepoint, Subtransaction};
 pub(crate) use shard_map::update_shard_map;
 pub use tombstone::{TombstoneId, tombstone_marker, tombstones};
 

@@ -21,7 +21,36 @@ pub struct Savepoint {
     bytes: usize,
 }
 
+/// Writes that can be undone together, whatever savepoints are set.
+#[must_use = "it logs all writes until it is kept or undone"]
+pub struct Subtransaction {
+    start: Savepoint,
+    has_savepoints: bool,
+}
+
 impl Transaction {
+    /// Begins a subtransaction. No savepoint may be set or returned to until it ends.
+    pub fn begin_subtransaction(&mut self) -> Subtransaction {
+        let has_savepoints = self.undo.is_some();
+        Subtransaction {
+            start: Savepoint { writes: self.undo.get_or_insert_default().len(), bytes: 0 },
+            has_savepoints,
+        }
+    }
+
+    /// Ends a subtransaction, and keeps its writes.
+    pub fn keep(&mut self, subtransaction: Subtransaction) {
+        if !subtransaction.has_savepoints {
+            self.release_savepoints();
+        }
+    }
+
+    /// Ends a subtransaction, and undoes its writes.
+    pub fn undo(&mut self, subtransaction: Subtransaction) {
+        self.roll_back_to(subtransaction.start);
+        self.keep(subtransaction);
+    }
+
     /// Marks the writes so far. `previous` is the last savepoint that was set or returned to since
     /// [`Transaction::release_savepoints`]. Not to be mixed with [`Transaction::savepoint`].
     ///

@@ -25,6 +25,8 @@ pub enum Code {
     CheckViolation,
     PreconditionFailed,
     AffectedLimitExceeded,
+    Rejected,
+    FunctionFailed,
     TransactionConflict,
     DeadlineExceeded,
     Cancelled,

@@ -13,6 +13,7 @@ pub mod enum_value;
 pub mod error;
 pub mod field_path;
 pub mod filter;
+pub mod function;
 mod global_id;
 mod input;
 pub mod input_path;

@@ -14,6 +14,11 @@ use std::sync::Arc;
 use vivarium_consensus::Transaction;
 use vivarium_storage::{DocumentId, ValueRef};
 
+/// The caller of a sign-up.
+pub(super) fn new_user(id: DocumentId) -> Arc<Principal> {
+    Arc::new(Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() })
+}
+
 impl Database {
     /// Creates a user's record as that user, under the rules. `data_json` has its other fields.
     pub(super) async fn create_account(
@@ -23,8 +28,7 @@ impl Database {
         data_json: Option<&str>,
     ) -> Result<DocumentId, TransactionError> {
         let id = self.node().runtime().document_id();
-        let principal = Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() };
-        let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, Arc::new(principal));
+        let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, new_user(id));
         let closed =
             || ApiError::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
         let users = caller.api.catalog.users().filter(|users| users.operations.create).ok_or_else(closed)?;

@@ -13,6 +13,7 @@ use crate::query::Signature;
 use crate::view::{Policy, Record, View};
 use crate::{Catalog, GlobalId, Session, TransactionError, auth};
 use hmac::{Hmac, Mac};
+use serde_json::json;
 use sha2::Sha256;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -48,6 +49,8 @@ pub(super) struct Rights {
     pub(super) policy: Option<Fingerprint>,
     /// Matters only to an operation that names its caller.
     pub(super) user: Option<DocumentId>,
+    /// Covers `tx.user`, if the schema has a module. Matters only to an operation that calls a function.
+    pub(super) identity: Option<Fingerprint>,
 }
 
 /// The policy of a caller other than an admin, with what it was derived from.
@@ -62,6 +65,8 @@ pub(super) struct Restriction {
     /// Covers only its roles and values.
     policy_fingerprint: Fingerprint,
     roles: Roles,
+    /// `tx.user` as JSON, if the schema has a module.
+    identity: Option<String>,
 }
 
 /// Signs the versions in one caller's cursors, so that it can read only snapshots that it has read before, with the same rights.
@@ -184,6 +189,17 @@ impl Database {
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
+    /// Authorizes a principal that has no credential: a new user, or by default nobody.
+    pub(super) fn authorize_principal(
+        &self,
+        schema: Arc<CompiledSchema>,
+        principal: Arc<Principal>,
+        user: Option<&Record>,
+    ) -> Authorization {
+        let (api, restriction) = self.restrict(&schema, principal.clone(), user);
+        Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
+    }
+
     fn restrict(
         &self,
         schema: &CompiledSchema,
@@ -191,7 +207,9 @@ impl Database {
         user: Option<&Record>,
     ) -> (Arc<CompiledApi>, Restriction) {
         let (catalog, document) = (&schema.catalog, user.map(Record::document));
-        let roles = Roles::new(catalog, all_roles(catalog, &principal, document));
+        let held = all_roles(catalog, &principal, document);
+        let identity = identity(catalog, &principal, &held);
+        let roles = Roles::new(catalog, held);
         let arguments = Arguments::of(catalog, &roles.parameters(catalog), &principal, document);
         let fingerprint_with = |name: &str| {
             let rights = postcard::to_stdvec(&(name, &roles, &arguments)).expect("plain inputs can be serialized");
@@ -206,11 +224,12 @@ impl Database {
             api: Arc::downgrade(&api),
             policy: Policy::new(catalog.clone(), roles.clone(), arguments),
             roles,
+            identity,
         };
         (api, restriction)
     }
 
-    async fn user_record(
+    pub(super) async fn user_record(
         &self,
         catalog: &Catalog,
         principal: &Principal,
@@ -247,7 +266,21 @@ impl Authorization {
 
     pub(super) fn rights(&self) -> Rights {
         let policy = self.restriction.as_ref().map(|each| each.policy_fingerprint);
-        Rights { schema: self.schema.version, policy, user: self.principal.user }
+        let identity = self.identity().map(|identity| hash([identity.as_bytes()].into_iter()));
+        Rights { schema: self.schema.version, policy, user: self.principal.user, identity }
+    }
+
+    /// `tx.user` as JSON; `None` if the schema has no module.
+    pub(super) fn identity(&self) -> Option<String> {
+        match &self.restriction {
+            Some(restriction) => restriction.identity.clone(),
+            None => identity(&self.schema.catalog, &self.principal, &self.principal.roles),
+        }
+    }
+
+    /// The same caller without rules, for `tx.admin`.
+    pub(super) fn unrestricted(&self) -> Authorization {
+        Authorization { api: self.schema.admin_api.clone(), restriction: None, ..self.clone() }
     }
 
     /// The caller's record: `me`, and `"$user.id"`.
@@ -283,7 +316,9 @@ impl Authorization {
     /// Whether an operation that was prepared for `other` is valid for this authorization too.
     pub(super) fn is_equivalent(&self, other: &Authorization) -> bool {
         let rights = |each: &Authorization| each.restriction.as_ref().map(|restriction| restriction.fingerprint);
-        self.schema.version == other.schema.version && rights(self) == rights(other) && self.user() == other.user()
+        self.schema.version == other.schema.version
+            && rights(self) == rights(other)
+            && (self.user(), self.identity()) == (other.user(), other.identity())
     }
 
     /// The database as this caller sees it.
@@ -305,6 +340,16 @@ impl Authorization {
         let mac = Hmac::<Sha256>::new_from_slice(&key).expect("HMAC takes keys of any length");
         Ok(Some(CursorSigner(mac.chain_update(restriction.fingerprint))))
     }
+}
+
+fn identity(catalog: &Catalog, principal: &Principal, roles: &BTreeSet<String>) -> Option<String> {
+    catalog.logic.module.as_ref()?;
+    let id = catalog
+        .account
+        .zip(principal.user)
+        .map(|(account, document)| GlobalId { collection: account.collection, document });
+    let user = json!({ "id": id.map(|id| id.to_string()), "roles": roles, "jwt": principal.claims });
+    Some(if *principal == Principal::default() { "null".to_owned() } else { user.to_string() })
 }
 
 impl CursorSigner {

@@ -18,6 +18,18 @@ pub struct Counters {
     pub conflicts: AtomicU64,
     /// Attempts that the server began after an earlier one had failed.
     pub retries: AtomicU64,
+    /// Calls of the module's exports, in all attempts.
+    pub function_calls: AtomicU64,
+    /// Those of them that threw or reached a limit. `tx.fail` is no failure.
+    pub function_failures: AtomicU64,
+    /// Their time in the engine.
+    pub function_micros: AtomicU64,
+    /// Jobs and deliveries that are done.
+    pub jobs_done: AtomicU64,
+    /// Their attempts that failed, and will be repeated.
+    pub jobs_retried: AtomicU64,
+    /// Those that were given up.
+    pub jobs_given_up: AtomicU64,
 }
 
 impl Counters {

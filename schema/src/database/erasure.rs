@@ -83,7 +83,7 @@ impl Database {
     ) -> BoxFuture<'_, Result<BTreeSet<GlobalId>, TransactionError>> {
         Box::pin(async move {
             // Without its background work, which would delete what has expired since the backup.
-            let database = Database::new(node, id, Limits::default(), None);
+            let database = Database::new(node, (id, ""), Limits::default(), None);
             let collections = records.chunk_by(|one, next| one.collection == next.collection);
             let mut batches = Vec::from_iter(collections.flat_map(|ids| ids.chunks(BATCH)));
             let mut erased = BTreeSet::new();
@@ -117,7 +117,7 @@ impl Database {
     async fn erase(&self, records: &[GlobalId], options: TransactOptions) -> Result<Vec<GlobalId>, TransactionError> {
         let Some(first) = records.first() else { return Ok(Vec::new()) };
         let ids = &Vec::from_iter(records.iter().map(|record| record.document));
-        let erased = self.transact(options.without_quota(), |attempt| {
+        let erased = self.transact(options.without_quota().without_triggers(), |attempt| {
             Box::pin(async move {
                 let mut writer = Writer {
                     view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),

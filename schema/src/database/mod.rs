@@ -5,6 +5,7 @@ mod account_record;
 mod authenticate;
 mod authorize;
 mod begin;
+mod bound_mutation;
 pub mod bulk;
 mod cancellation;
 mod compiled_api;
@@ -14,11 +15,14 @@ mod counters;
 mod databases;
 mod encryption;
 mod erasure;
+mod execution;
 mod expiry;
 mod fingerprint;
 mod freshness;
+mod functions;
 mod index_usage;
 pub mod interactive;
+mod jobs;
 mod kv;
 mod live;
 mod mutate;
@@ -69,7 +73,9 @@ pub use databases::Databases;
 pub use encryption::EncryptionStatus;
 pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
+pub use functions::{Endpoints, HookRequest, LogLevel, LogLine, ModuleSource, Outgoing, PAYLOAD_BYTES_MAX};
 pub use index_usage::IndexUse;
+pub use jobs::{DELIVERY_TIMEOUT, Delivery, JobInfo, JobKind, JobState, JobStatus, Pause, Reply};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use operation_kind::OperationKind;
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
@@ -95,6 +101,8 @@ pub struct Database {
 struct Inner {
     node: Node,
     id: DatabaseId,
+    /// Selects its [`Endpoints`]. Empty if it was opened by id, unless it is `main`.
+    name: String,
     limits: Limits,
     sequences: Sequences,
     compiled_schema: ArcSwap<CompiledSchema>,
@@ -107,6 +115,11 @@ struct Inner {
     subscriptions: Arc<live::SubscriptionRegistry>,
     /// Also shared.
     memory: MemoryBudget,
+    /// Also shared.
+    engines: Arc<functions::Engines>,
+    /// Also shared.
+    outbox: Arc<jobs::Outbox>,
+    functions: functions::Functions,
     expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
@@ -164,7 +177,7 @@ impl Database {
     /// Node errors.
     pub fn open(node: Node, database: DatabaseId, limits: Limits) -> BoxFuture<'static, Result<Database, Error>> {
         Box::pin(async move {
-            let opened = Database::new(node, database, limits, None);
+            let opened = Database::new(node, (database, if database == MAIN { MAIN_NAME } else { "" }), limits, None);
             opened.load().await?;
             opened.spawn_tasks();
             Ok(opened)
@@ -220,7 +233,7 @@ impl Database {
     }
 
     /// A handle that has read nothing yet. The first request loads the catalog. `sibling` is another of the same node.
-    fn new(node: Node, id: DatabaseId, limits: Limits, sibling: Option<&Inner>) -> Database {
+    fn new(node: Node, (id, name): (DatabaseId, &str), limits: Limits, sibling: Option<&Inner>) -> Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -233,8 +246,12 @@ impl Database {
             measured_bytes: AtomicU64::new(0),
             subscriptions: sibling.map_or_else(Arc::default, |it| it.subscriptions.clone()),
             memory: sibling.map_or_else(|| MemoryBudget::new(limits.node_memory_bytes_max), |it| it.memory.clone()),
+            engines: sibling.map_or_else(|| Arc::new(functions::Engines::new(&limits)), |it| it.engines.clone()),
+            outbox: sibling.map_or_else(Arc::default, |it| it.outbox.clone()),
+            functions: functions::Functions::default(),
             node,
             id,
+            name: name.to_owned(),
             limits,
         };
         Database { inner: Arc::new(inner) }
@@ -251,6 +268,7 @@ impl Database {
     fn spawn_tasks(&self) {
         runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&self.inner))).detach();
         runtime::spawn("expiry", expiry::run(Arc::downgrade(&self.inner))).detach();
+        runtime::spawn("jobs", jobs::run(Arc::downgrade(&self.inner))).detach();
         runtime::spawn("sweep", sweep::run(Arc::downgrade(&self.inner))).detach();
     }
 

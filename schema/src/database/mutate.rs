@@ -2,24 +2,20 @@
 
 use super::Database;
 use super::authorize::Authorization;
+use super::bound_mutation::BoundMutation;
+use super::execution::Execution;
 use super::fingerprint::{self, Fingerprint, hash};
-use super::operation::{new_json_writer, too_large};
-use super::past::name_collection;
-use super::prepared_operation::{PreparedOperation, binder};
+use super::functions::Meter;
+use super::prepared_operation::PreparedOperation;
 use super::request::{Request, Response};
 use super::response::{self, Extensions};
 use super::transact::{Attempt, Committed, OpenTransaction, RetryCause, TransactOptions};
 use crate::error::bad_input;
-use crate::execute::{Placeholder, ResponseData, mutation};
-use crate::plan::bind_write::BoundWrite;
-use crate::plan::tree::Root;
-use crate::plan::{bind_write, index_usage};
-use crate::view::Statistics;
-use crate::write::Deferred;
+use crate::execute::{Placeholder, ResponseData};
 use crate::{ApiError, Code, Input, Session, TransactionError};
 use serde::{Deserialize, Serialize};
+use std::sync::{Arc, Mutex, PoisonError};
 use vivarium_consensus::{CommitOutcome, IdempotencyKey, ReadLimit, Transaction};
-use vivarium_storage::IndexId;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
@@ -87,7 +83,8 @@ pub(super) async fn run(
         Ok(Some(response)) => response,
         Ok(None) => return MutationResult::Replan,
         Err(abort) => {
-            let failure = response::write_failure(abort);
+            let (mut failure, logs) = (response::write_failure(abort), mutation.console());
+            failure.extra.extend((!logs.is_empty()).then(|| ("logs", logs.into())));
             match failure.code {
                 // These map to HTTP statuses.
                 Code::DeadlineExceeded
@@ -107,7 +104,9 @@ struct Mutation<'a> {
     request: &'a Request,
     session: &'a Session,
     ready: &'a PreparedOperation,
-    writes: Vec<Option<BoundWrite<'a>>>,
+    bound: BoundMutation<'a>,
+    /// Of the last attempt, if it could call a function. Its triggers run after its response is written.
+    meter: Mutex<Option<Arc<Meter>>>,
     key: Option<IdempotencyKey>,
     deadline: Instant,
 }
@@ -120,28 +119,9 @@ impl<'a> Mutation<'a> {
         ready: &'a PreparedOperation,
         deadline: Instant,
     ) -> Result<Mutation<'a>, Vec<ApiError>> {
-        let mut writes = Vec::with_capacity(ready.plan.roots.len());
-        let mut failures = Vec::new();
-        let statistics = Statistics::of(database.node());
-        let binder = binder(database, &ready.caller, &ready.variables, &statistics);
-        for root in &ready.plan.roots {
-            let Root::Write(plan) = &root.kind else {
-                writes.push(None);
-                continue;
-            };
-            match bind_write::bind(&binder, plan, &ready.variables) {
-                Ok(bound) => writes.push(Some(bound)),
-                Err(mut failure) => {
-                    failure.locations = vec![root.location];
-                    failures.push(failure);
-                }
-            }
-        }
-        if !failures.is_empty() {
-            return Err(failures);
-        }
+        let bound = BoundMutation::new(database, ready)?;
         let key = key(database, request, ready).map_err(|failure| vec![failure])?;
-        Ok(Mutation { database, request, session, ready, writes, key, deadline })
+        Ok(Mutation { database, request, session, ready, bound, meter: Mutex::default(), key, deadline })
     }
 
     /// The response; `None` if the operation must be planned again.
@@ -154,16 +134,17 @@ impl<'a> Mutation<'a> {
             Committed::Now(None, _) => return Ok(None),
             Committed::Now(Some((answer, extensions)), outcome) => (answer, extensions, outcome),
         };
-        self.database.note_use(&self.indexes());
+        self.database.note_use(&self.bound.indexes());
         if self.key.is_some() {
             // An earlier commit with the same key may have won: return its response.
             return self.replayed(&outcome).map(Some);
         }
+        let answer = ResponseData { logs: self.console(), ..answer };
         Ok(Some(response::executed(self.request, answer, &extensions, outcome.version, true)))
     }
 
     /// Runs the operation once; `None` if the catalog or the rights that it was planned with no longer hold.
-    async fn attempt(&self, attempt: &mut Attempt<'_>) -> Result<Option<(ResponseData, Extensions)>, TransactionError> {
+    async fn attempt(&self, attempt: &mut Attempt<'a>) -> Result<Option<(ResponseData, Extensions)>, TransactionError> {
         self.request.cancellation.begin_attempt()?;
         if let Some(cause) = attempt.retry_cause {
             match cause {
@@ -182,7 +163,9 @@ impl<'a> Mutation<'a> {
             attempt.use_key(key.clone())?;
         }
         attempt.has_diagnostics = self.ready.caller.has_diagnostics();
-        let (answer, quoted) = self.execute(&mut attempt.transaction).await?;
+        let mut execution = self.execution();
+        let (answer, quoted) = self.execute(&mut execution, &mut attempt.transaction).await?;
+        attempt.execution = (!attempt.catalog.logic.triggers.is_empty()).then(|| Box::new(execution));
         let extensions = self.ready.extensions(self.request);
         if self.key.is_some() {
             attempt.store_answer(self.remembered(&answer, &extensions)?);
@@ -192,48 +175,42 @@ impl<'a> Mutation<'a> {
         Ok(Some((answer, extensions)))
     }
 
-    async fn execute(&self, transaction: &mut Transaction) -> Result<(ResponseData, Quoted), TransactionError> {
-        let (database, ready) = (self.database, self.ready);
-        if let Some(analysis) = &ready.bound.analysis {
-            analysis.clear();
-        }
-        let introspection = Vec::new();
-        let limits = &database.inner.limits;
-        transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline: self.deadline });
-        let mut out = new_json_writer(&ready.bound, transaction.version(), &introspection, limits);
-        out.shown = Transaction::OWN;
-        if self.key.is_some() {
-            out.quoted = Quoted::NOTHING;
-        }
-        let (runtime, sequences) = (database.node().runtime(), &database.inner.sequences);
+    fn execution(&self) -> Execution<'a> {
+        let mut execution =
+            Execution::new(self.database, self.ready.caller.clone(), self.deadline).of_request(self.request);
         #[cfg(madsim)]
-        let witnessed = self.request.witness.as_ref().map(|witness| witness.begin(database, self.key.as_ref()));
-        #[cfg(madsim)]
-        let (runtime, sequences) = witnessed.as_ref().map_or((runtime, sequences), |drawn| (&drawn.0, &drawn.1));
-        let mut attempt = mutation::MutationAttempt {
-            view: ready.caller.view(database, transaction),
-            runtime,
-            sequences,
-            now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
-            bound: &ready.bound,
-            deadline: self.deadline,
-            memory_bytes_max: limits.memory_bytes_max,
-            deferred: Deferred::default(),
-            actor: &ready.caller.principal.name,
-        };
-        let ran = attempt.run(&ready.plan.roots, &self.writes, &mut out).await;
-        if out.too_large {
-            return Err(too_large(limits).into());
+        if let Some(witness) = &self.request.witness {
+            (execution.runtime, execution.sequences) = witness.begin(self.database, self.key.as_ref());
+            execution.now_micros = i64::try_from(execution.runtime.now_micros()).unwrap_or(i64::MAX);
         }
-        ran.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
-        Ok((out.answer, out.quoted))
+        if self.ready.caller.schema.catalog.logic.module.is_some() {
+            *self.meter.lock().unwrap_or_else(PoisonError::into_inner) = Some(execution.meter());
+        }
+        execution
     }
 
-    /// The indexes that it used to find records.
-    fn indexes(&self) -> Vec<IndexId> {
-        let mut found = index_usage::indexes(&self.ready.plan, &self.ready.bound);
-        found.extend(self.writes.iter().flatten().filter_map(|write| write.by.as_ref()?.index()));
-        found
+    async fn execute(
+        &self,
+        execution: &mut Execution<'_>,
+        transaction: &mut Transaction,
+    ) -> Result<(ResponseData, Quoted), TransactionError> {
+        if let Some(analysis) = &self.ready.bound.analysis {
+            analysis.clear();
+        }
+        transaction
+            .limit_reads(ReadLimit { rows_max: self.database.inner.limits.rows_read_max, deadline: self.deadline });
+        let quoted = if self.key.is_some() { Quoted::NOTHING } else { Quoted::Any };
+        self.bound.run(execution, transaction, quoted).await
+    }
+
+    /// What the functions of the last attempt have logged, if the caller may see it.
+    fn console(&self) -> Vec<String> {
+        self.meter
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take()
+            .map(|meter| meter.console())
+            .unwrap_or_default()
     }
 
     fn remembered(&self, answer: &ResponseData, extensions: &Extensions) -> Result<Vec<u8>, TransactionError> {
@@ -280,7 +257,7 @@ pub(super) fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Res
         remembered.versions.into_iter().map(place(Placeholder::Version)).collect();
     patches.extend(remembered.times.into_iter().map(place(Placeholder::Time)));
     patches.sort_unstable_by_key(|(at, _)| *at);
-    let answer = ResponseData { data: remembered.data, patches, failures: Vec::new() };
+    let answer = ResponseData { data: remembered.data, patches, ..ResponseData::default() };
     let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, ..Extensions::default() };
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }

@@ -3,12 +3,13 @@
 use super::Database;
 use super::authorize::CHANGES_MAX;
 use super::begin::begin;
+use super::execution::Execution;
 use super::mutate::{self, MutationResult};
 use super::past::name_collection;
 use super::prepared_operation::PreparedOperation;
 use super::request::{Explain, Request, Response, Timing};
 use super::response::{self, DATA};
-use crate::execute::{JsonWriter, Resolver, ResponseData, read_roots};
+use crate::execute::{JsonWriter, Resolver, ResponseData, Returned, read_roots};
 use crate::plan::bound::Bound;
 use crate::plan::{Limits, index_usage};
 use crate::query::Reader;
@@ -94,7 +95,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
         if !ready.plan.mutation {
             transaction.read_only();
             let version = ready.caller.as_of.unwrap_or(transaction.version());
-            match read(database, &ready, &mut transaction, deadline).await {
+            match query(database, (request, &ready), &mut transaction, deadline).await {
                 Ok(data) => {
                     return timed(response::executed(request, data, &ready.extensions(request), version, false));
                 }
@@ -119,14 +120,30 @@ pub(super) fn deadline(limits: &Limits, request: &Request) -> Instant {
 }
 
 /// Reads the data of a query, or one result of a live query.
+pub(super) async fn query(
+    database: &Database,
+    (request, ready): (&Request, &PreparedOperation),
+    transaction: &mut Transaction,
+    deadline: Instant,
+) -> Result<ResponseData, TransactionError> {
+    transaction.limit_reads(ReadLimit { rows_max: database.inner.limits.rows_read_max, deadline });
+    let (mut returned, mut logs) = (Vec::new(), Vec::new());
+    if ready.plan.calls_function() {
+        let mut execution = Execution::new(database, ready.caller.clone(), deadline).of_request(request);
+        returned = execution.call_query_roots(transaction, ready).await?;
+        logs = execution.console();
+    }
+    Ok(ResponseData { logs, ..read(database, (ready, returned), transaction, deadline).await? })
+}
+
+/// Reads the root fields of a query whose functions have returned.
 pub(super) async fn read(
     database: &Database,
-    ready: &PreparedOperation,
+    (ready, returned): (&PreparedOperation, Vec<Returned>),
     transaction: &mut Transaction,
     deadline: Instant,
 ) -> Result<ResponseData, TransactionError> {
     let limits = &database.inner.limits;
-    transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
     let introspection = ready.introspection()?;
     let PreparedOperation { plan, bound, caller, .. } = ready;
     let mut newest = caller.view(database, transaction);
@@ -138,8 +155,9 @@ pub(super) async fn read(
     };
     let mut out = new_json_writer(bound, view.version(), &introspection, limits);
     let mut resolver = Resolver::new(Reader::new(view, deadline, limits.memory_bytes_max), bound);
-    let levels =
-        read_roots(&mut resolver, &plan.roots).await.map_err(|abort| name_collection(&caller.api.catalog, abort))?;
+    let levels = read_roots(&mut resolver, &plan.roots, returned)
+        .await
+        .map_err(|abort| name_collection(&caller.api.catalog, abort))?;
     let is_live = ready.prepared.operation.is_subscription();
     if is_live {
         out.bytes_max = limits.live_answer_bytes_max;

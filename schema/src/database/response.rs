@@ -58,7 +58,7 @@ pub(super) fn executed(
     version: Version,
     mutation: bool,
 ) -> Response {
-    let ResponseData { data, patches, failures } = answer;
+    let ResponseData { data, patches, failures, logs } = answer;
     let mut body = if patches.is_empty() { data } else { patched(&data, &patches, version) };
     if !failures.is_empty() {
         let mut errors = b"{\"errors\":".to_vec();
@@ -67,7 +67,7 @@ pub(super) fn executed(
         errors.extend_from_slice(&body[1..]);
         body = errors;
     }
-    write_extensions(extensions, request.want_version.then_some(version), &mut body);
+    write_extensions(extensions, &logs, request.want_version.then_some(version), &mut body);
     body.push(b'}');
     Response {
         body,
@@ -107,8 +107,8 @@ fn patched(data: &[u8], patches: &[(usize, Placeholder)], version: Version) -> V
     out
 }
 
-fn write_extensions(extensions: &Extensions, version: Option<Version>, out: &mut Vec<u8>) {
-    let plain = extensions.warnings.is_empty() && extensions.plan.is_none();
+fn write_extensions(extensions: &Extensions, logs: &[String], version: Option<Version>, out: &mut Vec<u8>) {
+    let plain = extensions.warnings.is_empty() && extensions.plan.is_none() && logs.is_empty();
     if extensions.cost.is_none() && plain && version.is_none() {
         return;
     }
@@ -129,11 +129,13 @@ fn write_extensions(extensions: &Extensions, version: Option<Version>, out: &mut
         }
         comma = b",";
     }
-    if !extensions.warnings.is_empty() {
-        out.extend_from_slice(comma);
-        out.extend_from_slice(b"\"warnings\":");
-        out.extend_from_slice(json!(extensions.warnings).to_string().as_bytes());
-        comma = b",";
+    for (name, lines) in [(&b"\"warnings\":"[..], &extensions.warnings[..]), (b"\"logs\":", logs)] {
+        if !lines.is_empty() {
+            out.extend_from_slice(comma);
+            out.extend_from_slice(name);
+            out.extend_from_slice(json!(lines).to_string().as_bytes());
+            comma = b",";
+        }
     }
     if let Some(plan) = &extensions.plan {
         out.extend_from_slice(comma);

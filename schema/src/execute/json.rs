@@ -30,6 +30,8 @@ pub(crate) struct ResponseData {
     /// Placeholders by ascending byte offset.
     pub(crate) patches: Vec<(usize, Placeholder)>,
     pub(crate) failures: Vec<ApiError>,
+    /// What functions have written to the console, for a caller that gets diagnostics.
+    pub(crate) logs: Vec<String>,
 }
 
 /// Output bytes after which the writer yields: less than a millisecond of work.
@@ -107,7 +109,7 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
-    fn root(&mut self, root: &Selected<Root>, level: &RootLevel) -> Written {
+    pub(super) fn root(&mut self, root: &Selected<Root>, level: &RootLevel) -> Written {
         match (&root.kind, level) {
             (Root::Typename(name), _) => self.raw(name),
             (kind, RootLevel::Unanswered) => {
@@ -136,6 +138,12 @@ impl JsonWriter<'_> {
             }
             (Root::History(plan), RootLevel::History(level)) => self.history(plan, level),
             (Root::Kv(plan), RootLevel::Kv(outcome)) => self.kv(plan, outcome),
+            (Root::Function(plan), RootLevel::Function(Ok(level))) => self.call(plan, level),
+            (Root::Function(plan), RootLevel::Function(Err(failure))) => {
+                let located = |failure| ApiError { locations: vec![root.location], ..failure };
+                self.answer.failures.extend(failure.clone().all().into_iter().map(located));
+                if plan.required { Err(Null) } else { self.null() }
+            }
             _ => unreachable!("each root has its own level"),
         }
     }
@@ -162,6 +170,15 @@ impl JsonWriter<'_> {
         let source = Source::Record { record, at, collection: plan.collection };
         let scope = Scope { source, fields: record.document().table(), plans: &plan.children, children };
         self.object(&plan.fields, |out, _, field| out.field(field, &scope))
+    }
+
+    /// Writes the only field of a record that is not stored.
+    pub(super) fn only_field(&mut self, plan: &RecordPlan, level: &Level) -> Written {
+        let fields = level.records[0].document().table();
+        self.field(
+            &plan.fields[0],
+            &Scope { source: Source::Embedded, fields, plans: &plan.children, children: &level.children },
+        )
     }
 
     /// Most fields are leaves, so these are written within the loop over a record's fields.

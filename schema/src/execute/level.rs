@@ -162,7 +162,7 @@ fn selects_only_id(plan: &RecordPlan) -> bool {
 }
 
 /// The ids at the end of a path, through embedded values and lists of them.
-fn references(value: ValueRef<'_>, path: &[FieldId], ids: &mut Vec<DocumentId>) {
+pub(super) fn references(value: ValueRef<'_>, path: &[FieldId], ids: &mut Vec<DocumentId>) {
     match (value, path.split_first()) {
         (ValueRef::Uuid(id), None) => ids.push(id),
         (ValueRef::Record(record), Some((field, rest))) => references(record.field(*field), rest, ids),

@@ -5,6 +5,7 @@
 
 mod abstract_type;
 mod aggregate;
+mod call;
 mod change;
 mod json;
 mod json_aggregate;
@@ -15,6 +16,7 @@ pub(crate) mod mutation;
 mod roots;
 mod unchanged_since;
 
+pub(crate) use call::Returned;
 pub(crate) use change::write_changes;
 pub(crate) use json::{JsonWriter, Placeholder, ResponseData};
 pub(crate) use level::Resolver;

@@ -1,5 +1,6 @@
 //! Root fields of a mutation: one after the other in one transaction, each payload read right after its write.
 
+use super::call::Returned;
 use super::json::{JsonWriter, Null};
 use super::level::{Child, Level, Resolver};
 use super::roots::{RootLevel, read_roots};
@@ -28,9 +29,17 @@ pub(crate) struct MutationAttempt<'a> {
     pub(crate) bound: &'a Bound,
     pub(crate) deadline: Instant,
     pub(crate) memory_bytes_max: usize,
-    pub(crate) deferred: Deferred,
+    pub(crate) deferred: &'a mut Deferred,
     /// The caller's name in the audit log.
     pub(crate) actor: &'a str,
+}
+
+/// What a root field needs beside its plan.
+pub(crate) enum RootWork<'a> {
+    Write(&'a BoundWrite<'a>),
+    /// The outcome of its function, which has run.
+    Returned(Returned),
+    None,
 }
 
 impl MutationAttempt<'_> {
@@ -44,62 +53,71 @@ impl MutationAttempt<'_> {
             runtime: self.runtime,
             sequences: self.sequences,
             now_micros: self.now_micros,
-            deferred: &mut self.deferred,
+            deferred: self.deferred,
             origin: Origin::Application,
         }
     }
 
-    /// Runs every root field in order and writes their payloads.
+    /// Runs one root field, and writes its payload.
     ///
     /// # Errors
-    /// The first error, with the path of its root field. Nothing is committed.
-    pub(crate) async fn run(
+    /// The first error, with the path of its root field. Nothing may be committed.
+    pub(crate) async fn root(
         &mut self,
-        roots: &[Selected<Root>],
-        writes: &[Option<BoundWrite<'_>>],
+        root: &Selected<Root>,
+        work: RootWork<'_>,
         out: &mut JsonWriter<'_>,
     ) -> Result<(), TransactionError> {
-        out.answer.data.push(b'{');
-        for (root, bound) in roots.iter().zip(writes) {
-            out.answer.data.extend_from_slice(&root.prefix);
-            let mark = self.deferred.mark();
-            let written = match (&root.kind, bound) {
-                (Root::Write(plan), Some(bound)) => {
-                    let open = self.deferred.check().err();
-                    let written = self.field(plan, bound, out).await;
-                    self.deferred.since(mark, |failure| locate_at_root(failure, root));
-                    if self.deferred.is_broken() {
-                        let (broken, last) =
-                            (self.deferred.check(), written.err().map(|abort| abort_at_root(abort, root)));
-                        return Err(match (broken, last) {
-                            (Err(broken), Some(TransactionError::Failed(last))) => broken.and(*last).into(),
-                            (_, Some(abort @ TransactionError::Consensus(_))) => abort,
-                            (broken, _) => broken.expect_err("it is broken").into(),
-                        });
-                    }
-                    written.map_err(|abort| match (open, abort_at_root(abort, root)) {
-                        // Deferred violations of earlier fields can no longer be resolved, so report them too.
-                        (Some(open), TransactionError::Failed(failure)) => open.and(*failure).into(),
-                        (_, abort) => abort,
-                    })?
+        out.answer.data.extend_from_slice(&root.prefix);
+        let written = match (&root.kind, work) {
+            (Root::Write(plan), RootWork::Write(bound)) => self.write(root, (plan, bound), out).await?,
+            (Root::Function(plan), RootWork::Returned(returned)) => {
+                let level = self.resolver().call(plan, returned).await.map_err(|abort| abort_at_root(abort, root))?;
+                if let RootLevel::Function(Err(failure)) = level {
+                    return Err(abort_at_root(TransactionError::Failed(failure), root));
                 }
-                (Root::Kv(plan), _) => {
-                    Box::pin(self.kv(plan, out)).await.map_err(|abort| abort_at_root(abort, root))?
-                }
-                (Root::Typename(name), _) => out.raw(name),
-                _ => out.null(),
-            };
-            // Any error rolls the mutation back, even one in reading the payload.
-            if written.is_err() || !out.answer.failures.is_empty() {
-                let failures = std::mem::take(&mut out.answer.failures);
-                let failure = failures.into_iter().next();
-                let failure = failure.unwrap_or_else(|| ApiError::new(Code::InternalServerError, "a payload is null"));
-                return Err(abort_at_root(failure.into(), root));
+                out.root(root, &level)
             }
+            (Root::Kv(plan), _) => Box::pin(self.kv(plan, out)).await.map_err(|abort| abort_at_root(abort, root))?,
+            (Root::Typename(name), _) => out.raw(name),
+            _ => out.null(),
+        };
+        // Any error rolls the mutation back, even one in reading the payload.
+        if written.is_err() || !out.answer.failures.is_empty() {
+            let failure = std::mem::take(&mut out.answer.failures).into_iter().next();
+            let failure = failure.unwrap_or_else(|| ApiError::new(Code::InternalServerError, "a payload is null"));
+            return Err(abort_at_root(failure.into(), root));
         }
-        self.writer().check_deferred().await?;
-        out.answer.data.push(b'}');
         Ok(())
+    }
+
+    /// Checks the constraints that earlier root fields have left open.
+    pub(crate) async fn check_deferred(&mut self) -> Result<(), TransactionError> {
+        self.writer().check_deferred().await
+    }
+
+    async fn write(
+        &mut self,
+        root: &Selected<Root>,
+        (plan, bound): (&WritePlan, &BoundWrite<'_>),
+        out: &mut JsonWriter<'_>,
+    ) -> Result<Result<(), Null>, TransactionError> {
+        let (mark, open) = (self.deferred.mark(), self.deferred.check().err());
+        let written = self.field(plan, bound, out).await;
+        self.deferred.since(mark, |failure| locate_at_root(failure, root));
+        if self.deferred.is_broken() {
+            let (broken, last) = (self.deferred.check(), written.err().map(|abort| abort_at_root(abort, root)));
+            return Err(match (broken, last) {
+                (Err(broken), Some(TransactionError::Failed(last))) => broken.and(*last).into(),
+                (_, Some(abort @ TransactionError::Consensus(_))) => abort,
+                (broken, _) => broken.expect_err("it is broken").into(),
+            });
+        }
+        written.map_err(|abort| match (open, abort_at_root(abort, root)) {
+            // Deferred violations of earlier fields can no longer be resolved, so report them too.
+            (Some(open), TransactionError::Failed(failure)) => open.and(*failure).into(),
+            (_, abort) => abort,
+        })
     }
 
     async fn field(
@@ -307,7 +325,7 @@ impl MutationAttempt<'_> {
     ) -> Result<Result<(), Null>, TransactionError> {
         for (field, level) in plan.payload.iter().zip(&mut levels) {
             if let PayloadField::Query(roots) = &field.kind {
-                *level = PayloadLevel::Query(read_roots(&mut self.resolver(), roots).await?);
+                *level = PayloadLevel::Query(read_roots(&mut self.resolver(), roots, Vec::new()).await?);
             }
         }
         Ok(out.object(&plan.payload, |out, at, field| match (&field.kind, &levels[at]) {
@@ -392,7 +410,7 @@ enum PayloadLevel {
 }
 
 /// Attributes an abort to a root field.
-fn abort_at_root(abort: TransactionError, root: &Selected<Root>) -> TransactionError {
+pub(crate) fn abort_at_root(abort: TransactionError, root: &Selected<Root>) -> TransactionError {
     match abort {
         TransactionError::Failed(mut failure) => {
             locate_at_root(&mut failure, root);

@@ -1,12 +1,13 @@
 //! The roots of an operation: each is read with everything below it.
 
 use super::abstract_type::AbstractTypeLevel;
+use super::call::Returned;
 use super::change::HistoryLevel;
 use super::level::{ConnectionLevel, Level, Resolver};
 use crate::plan::tree::{Root, Selected};
 use crate::record_key::RecordKey;
 use crate::view::IndexRef;
-use crate::{GlobalId, TransactionError, kv};
+use crate::{ApiError, GlobalId, TransactionError, kv};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, KeyRange, key};
 
@@ -22,6 +23,8 @@ pub(crate) enum RootLevel {
     AbstractType(AbstractTypeLevel),
     History(HistoryLevel),
     Kv(kv::Outcome),
+    /// Its one record holds the result.
+    Function(Result<Level, Box<ApiError>>),
     /// For each id: its variant, and its index among that variant's records.
     Nodes {
         places: Vec<Option<(usize, usize)>>,
@@ -29,14 +32,18 @@ pub(crate) enum RootLevel {
     },
 }
 
-/// Reads the root fields of a query, one after the other.
+/// Reads the root fields of a query, one after the other. `returned` has the outcome of each function among them.
 pub(crate) async fn read_roots(
     resolver: &mut Resolver<'_>,
     roots: &[Selected<Root>],
+    returned: Vec<Returned>,
 ) -> Result<Vec<RootLevel>, TransactionError> {
-    let mut levels = Vec::with_capacity(roots.len());
+    let (mut levels, mut returned) = (Vec::with_capacity(roots.len()), returned.into_iter());
     for root in roots {
-        levels.push(resolver.root(&root.kind).await?);
+        levels.push(match &root.kind {
+            Root::Function(plan) => resolver.call(plan, returned.next().expect("each function has run")).await?,
+            other => resolver.root(other).await?,
+        });
     }
     Ok(levels)
 }
@@ -47,6 +54,7 @@ impl Resolver<'_> {
         Ok(match root {
             Root::Typename(_) | Root::Introspection | Root::Write(_) => RootLevel::Plain,
             Root::Changes(_) => unreachable!("a change stream is read commit by commit"),
+            Root::Function(_) => unreachable!("a function is read with its result"),
             Root::History(plan) => RootLevel::History(Box::pin(self.history(plan)).await?),
             Root::Kv(plan) => RootLevel::Kv(Box::pin(self.kv(plan)).await?),
             Root::Get { slot, .. } | Root::Node { slot, .. } | Root::Nodes { slot, .. } if bound.is_null(*slot) => {

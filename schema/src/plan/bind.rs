@@ -115,6 +115,7 @@ impl Binder<'_> {
             Slot::Changes(slot) => BoundSlot::Changes(Box::new(self.changes(slot).map_err(at(slot.location))?)),
             Slot::History(slot) => BoundSlot::History(Box::new(self.history(slot).map_err(at(slot.location))?)),
             Slot::Kv(slot) => BoundSlot::Kv(Box::new(self.kv(slot).map_err(at(slot.location))?)),
+            Slot::Call(slot) => BoundSlot::Call(self.call(slot).map_err(at(slot.location))?),
             Slot::Key { by: given, .. } | Slot::Ids(given) if self.is_null(given) => BoundSlot::Null,
             Slot::Key { collection, by, index } => {
                 self.warn_of_hidden(*collection, warnings);

@@ -1,5 +1,6 @@
 //! A plan's slots with the variables filled in: the selects and keys that one execution reads.
 
+use super::call::BoundCall;
 use super::cardinality;
 use super::cardinality::Sizes;
 use super::change::{BoundChanges, BoundHistory};
@@ -48,6 +49,7 @@ pub(crate) enum BoundSlot {
     Changes(Box<BoundChanges>),
     History(Box<BoundHistory>),
     Kv(Box<BoundKv>),
+    Call(BoundCall),
     /// A non-null argument is null. This field fails, and the others are executed.
     Null,
 }
@@ -133,6 +135,12 @@ impl Bound {
     pub(crate) fn kv(&self, slot: usize) -> &BoundKv {
         match &self.slots[slot] {
             BoundSlot::Kv(kv) => kv,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn call(&self, slot: usize) -> &BoundCall {
+        match &self.slots[slot] {
+            BoundSlot::Call(call) => call,
             _ => unreachable!("the plan numbers its slots"),
         }
     }

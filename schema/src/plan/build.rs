@@ -170,6 +170,9 @@ impl<'d> Builder<'d> {
             }
             name => {
                 let catalog = self.catalog;
+                if let Some(function) = catalog.logic.function(name) {
+                    return self.call(field, function);
+                }
                 if let Some(users) = catalog.me().filter(|_| name == ME) {
                     let by = self.noted(Template::Object(vec![("id".to_owned(), Template::Variable(USER))]));
                     let slot = self.slot(Slot::Key { collection: users.id, by, index: None });
@@ -204,6 +207,9 @@ impl<'d> Builder<'d> {
     }
 
     fn mutation_root(&mut self, field: &CollectedField<'d>) -> Result<Root, ApiError> {
+        if let Some(function) = self.catalog.logic.function(field.name()) {
+            return self.call(field, function);
+        }
         Ok(match mutation::action_named(self.catalog, field.name()) {
             Some((collection, action)) => Root::Write(Box::new(self.write(field, collection, action)?)),
             None if field.name() == "__typename" => Root::Typename(json_string("Mutation")),

@@ -70,6 +70,7 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
             (_, BoundSlot::Ids(ids)) => Cardinality { all: ids.len() as u64, times: ids.len() as u64 },
             (_, BoundSlot::History(history)) => Cardinality { all: history.first as u64, times: history.first as u64 },
             (_, BoundSlot::Kv(kv)) => one_by_one(kv.entries_max()),
+            (_, BoundSlot::Call(call)) => Cardinality { all: call.records, times: call.records },
             _ => ONE,
         };
         if !matches!(slot, Slot::Path(_) | Slot::Order { .. }) {

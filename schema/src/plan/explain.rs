@@ -87,6 +87,10 @@ impl Explainer<'_> {
                 self.changes("History", format!("{key}: versions of one {name} first {first}"), plan)
             }
             Root::Kv(plan) => key_value(key, self.bound.kv(plan.slot)),
+            Root::Function(plan) => {
+                let detail = format!("{key}: function {}, whose operations are planned as it runs", plan.name);
+                PlanNode { children: self.below(&plan.result), ..PlanNode::new("Function", detail) }
+            }
         })
     }
 

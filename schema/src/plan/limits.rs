@@ -50,6 +50,16 @@ pub struct Limits {
     pub live_answer_bytes_max: usize,
     /// Bytes that all subscriptions on one node hold.
     pub subscription_memory_bytes_max: usize,
+    /// Interrupts of the functions of one attempt. One comes after 10,000 calls or loop turns.
+    pub function_interrupts_max: u32,
+    /// Their time in the engine, in milliseconds.
+    pub function_time_ms: u64,
+    /// The operations that they run.
+    pub function_operations_max: usize,
+    /// The heap of one engine.
+    pub function_heap_bytes_max: usize,
+    /// Engines at once on one node; further calls wait.
+    pub engines_max: usize,
     /// The size of the node's [memory budget](crate::memory).
     pub node_memory_bytes_max: usize,
 }
@@ -111,6 +121,11 @@ impl Default for Limits {
             subscription_cost_max: 10_000,
             live_answer_bytes_max: 1 << 20,
             subscription_memory_bytes_max: 512 << 20,
+            function_interrupts_max: 1_000,
+            function_time_ms: 1_000,
+            function_operations_max: 1_000,
+            function_heap_bytes_max: 32 << 20,
+            engines_max: 64,
             node_memory_bytes_max: usize::MAX,
         }
     }

@@ -10,6 +10,7 @@ pub(crate) mod bind_write;
 pub(crate) mod bound;
 mod build;
 mod cached_select;
+pub(crate) mod call;
 mod cardinality;
 pub(crate) mod change;
 mod collect;

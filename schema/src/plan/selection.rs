@@ -50,7 +50,7 @@ impl<'d> Builder<'d> {
         Ok(fields)
     }
 
-    fn record_field(
+    pub(super) fn record_field(
         &mut self,
         place: &SelectionScope<'_, 'd>,
         known: &'d Field,
@@ -355,10 +355,10 @@ impl<'d> Builder<'d> {
 }
 
 /// The type whose fields are selected, and where its values are in the document.
-struct SelectionScope<'p, 'd> {
-    type_name: &'p str,
-    path: &'p [FieldId],
-    collection: Option<&'d Collection>,
+pub(super) struct SelectionScope<'p, 'd> {
+    pub(super) type_name: &'p str,
+    pub(super) path: &'p [FieldId],
+    pub(super) collection: Option<&'d Collection>,
 }
 
 /// A response field; `at` is its index among its siblings.

@@ -2,6 +2,7 @@
 
 use super::aggregate::{AggregateField, AggregateNode, AggregateSlot, GroupField};
 use super::cached_select::CachedSelect;
+use super::call::{CallPlan, CallSlot};
 use super::change::{ChangePlan, ChangesSlot, HistorySlot};
 use super::kv::{KvPlan, KvSlot};
 use super::template::Template;
@@ -34,6 +35,13 @@ pub(crate) struct Plan {
     pub(crate) reads_past: bool,
     /// The slots within `xHistory` fields, to which the rules for historical reads apply.
     pub(crate) past_slots: Vec<Range<usize>>,
+}
+
+impl Plan {
+    /// Whether a root field is a function.
+    pub(crate) fn calls_function(&self) -> bool {
+        self.roots.iter().any(|root| matches!(root.kind, Root::Function(_)))
+    }
 }
 
 /// A field of federation's `_Service`.
@@ -76,6 +84,7 @@ pub(crate) enum Slot {
     Changes(Box<ChangesSlot>),
     History(Box<HistorySlot>),
     Kv(Box<KvSlot>),
+    Call(Box<CallSlot>),
     /// `by:` of one record, and the unique index that it selects, if the document determines it.
     Key {
         collection: CollectionId,
@@ -157,6 +166,7 @@ pub(crate) enum Root {
     Changes(ChangePlan),
     History(ChangePlan),
     Kv(KvPlan),
+    Function(Box<CallPlan>),
 }
 
 /// A selection over records of one collection.

@@ -1,4 +1,4 @@
-//! A record: a stored document with its virtual fields. Only the view can make one.
+//! A record: a stored document with its virtual fields. Only the view can read one.
 
 use crate::catalog::Collection;
 use crate::compute;
@@ -35,6 +35,14 @@ impl Record {
     /// The encoded document; empty after [`Record::discard_document`].
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.cell.value
+    }
+
+    /// A record that is not stored, with one field: the result of a function.
+    pub(crate) fn detached(field: FieldId, value: Value) -> vivarium_storage::Result<Record> {
+        let mut builder = DocumentBuilder::new();
+        builder.set(field, value);
+        let value = Bytes::from(builder.finish(0, None)?.as_slice());
+        Ok(Record { id: DocumentId([0; 16]), cell: Cell { version: Version::default(), value } })
     }
 
     /// A record whose document has yet to be fetched.

@@ -57,6 +57,11 @@ impl Deferred {
         Deferred { placeholders: Some(placeholders), ..Deferred::default() }
     }
 
+    /// The state for the next operation of a transaction, after this one has passed its checks.
+    pub(crate) fn continued(&self) -> Deferred {
+        Deferred { erased: self.erased.clone(), ..Deferred::default() }
+    }
+
     pub(super) fn is_for_sql(&self) -> bool {
         self.placeholders.is_some()
     }

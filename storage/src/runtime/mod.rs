@@ -3,6 +3,7 @@
 //! Higher layers take a [`Runtime`] as an argument; clippy rejects calls that bypass it.
 
 mod disk;
+mod isolate;
 #[cfg(not(madsim))]
 mod meter;
 pub mod mutation_testing;
@@ -27,6 +28,7 @@ use std::time::Duration;
 #[cfg(madsim)]
 pub use disk::{DiskModel, set_disk_model};
 pub use disk::{DiskWriter, buggify_small_log_queue, disk_latency};
+pub use isolate::isolate;
 #[cfg(not(madsim))]
 pub use meter::WorkMeter;
 pub use network::{MessageFault, message_fault, reset_due};

@@ -14,6 +14,7 @@ pub fn role_catalog(whole: &Catalog, roles: &Roles) -> Catalog {
         .collections
         .retain(|collection| restrictor.is_named(collection) || mutant("role-api-lists-hidden-collections"));
     catalog.buckets.retain(|each| roles.applies(&each.rule));
+    catalog.logic.functions.retain(|each| roles.applies(&each.rule) && restrictor.reads(&each.field) != Coverage::None);
     for field in catalog.embedded.iter_mut().flat_map(|embedded| &mut embedded.fields) {
         restrictor.restrict_reads(field, Coverage::All);
     }

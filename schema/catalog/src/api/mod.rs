@@ -9,19 +9,23 @@ mod collection;
 mod definition;
 pub mod federation;
 mod filter;
+mod function;
 mod input;
 mod kv;
 mod root;
 mod shared;
+mod typescript;
 
 use crate::Catalog;
 use apollo_compiler::Schema;
 use apollo_compiler::validation::Valid;
 use definition::{Definition, TypeNames};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use filter::{list_operators, operators};
+pub use function::{argument_type, result_type};
 pub use input::literal;
+pub use typescript::typescript;
 
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +36,12 @@ pub(crate) struct NameCollision {
     pub sentence: String,
     /// The declared type's own name collides, so it must be renamed.
     own_name: bool,
+}
+
+/// The names that a function or its input types cannot have.
+pub(crate) struct TakenNames {
+    pub(crate) types: BTreeSet<String>,
+    pub(crate) root_fields: BTreeSet<String>,
 }
 
 /// The SDL that clients see: the source of `/schema.graphql` and of introspection.
@@ -53,6 +63,15 @@ pub fn compile(generated: &str) -> Valid<Schema> {
 /// Whether a catalog that was derived from another one, not declared in SDL, yields a valid API.
 pub fn is_valid(catalog: &Catalog) -> bool {
     Schema::parse_and_validate(generate(catalog), "api.graphql").is_ok()
+}
+
+/// The names in the API of a catalog without functions, and those that are reserved.
+pub(crate) fn taken_names(catalog: &Catalog) -> TakenNames {
+    let definitions = definitions(catalog);
+    let roots = definitions.iter().filter(|each| crate::sdl::document::ROOT_TYPES.contains(&each.name.as_str()));
+    let root_fields = roots.flat_map(|root| &root.members).map(|member| member.name.clone()).collect();
+    let types = definitions.into_iter().filter(Definition::is_type).map(|each| each.name);
+    TakenNames { types: types.chain(shared::reserved(catalog).into_keys()).collect(), root_fields }
 }
 
 /// All name collisions, including those with names reserved for future releases.
@@ -173,5 +192,6 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
         definitions.extend(collection::enumeration(each));
     }
     definitions.extend(filter::definitions());
+    definitions.extend(function::inputs(catalog));
     definitions
 }

@@ -2,7 +2,7 @@
 
 use super::collection::page_arguments;
 use super::definition::{Definition, Form, Member, TypeNames};
-use super::{abstract_type, change, input, kv, shared};
+use super::{abstract_type, change, function, input, kv, shared};
 use crate::catalog::{Catalog, Collection, ME};
 
 /// The API description of a database without collections.
@@ -20,7 +20,8 @@ pub(super) fn definitions(catalog: &Catalog, names: &TypeNames) -> Vec<Definitio
         .collections
         .iter()
         .flat_map(|each| mutations(each).into_iter().chain(restore(each)).chain(erase(catalog, each)));
-    let members: Vec<Member> = writes.chain(kv::mutations(catalog, names)).collect();
+    let members: Vec<Member> =
+        writes.chain(kv::mutations(catalog, names)).chain(function::mutations(catalog)).collect();
     if !members.is_empty() {
         let all_or_nothing =
             "All root fields of one mutation operation commit in one serializable transaction, or none does.";
@@ -64,6 +65,7 @@ fn query(catalog: &Catalog, names: &TypeNames) -> Definition {
     }
     members.extend(catalog.abstract_types.iter().map(abstract_type::root));
     members.extend(kv::queries(catalog, names));
+    members.extend(function::queries(catalog));
     let query = Definition::new(Form::Object(&[]), "Query", members);
     if catalog.collections.is_empty() && !catalog.is_restricted { query.described(EMPTY) } else { query }
 }

@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 
 /// Whether no rule grants the API's callers any access.
 pub(super) fn is_closed(catalog: &Catalog) -> bool {
-    catalog.is_restricted && catalog.collections.is_empty() && catalog.buckets.is_empty()
+    catalog.is_restricted
+        && catalog.collections.is_empty()
+        && catalog.buckets.is_empty()
+        && catalog.logic.functions.is_empty()
 }
 
 /// The executable directives, and `@oneOf`, which tools from before September 2025 do not know.

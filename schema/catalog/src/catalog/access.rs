@@ -1,6 +1,6 @@
 //! `@access`, `@bucket` and `@account`, as the catalog stores them.
 
-use super::{Catalog, Collection, Default, Field, SequenceKind};
+use super::{Catalog, Collection, Default, Field, FieldKind, SequenceKind};
 use crate::Input;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId};
@@ -111,6 +111,11 @@ impl Field {
         !self.hidden && !self.restrictions.opaque
     }
 
+    /// Whether a record has it where nobody selects fields: in REST, and in the changes that a trigger gets.
+    pub fn is_shown_by_default(&self) -> bool {
+        !self.hidden && (self.relation().is_none() || matches!(self.kind, FieldKind::ToOne { .. }))
+    }
+
     /// Whether it never reads as null.
     pub fn is_non_null(&self) -> bool {
         self.required && !self.restrictions.nullable
@@ -177,15 +182,16 @@ impl Catalog {
         self.users().filter(|users| users.operations.get && self.root_field_owner(ME).is_none())
     }
 
-    /// The rules of all collections, fields and buckets.
+    /// The rules of all collections, fields, buckets and functions.
     pub fn rules(&self) -> impl Iterator<Item = &Rule> {
         self.collections
             .iter()
             .flat_map(|each| each.rules.iter().chain(each.fields.iter().flat_map(|field| &field.rules)))
             .chain(self.buckets.iter().map(|each| &each.rule))
+            .chain(self.logic.functions.iter().map(|each| &each.rule))
     }
 
-    /// Whether there is any `@access` or `@bucket` rule.
+    /// Whether there is any `@access`, `@bucket` or `@function`.
     pub fn has_rules(&self) -> bool {
         self.rules().next().is_some()
     }

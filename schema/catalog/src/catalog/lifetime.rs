@@ -22,7 +22,7 @@ pub struct Ttl {
 }
 
 /// What a commit did to a record, as seen through a filter and the caller's rules.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChangeKind {
     /// The record was created.
     Created,

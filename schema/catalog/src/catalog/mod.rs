@@ -12,6 +12,7 @@ mod expression;
 mod foreign_key;
 mod lifetime;
 pub mod limits;
+mod logic;
 mod lookup;
 mod names;
 mod natural_key;
@@ -28,6 +29,7 @@ pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use foreign_key::{ForeignKey, foreign_keys, key_values};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
+pub use logic::{Argument, ArgumentKind, Hook, InputType, Logic, Module, RootFunction, Schedule, Trigger};
 pub use names::is_create_input;
 pub use names::{capitalize, snake_case};
 pub use natural_key::natural_key;
@@ -64,6 +66,9 @@ pub struct Catalog {
     /// `@bucket`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub buckets: Vec<BucketRule>,
+    /// Functions, triggers, hooks and schedules, with their module.
+    #[serde(default, skip_serializing_if = "Logic::is_empty")]
+    pub logic: Logic,
     /// `@sqlSchema`: the SQL schemas other than `public`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sql_schemas: Vec<String>,

@@ -7,7 +7,7 @@ use apollo_compiler::ast::{Definition, Directive, Document};
 const CONVERT: &str = "`vivarium schema convert` converts such a schema.";
 
 const RULES: &str = "Rules are written with @access.";
-const SERVER_CODE: &str = "That needs server code of your own.";
+const SERVER_CODE: &str = "Write that in JavaScript, as a field of Query or Mutation with @function(role:).";
 const RELATION: &str = "Both sides of a relation have @relation(inverse:).";
 const INDEX: &str = "Keys and indexes are @unique(fields:) and @index(fields:).";
 const SEARCH: &str = "Every field can be filtered, and @index makes that fast. There is no full-text search.";
@@ -32,7 +32,7 @@ const DIRECTIVES: &[(&str, &[&str], Product, &str)] = &[
     ("default", &["add", "update"], Dgraph, "Write @default(value:), @default(now: true) or @updatedAt."),
     ("custom", &[], Dgraph, SERVER_CODE),
     ("lambda", &[], Dgraph, SERVER_CODE),
-    ("lambdaOnMutate", &[], Dgraph, "Your own server can follow the collection's change stream."),
+    ("lambdaOnMutate", &[], Dgraph, "@trigger runs a function on each change."),
     ("remote", &[], Dgraph, SERVER_CODE),
     ("embedding", &[], Dgraph, "There is no vector search."),
     ("model", &[], Amplify, "A type with @collection stores records, and its operations: limit the API."),
@@ -49,7 +49,7 @@ const DIRECTIVES: &[(&str, &[&str], Product, &str)] = &[
     ("versioned", &[], Amplify, "Every record has a version, which ifUnchangedSince of an update tests."),
     ("mapsTo", &[], Amplify, RENAME),
     ("refersTo", &[], Amplify, RENAME),
-    ("function", &[], Amplify, SERVER_CODE),
+    ("function", &["name"], Amplify, SERVER_CODE),
     ("http", &[], Amplify, SERVER_CODE),
     ("predictions", &[], Amplify, SERVER_CODE),
     ("aws_api_key", &[], Amplify, RULES),

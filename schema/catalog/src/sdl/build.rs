@@ -8,7 +8,10 @@ use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
-use super::{access, account, bucket, caller_value, constraint, default, encryption, key_conversion, lifetime, table};
+use super::{
+    access, account, bucket, caller_value, constraint, default, encryption, entry_point, function, key_conversion,
+    lifetime, table,
+};
 use crate::Input;
 use crate::catalog::{
     AbstractType, BlindKey, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind,
@@ -130,6 +133,11 @@ pub(super) fn catalog(
     encryption::seal(&mut catalog, previous);
     encryption::check(&catalog, (shapes, numbers), previous, report);
     caller_value::check(&catalog, shapes, report);
+    if report.count() == 0 {
+        function::resolve(&mut catalog, shapes, report);
+        entry_point::resolve(&mut catalog, shapes, numbers, report);
+    }
+    catalog.logic.module = previous.and_then(|previous| previous.logic.module.clone());
     catalog
 }
 

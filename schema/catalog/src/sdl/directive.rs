@@ -16,6 +16,8 @@ const STORED_DEPTH_MAX: usize = 112;
 pub(super) enum Location {
     Object,
     Field,
+    /// A field of `Query` or `Mutation`.
+    RootField,
     Enum,
     EnumValue,
     /// An interface or a union.
@@ -28,6 +30,7 @@ impl Location {
         match self {
             Location::Object => "a type",
             Location::Field => "a field",
+            Location::RootField => "a field of Query or Mutation",
             Location::Enum => "an enum",
             Location::EnumValue => "a value of an enum",
             Location::AbstractType => "an interface or a union",
@@ -66,6 +69,7 @@ struct Rule {
 const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "UPSERT", "DELETE", "SUBSCRIBE"];
 const ACCESS_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE", "LINK", "SUBSCRIBE", "HISTORY"];
 const BUCKET_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE"];
+const TRIGGER_KINDS: &[&str] = &["CREATED", "UPDATED", "DELETED"];
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const ON_UPDATE: &[&str] = &["NO_ACTION", "RESTRICT", "CASCADE", "SET_NULL"];
 const DEFERRALS: &[&str] = &["IMMEDIATE", "DEFERRED"];
@@ -221,6 +225,27 @@ const RULES: &[Rule] = &[
             ("role", ArgumentType::Text, false),
             ("subject", ArgumentType::Text, false),
             ("verified", ArgumentType::Text, false),
+            ("mail", ArgumentType::Text, false),
+        ],
+    ),
+    now("function", &[Location::RootField], &[("role", ArgumentType::Texts, true)]),
+    repeatable(
+        "trigger",
+        &[Location::Object],
+        &[("run", ArgumentType::Text, true), ("on", ArgumentType::Names(TRIGGER_KINDS), false)],
+    ),
+    repeatable(
+        "hook",
+        &[Location::Schema],
+        &[("name", ArgumentType::Text, true), ("run", ArgumentType::Text, true), ("secret", ArgumentType::Text, true)],
+    ),
+    repeatable(
+        "schedule",
+        &[Location::Schema],
+        &[
+            ("run", ArgumentType::Text, true),
+            ("every", ArgumentType::Text, true),
+            ("offset", ArgumentType::Text, false),
         ],
     ),
     now("history", &[Location::Object], &[("retain", ArgumentType::Text, false)]),
@@ -273,7 +298,11 @@ const RULES: &[Rule] = &[
         &[Location::Enum, Location::EnumValue],
         &[("name", ArgumentType::Text, true), ("schema", ArgumentType::Text, false)],
     ),
-    now("deprecated", &[Location::Field, Location::EnumValue], &[("reason", ArgumentType::Text, false)]),
+    now(
+        "deprecated",
+        &[Location::Field, Location::RootField, Location::EnumValue],
+        &[("reason", ArgumentType::Text, false)],
+    ),
     repeatable(
         "condition",
         &[Location::Object],

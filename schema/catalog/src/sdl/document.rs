@@ -8,7 +8,8 @@ use super::report::Report;
 use crate::catalog::Scalar;
 use crate::convert::advice;
 use apollo_compiler::ast::{
-    self, Definition, EnumTypeDefinition, InterfaceTypeDefinition, ObjectTypeDefinition, UnionTypeDefinition,
+    self, Definition, EnumTypeDefinition, InputObjectTypeDefinition, InterfaceTypeDefinition, ObjectTypeDefinition,
+    UnionTypeDefinition,
 };
 use apollo_compiler::diagnostic::ToCliReport;
 use apollo_compiler::{Name, Node};
@@ -35,6 +36,16 @@ pub(super) struct Document<'a> {
     pub(super) buckets: Vec<DirectiveUse<'a>>,
     pub(super) sql_schemas: Vec<DirectiveUse<'a>>,
     pub(super) sequences: Vec<DirectiveUse<'a>>,
+    pub(super) hooks: Vec<DirectiveUse<'a>>,
+    pub(super) schedules: Vec<DirectiveUse<'a>>,
+    pub(super) roots: Vec<RootType<'a>>,
+    pub(super) inputs: Vec<&'a Node<InputObjectTypeDefinition>>,
+}
+
+/// A definition or an extension of `Query` or `Mutation`.
+pub(super) struct RootType<'a> {
+    pub(super) name: &'a Name,
+    pub(super) fields: &'a [Node<ast::FieldDefinition>],
 }
 
 /// An interface.
@@ -145,6 +156,17 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
     let mut names: BTreeMap<&str, ()> = BTreeMap::new();
     for definition in &document.definitions {
         match definition {
+            Definition::ObjectTypeDefinition(object) if has_functions(&object.name) => {
+                sorted.roots.extend(sort_root(definition, (&object.name, &object.fields), report));
+            }
+            Definition::ObjectTypeExtension(object) if has_functions(&object.name) => {
+                sorted.roots.extend(sort_root(definition, (&object.name, &object.fields), report));
+            }
+            Definition::InputObjectTypeDefinition(input) => {
+                if type_name(&input.name, &mut names, report) {
+                    sorted.inputs.push(input);
+                }
+            }
             Definition::ObjectTypeDefinition(object) => {
                 if type_name(&object.name, &mut names, report) {
                     sorted.objects.push(sort_object(object, report));
@@ -171,6 +193,8 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
                 sorted.buckets.extend(uses.all("bucket"));
                 sorted.sql_schemas.extend(uses.all("sqlSchema"));
                 sorted.sequences.extend(uses.all("sequence"));
+                sorted.hooks.extend(uses.all("hook"));
+                sorted.schedules.extend(uses.all("schedule"));
             }
             other => refuse(other, report),
         }
@@ -179,6 +203,22 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
         report.add(None, "limit", format!("The schema declares {} types; the limit is {TYPES_MAX}.", names.len()));
     }
     sorted
+}
+
+fn has_functions(name: &Name) -> bool {
+    name == "Query" || name == "Mutation"
+}
+
+fn sort_root<'a>(
+    definition: &Definition,
+    (name, fields): (&'a Name, &'a [Node<ast::FieldDefinition>]),
+    report: &mut Report<'_>,
+) -> Option<RootType<'a>> {
+    if definition.directives().0.is_empty() {
+        return Some(RootType { name, fields });
+    }
+    report.add(name.location(), "reserved-name", root_name(name));
+    None
 }
 
 fn sort_object<'a>(object: &'a Node<ObjectTypeDefinition>, report: &mut Report<'_>) -> Object<'a> {
@@ -307,7 +347,7 @@ fn type_name<'a>(name: &'a Name, names: &mut BTreeMap<&'a str, ()>, report: &mut
             format!("{name} is a built-in scalar: choose another name for this type."),
         );
     } else if ROOT_TYPES.contains(&name.as_str()) {
-        report.add(name.location(), "not-supported-yet", custom_root(name));
+        report.add(name.location(), "reserved-name", root_name(name));
     }
     if names.insert(name, ()).is_some() {
         report.add(
@@ -333,8 +373,15 @@ fn field_name(object: &Name, name: &Name, report: &mut Report<'_>) {
     }
 }
 
-fn custom_root(name: &str) -> String {
-    format!("{name} is generated, and custom root fields are not supported yet by this release: remove this type.")
+fn root_name(name: &str) -> String {
+    match name {
+        "Subscription" => {
+            "Subscription is generated, and has every function of Query as a live query: remove this type.".into()
+        }
+        _ => {
+            format!("{name} is a root type of the API, which can have only fields with @function: choose another name.")
+        }
+    }
 }
 
 /// The types of the root fields.
@@ -347,8 +394,8 @@ fn refuse(definition: &Definition, report: &mut Report<'_>) {
     let at = definition.name().and_then(Name::location).or_else(|| definition.location());
     let name = definition.name().map_or("", Name::as_str);
     let (rule, message) = match definition {
-        Definition::InputObjectTypeDefinition(_) => {
-            ("definition", format!("Input types are generated from the collections: remove the input {name}."))
+        Definition::InputObjectTypeExtension(_) => {
+            ("extension", format!("An input cannot be extended: write these fields into the definition of {name}."))
         }
         Definition::ScalarTypeDefinition(_) if Scalar::named(name).is_some() => {
             ("definition", format!("{name} is built in: remove its declaration."))
@@ -369,7 +416,7 @@ fn refuse(definition: &Definition, report: &mut Report<'_>) {
         Definition::OperationDefinition(_) | Definition::FragmentDefinition(_) => {
             ("definition", "This is an operation, not a schema: send it to /graphql instead.".to_owned())
         }
-        Definition::ObjectTypeExtension(_) if ROOT_TYPES.contains(&name) => ("not-supported-yet", custom_root(name)),
+        Definition::ObjectTypeExtension(_) if ROOT_TYPES.contains(&name) => ("reserved-name", root_name(name)),
         // All other extensions were merged into their definitions.
         _ => {
             ("extension", format!("The schema declares no {name} of this kind to extend: declare it, or remove this."))

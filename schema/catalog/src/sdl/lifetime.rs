@@ -129,7 +129,12 @@ fn index_over(field: FieldAt, name: &str, indexes: &mut Vec<IndexDeclaration>) -
 }
 
 /// An argument in microseconds, if it is given and valid.
-fn duration(each: DirectiveUse<'_>, directive: &'static str, argument: &str, report: &mut Report<'_>) -> Option<i64> {
+pub(super) fn duration(
+    each: DirectiveUse<'_>,
+    directive: &'static str,
+    argument: &str,
+    report: &mut Report<'_>,
+) -> Option<i64> {
     let reason = match scalar::coerce(Scalar::Duration, None, &Input::String(each.text(argument)?.to_owned())) {
         Ok(Value::Duration(micros @ 1..=DURATION_MICROS_MAX)) => return Some(micros),
         Ok(_) => "It must be positive and at most \"P36500D\".".to_owned(),

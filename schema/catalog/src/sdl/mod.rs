@@ -20,8 +20,10 @@ mod directive;
 pub(crate) mod document;
 pub mod edit;
 mod encryption;
+mod entry_point;
 pub(crate) mod extension;
 mod feature_level;
+mod function;
 mod ids;
 mod index;
 mod key_conversion;
@@ -37,6 +39,7 @@ mod sql_schema;
 mod table;
 
 pub use caller_value::{editable_text, escaped, stored_warnings, unescaped};
+pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
 pub use feature_level::{is_annotated, is_extended};
 
@@ -58,6 +61,11 @@ pub struct SchemaError {
     pub rule: &'static str,
 }
 
+impl SchemaError {
+    /// The rule of the errors whose line and column are in the JavaScript module.
+    pub const MODULE: &'static str = "module";
+}
+
 impl std::fmt::Display for SchemaError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}:{}: {} [{}]", self.line, self.column, self.message, self.rule)
@@ -67,7 +75,7 @@ impl std::fmt::Display for SchemaError {
 /// Compiles an SDL document to the successor of `previous`. Types and fields that keep their names (or use `@rename`)
 /// keep their IDs. An unchanged text returns `previous`.
 ///
-/// New indexes of existing collections are marked as not ready.
+/// New indexes of existing collections are marked as not ready. The module of `previous` stays; see [`check_exports`].
 ///
 /// # Errors
 /// All errors, in source order.

@@ -2,12 +2,12 @@
 
 use super::abstract_type::{self, AbstractTypeShape};
 use super::directive::{DirectiveUse, Directives};
-use super::document::{Document, Enum, Object, RESERVED_SCALARS};
+use super::document::{Document, Enum, Object, RESERVED_SCALARS, RootType};
 use super::report::Report;
 use super::{default, plural};
 use crate::catalog::{List, Operations, Scalar};
-use apollo_compiler::Name;
-use apollo_compiler::ast::Type;
+use apollo_compiler::ast::{InputObjectTypeDefinition, Type};
+use apollo_compiler::{Name, Node};
 use std::collections::BTreeMap;
 
 /// An index into [`Shapes::objects`].
@@ -26,6 +26,10 @@ pub(super) struct Shapes<'a> {
     pub(super) buckets: &'a [DirectiveUse<'a>],
     pub(super) sql_schemas: &'a [DirectiveUse<'a>],
     pub(super) sequences: &'a [DirectiveUse<'a>],
+    pub(super) hooks: &'a [DirectiveUse<'a>],
+    pub(super) schedules: &'a [DirectiveUse<'a>],
+    pub(super) roots: &'a [RootType<'a>],
+    pub(super) inputs: &'a [&'a Node<InputObjectTypeDefinition>],
 }
 
 /// An object type.
@@ -105,6 +109,10 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         buckets: &document.buckets,
         sql_schemas: &document.sql_schemas,
         sequences: &document.sequences,
+        hooks: &document.hooks,
+        schedules: &document.schedules,
+        roots: &document.roots,
+        inputs: &document.inputs,
     };
     for object in &document.objects {
         let name = &object.definition.name;
@@ -275,7 +283,7 @@ fn check_embedded(object: &Object<'_>, report: &mut Report<'_>) {
 }
 
 /// The named type inside, whether the field is required, and what kind of list it is.
-fn unwrap<'a>(
+pub(super) fn unwrap<'a>(
     object: &Name,
     field: &Name,
     written: &'a Type,

@@ -28,7 +28,7 @@ impl Database {
     /// The first step that is invalid, or an error of the node. A batch with a position can be sent again.
     pub fn bulk_change<'f>(&'f self, batch: &'f ChangeBatch) -> BoxFuture<'f, Result<ChangesWritten, ApiError>> {
         Box::pin(async move {
-            let options = TransactOptions::until(self.default_deadline());
+            let options = TransactOptions::until(self.default_deadline()).without_triggers();
             self.transact(options, |attempt| Box::pin(self.try_bulk_change(attempt, batch)))
                 .await
                 .map_err(response::failure)

@@ -111,7 +111,7 @@ impl Database {
     /// An unknown collection, or an error of the node; the request can be sent again.
     pub fn bulk_run<'f>(&'f self, request: &'f RunRequest) -> BoxFuture<'f, Result<RunState, ApiError>> {
         Box::pin(async move {
-            let options = TransactOptions::until(self.default_deadline());
+            let options = TransactOptions::until(self.default_deadline()).without_triggers();
             self.transact(options, |attempt| Box::pin(self.try_bulk_run(attempt, request)))
                 .await
                 .map_err(response::failure)

@@ -33,11 +33,12 @@ impl Database {
     pub fn bulk_write<'f>(&'f self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, ApiError>> {
         Box::pin(async move {
             let is_unfit = &AtomicBool::new(false);
-            let written = self.transact(TransactOptions::until(self.default_deadline()), |attempt| {
-                attempt.has_diagnostics = true;
-                attempt.dual_write_refused = Some(is_unfit);
-                Box::pin(self.try_bulk_write(attempt, batch))
-            });
+            let written =
+                self.transact(TransactOptions::until(self.default_deadline()).without_triggers(), |attempt| {
+                    attempt.has_diagnostics = true;
+                    attempt.dual_write_refused = Some(is_unfit);
+                    Box::pin(self.try_bulk_write(attempt, batch))
+                });
             match written.await {
                 Err(TransactionError::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
                     self.bisect_batch(batch, &failure).await

@@ -5,6 +5,8 @@
 
 use crate::auth::account::Account;
 use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_login};
+use crate::database::account_record::new_user;
+use crate::database::execution::Execution;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, GlobalId, TransactionError};
 use vivarium_storage::Space;
@@ -143,7 +145,14 @@ impl Attempt<'_> {
         let document = self.database.create_account(&mut self.transaction, login, data_json).await?;
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
-        Ok(self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?)
+        let account = self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?;
+        if !self.catalog.logic.triggers.is_empty() {
+            let (database, principal) = (self.database, new_user(document));
+            let user = database.user_record(&self.catalog, &principal, &mut self.transaction).await?;
+            let caller = database.authorize_principal(self.schema.clone(), principal, user.as_ref());
+            self.execution = Some(Box::new(Execution::new(database, caller, database.default_deadline())));
+        }
+        Ok(account)
     }
 
     /// Completes the sign-up of a new user.

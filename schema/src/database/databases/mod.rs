@@ -45,13 +45,14 @@ struct NameTable {
 
 struct Slot {
     id: DatabaseId,
+    name: String,
     database: OnceLock<Database>,
 }
 
 impl Databases {
     /// The databases of a node. Reads nothing, and needs no leader.
     pub fn new(node: Node, limits: Limits) -> Databases {
-        let hosted = Hosted { main: Database::new(node, MAIN, limits, None), others: ArcSwap::default() };
+        let hosted = Hosted { main: Database::new(node, (MAIN, MAIN_NAME), limits, None), others: ArcSwap::default() };
         Databases { hosted: Arc::new(hosted), maintenance: Arc::default() }
     }
 
@@ -201,7 +202,7 @@ impl Hosted {
     fn open(&self, slot: &Slot) -> Database {
         let open = || {
             let main = &self.main.inner;
-            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), Some(main));
+            let database = Database::new(main.node.clone(), (slot.id, &slot.name), main.limits.clone(), Some(main));
             database.spawn_tasks();
             database
         };
@@ -237,7 +238,7 @@ impl NameTable {
     fn updated(&self, version: Version, all: &[DatabaseInfo]) -> NameTable {
         let slot = |info: &DatabaseInfo| match self.slots.get(&info.name) {
             Some(slot) if slot.id == info.id => slot.clone(),
-            _ => Arc::new(Slot { id: info.id, database: OnceLock::new() }),
+            _ => Arc::new(Slot { id: info.id, name: info.name.clone(), database: OnceLock::new() }),
         };
         let others = all.iter().filter(|info| info.is_live() && info.id != MAIN);
         NameTable { version, slots: others.map(|info| (info.name.clone(), slot(info))).collect() }

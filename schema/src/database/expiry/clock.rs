@@ -8,7 +8,7 @@ use vivarium_storage::{DatabaseId, Space};
 
 /// How far the stored time may be from the clock before it is written again.
 const HOUR_MICROS: u64 = 3_600_000_000;
-/// A longer step forward pauses deletion.
+/// A longer step forward pauses deletion and jobs.
 const STEP_MICROS_MAX: i64 = 86_400_000_000;
 
 /// A step of the clock by more than a day, in microseconds since 1970. A downtime of that length looks the same.
@@ -20,9 +20,9 @@ pub struct ClockJump {
     pub to: i64,
 }
 
-/// The stored cell. It exists while the database has data that will expire.
+/// The stored cell. It exists while the database has data that will expire, or jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Clock {
+pub(in crate::database) struct Clock {
     trusted: i64,
     /// The latest time after an unconfirmed jump.
     unconfirmed: Option<i64>,
@@ -33,7 +33,7 @@ impl Clock {
         Clock { trusted: time, unconfirmed: None }
     }
 
-    pub(super) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Clock>> {
+    pub(in crate::database) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Clock>> {
         meta::get(transaction, &meta::key(EXPIRY, database, &[CLOCK]))
     }
 
@@ -45,12 +45,12 @@ impl Clock {
         }
     }
 
-    pub(super) fn jump(self) -> Option<ClockJump> {
+    pub(in crate::database) fn jump(self) -> Option<ClockJump> {
         self.unconfirmed.map(|to| ClockJump { from: self.trusted, to })
     }
 
     /// The cell after a clock reading. A jump clears automatically when the clock is set back.
-    pub(super) fn at(self, now: i64) -> Clock {
+    pub(in crate::database) fn at(self, now: i64) -> Clock {
         if now.abs_diff(self.unconfirmed.unwrap_or(self.trusted)) < HOUR_MICROS {
             self
         } else if now.saturating_sub(self.trusted) > STEP_MICROS_MAX {

@@ -67,7 +67,7 @@ impl Committer<'_> {
     pub(super) async fn commit(&self, action: Action<'_>) -> Result<Effect, TransactionError> {
         let timeout = Duration::from_millis(self.database.limits().timeout_ms);
         // The round holds its snapshot. Expiry must also work in a full database, where it frees space.
-        let options = TransactOptions::attempts(ATTEMPTS_MAX, timeout).nested().without_quota();
+        let options = TransactOptions::attempts(ATTEMPTS_MAX, timeout).nested().without_quota().without_triggers();
         let effect = self.database.transact(options, |attempt| {
             Box::pin(async move {
                 if attempt.schema.version != self.catalog_version {

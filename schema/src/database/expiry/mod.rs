@@ -16,7 +16,6 @@ use crate::auth::Scope;
 use crate::database::transact;
 use crate::view::{Horizons, View};
 use crate::{Session, TransactionError};
-use clock::Clock;
 use lag::Lag;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,6 +26,7 @@ use vivarium_consensus::{Consistency, Error, Role};
 use vivarium_storage::runtime;
 use vivarium_storage::runtime::BoxFuture;
 
+pub(super) use clock::Clock;
 pub use clock::ClockJump;
 pub(super) use queue::Queue;
 

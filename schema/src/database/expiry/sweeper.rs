@@ -6,7 +6,7 @@ use super::outage::Outage;
 use super::queue::{Item, Queue};
 use crate::TransactionError;
 use crate::database::Database;
-use crate::database::transact;
+use crate::database::{jobs, transact};
 use crate::view::{Horizons, View};
 use crate::write::Dependents;
 use std::time::Duration;
@@ -97,10 +97,12 @@ impl Sweeper {
         let schema = database.compiled_schema(&mut snapshot).await?;
         let (horizons, old) =
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
+        let has_jobs =
+            schema.catalog.logic.module.is_some() && jobs::is_any_waiting(&mut snapshot, database.id()).await?;
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         self.read_heads(&mut view).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);
-        let is_idle = self.cursors.iter().all(is_empty) && horizons.backlogs().next().is_none();
+        let is_idle = self.cursors.iter().all(is_empty) && horizons.backlogs().next().is_none() && !has_jobs;
         if is_idle && old.is_none() {
             lag.set(None);
             return Ok(POLL_INTERVAL);
@@ -122,7 +124,7 @@ impl Sweeper {
                     database = database.id().0,
                     jump.from,
                     jump.to,
-                    "the clock moved ahead by more than a day, so expired data is hidden but not deleted: see `vivarium expiry status`"
+                    "the clock moved ahead by more than a day, so expired data is hidden but not deleted, and jobs wait: see `vivarium expiry status`"
                 );
             }
         }

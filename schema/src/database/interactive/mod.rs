@@ -26,6 +26,8 @@ pub use write::Inserted;
 use super::Database;
 use super::authorize::Authorization;
 use super::begin::REVOCATION_LAG_MAX;
+use super::execution::Execution;
+use super::functions::Reported;
 use super::schema_change::{BufferedChange, delete_dropped_later};
 use super::transact::{OpenTransaction, WriteChecks};
 use crate::catalog::Collection;
@@ -193,7 +195,7 @@ impl Interactive {
     /// Commits all writes or none. With `attempts`, a conflict is reported when it is this caller's turn to retry.
     ///
     /// # Errors
-    /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
+    /// Those of triggers; `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
     /// [`vivarium_consensus::Transaction::commit`].
     pub fn commit(
         mut self,
@@ -202,7 +204,7 @@ impl Interactive {
     ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
             self.refuse_dangling().await?;
-            let Interactive { database, caller, mut transaction, change, .. } = self;
+            let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
             if transaction.is_read_only() && change.is_none() {
                 return Ok(transaction.version());
             }
@@ -212,6 +214,7 @@ impl Interactive {
             }
             let checks = WriteChecks {
                 catalog: &caller.schema.catalog,
+                triggers: triggers((&database, &caller), change.as_deref(), now_micros, deadline),
                 has_diagnostics: caller.has_diagnostics(),
                 has_quota: true,
                 dual_write_refused: None,
@@ -240,4 +243,20 @@ impl Interactive {
             }
         }
     }
+}
+
+/// Where a transaction's triggers run, and what they have seen; `None` if the schema has none.
+fn triggers<'a>(
+    (database, caller): (&'a Database, &Authorization),
+    change: Option<&BufferedChange>,
+    now_micros: i64,
+    deadline: Instant,
+) -> Option<(Box<Execution<'a>>, Reported)> {
+    if caller.schema.catalog.logic.triggers.is_empty() || mutant("triggers-miss-sql") {
+        return None;
+    }
+    let mut execution = Execution { now_micros, ..Execution::new(database, caller.clone(), deadline) };
+    let Some(change) = change else { return Some((Box::new(execution), Reported::default())) };
+    execution.sequences = change.sequences.clone();
+    Some((Box::new(execution), change.reported.clone()))
 }

@@ -1,7 +1,9 @@
 //! The schema changes of an interactive transaction. Its later calls see them, and nobody else does until it commits.
 
-use super::{Interactive, Mode, SchemaEdit, SchemaRefusal};
+use super::{Interactive, Mode, SchemaEdit, SchemaRefusal, triggers};
+use crate::TransactionError;
 use crate::database::Error;
+use crate::database::functions::Reported;
 use crate::database::schema_change::BufferedChange;
 use std::sync::Arc;
 use vivarium_storage::runtime::BoxFuture;
@@ -10,7 +12,8 @@ use vivarium_storage::runtime::BoxFuture;
 const BYTES_PER_SDL_BYTE: usize = 30;
 
 impl Interactive {
-    /// Changes the schema, and migrates the records that the transaction sees. Breaking changes are accepted, but none
+    /// Fires the triggers of the writes so far, changes the schema, and migrates the records that the transaction sees.
+    /// Breaking changes are accepted, but none
     /// is forced. The commit conflicts with another schema change, and with writes to the collections that were migrated.
     ///
     /// # Errors
@@ -27,7 +30,14 @@ impl Interactive {
                 Some(change) => BufferedChange::clone(change),
                 None => BufferedChange::begin(&self.database, &self.transaction, self.caller.schema.clone())?,
             };
+            // Afterwards the migration could not be told from the earlier writes.
+            let writer = (&self.database, &self.caller);
+            if let Some((mut execution, reported)) = triggers(writer, Some(&change), self.now_micros, self.deadline) {
+                execution.fire_triggers(&mut self.transaction, reported).await.map_err(refusal)?;
+            }
             change.edit(&self.database, &mut self.transaction, edit, self.now_micros).await?;
+            let written = Reported::all_written(&self.database, &change.schema.catalog, &mut self.transaction);
+            change.reported = written.await.map_err(refusal)?;
             self.set_change(Some(Arc::new(change)));
             Ok(self.check_bounds()?)
         })
@@ -69,5 +79,14 @@ impl Interactive {
             (None, None) => {}
         }
         self.change = change;
+    }
+}
+
+fn refusal(abort: TransactionError) -> Error {
+    match abort {
+        TransactionError::Failed(failure) => {
+            Error::Refused(format!("The triggers of this transaction's earlier writes failed. {}", failure.message))
+        }
+        TransactionError::Consensus(error) => error.into(),
     }
 }

@@ -63,7 +63,7 @@ pub(super) enum LiveQueryState {
 #[derive(Clone)]
 pub(super) struct LiveResult {
     pub(super) message: Message,
-    /// Covers only the data.
+    /// Covers only the data and the messages of errors.
     pub(super) digest: Fingerprint,
     /// How long the evaluation took.
     pub(super) took: Duration,
@@ -136,6 +136,10 @@ impl LiveQueryKey {
     fn new(database: &Database, request: &Request, ready: &PreparedOperation) -> LiveQueryKey {
         let (caller, mut rights) = (&ready.caller, ready.caller.rights());
         rights.user.take_if(|_| !ready.names_user() || mutant("live-result-shared-across-users"));
+        rights.identity.take_if(|_| !ready.plan.calls_function());
+        if ready.plan.calls_function() && mutant("live-function-shared-across-users") {
+            rights = Rights { policy: None, user: None, identity: None, ..rights };
+        }
         LiveQueryKey {
             request: fingerprint::verbatim(request),
             database: database.id(),
@@ -232,8 +236,10 @@ impl Query {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
         database.inner.subscriptions.evaluations.increment();
         let ready = ready.with_history(database, &self.request, &mut transaction).await?;
-        let data = operation::read(database, &ready, &mut transaction, database.default_deadline()).await?;
-        let digest = hash([data.data.as_slice()].into_iter());
+        let data =
+            operation::query(database, (&self.request, &ready), &mut transaction, database.default_deadline()).await?;
+        let messages = data.failures.iter().map(|failure| failure.message.as_bytes());
+        let digest = hash([data.data.as_slice()].into_iter().chain(messages));
         let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;
         // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
         let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());

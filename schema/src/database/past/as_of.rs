@@ -133,6 +133,9 @@ fn check(ready: &PreparedOperation) -> Result<(), ApiError> {
     if ready.plan.roots.iter().any(|root| matches!(root.kind, Root::Kv(_))) {
         return Err(ApiError::new(Code::BadUserInput, "Buckets keep no history: read them without @asOf."));
     }
+    if ready.plan.calls_function() {
+        return Err(ApiError::new(Code::BadUserInput, "A function cannot be called with @asOf: leave it out."));
+    }
     // The view hides these records anyway, but an empty list would look like a valid result.
     let mut collections = ready.plan.slots.iter().filter_map(|slot| match slot {
         Slot::List(list) => ready.caller.api.catalog.collection(list.collection),

@@ -59,7 +59,7 @@ impl Database {
             let signer = ready.caller.cursor_signer(self, &mut transaction).await?;
             ready.bound.signature = signer.map(|signer| signer.sign(version));
         }
-        let data = operation::read(self, &ready, &mut transaction, deadline).await?;
+        let data = operation::query(self, (request, &ready), &mut transaction, deadline).await?;
         Ok(Some(response::executed(request, data, &ready.extensions(request), version, false)))
     }
 

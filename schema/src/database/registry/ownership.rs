@@ -1,16 +1,16 @@
 //! Which cells belong to a database: what a purge deletes, a quota counts and a backup keeps.
 
 use crate::auth::cells::CellKind;
-use crate::meta::{self, ADVISORY_LOCKS, AUDIT, CATALOG_HISTORY, CREDENTIALS, EXPIRY, Marker};
+use crate::meta::{self, ADVISORY_LOCKS, AUDIT, CATALOG_HISTORY, CREDENTIALS, EXPIRY, JOBS, Marker};
 use vivarium_consensus::{KEYRING_PREFIX, StoredKeyring, tombstone_marker, tombstones};
 use vivarium_storage::engine::{ERASURE_COUNT_PREFIX, ERASURE_PREFIX, RETENTION_PREFIX, catalog_key};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 /// The prefixes in the meta space that are followed by a database's id (docs/internals/format.md): pending schema
 /// change, its resume point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit
-/// log, retention, expiry, catalog history, advisory locks and keyring. They come before the records, so that a purge first
+/// log, retention, expiry, catalog history, advisory locks, jobs and keyring. They come before the records, so that a purge first
 /// stops the work that would write or retain those.
-const META_PREFIXES: [u8; 14] = [
+const META_PREFIXES: [u8; 15] = [
     0x06,
     0x0a,
     0x01,
@@ -24,6 +24,7 @@ const META_PREFIXES: [u8; 14] = [
     EXPIRY,
     CATALOG_HISTORY,
     ADVISORY_LOCKS,
+    JOBS,
     KEYRING_PREFIX,
 ];
 

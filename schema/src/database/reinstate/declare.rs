@@ -179,7 +179,7 @@ impl Database {
     }
 
     async fn delete_job(&self, session: &Session, seen: &Job) -> Result<(), TransactionError> {
-        let deleted = self.transact(self.control_options(), |attempt| {
+        let deleted = self.transact(self.control_options().without_triggers(), |attempt| {
             Box::pin(async move {
                 if current(attempt, session).await?.is_at(seen) {
                     attempt.audit("restore.cancel", &seen.report.names.join(", "))?;

@@ -311,7 +311,10 @@ impl Database {
     /// Each step first checks that it is still due, so it can run again after an unknown outcome. An undrop holds its
     /// source open meanwhile.
     fn restore_options(&self) -> TransactOptions {
-        TransactOptions::until(self.default_deadline()).on_unknown_outcome(OnUnknownOutcome::Retry).nested()
+        TransactOptions::until(self.default_deadline())
+            .on_unknown_outcome(OnUnknownOutcome::Retry)
+            .nested()
+            .without_triggers()
     }
 }
 

@@ -3,6 +3,7 @@
 
 use super::{Error, diff, sealing};
 use crate::auth::{self, audit};
+use crate::database::jobs;
 use crate::database::registry::Registration;
 use crate::{Catalog, TransactionError, feature_level};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
@@ -27,6 +28,10 @@ pub(super) async fn check_applicable(
         let reason = "Older releases ignore @history, @ttl and @bucket.";
         feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
     }
+    if !target.logic.is_empty() {
+        let reason = "Older releases would write without running the triggers.";
+        feature_level::require(node, transaction, FeatureLevel::FUNCTIONS, reason).await.map_err(refused)?;
+    }
     sealing::prepare((node, database), transaction, target).await.map_err(refused)?;
     // Annotations do not wait for the last upgrade. After it they forbid going back, to a release that cannot edit them.
     if crate::sdl::is_extended(target)
@@ -38,7 +43,7 @@ pub(super) async fn check_applicable(
     Ok(())
 }
 
-/// Audits the access that `target` grants and revokes, and ends sessions that it would revive. For the commit that
+/// Audits the access that `target` grants and revokes, ends sessions that it would revive, and starts its schedules. For the commit that
 /// activates it.
 pub(super) fn activate(
     (node, database): (&Node, DatabaseId),
@@ -47,6 +52,7 @@ pub(super) fn activate(
     actor: &str,
 ) -> vivarium_consensus::Result<()> {
     auth::session_cutoff::update(transaction, database, (previous, target), node.runtime().now_micros());
+    jobs::activate((node, database), transaction, (&previous.logic, &target.logic))?;
     for (coordinate, sentence) in diff::access::changes(previous, target) {
         let detail = format!("Version {}, {coordinate}: {sentence}", target.version);
         let event = audit::Event { time: node.runtime().now_micros(), actor, action: "access.change", detail: &detail };

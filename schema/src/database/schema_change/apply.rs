@@ -5,6 +5,7 @@
 
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
+use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::transition;
@@ -12,6 +13,7 @@ use super::validate::{self, Validator};
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff, sealing};
 use crate::database::transact;
 use crate::migrate::Migration;
+use crate::plan::Limits;
 use crate::{Catalog, sdl};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, DiskSpace, Node};
@@ -32,7 +34,7 @@ type Place<'a> = (&'a Node, DatabaseId, &'a ProgressReport);
 /// What the next catalog is made of.
 #[derive(Clone, Copy)]
 enum Goal<'a> {
-    Text(&'a str),
+    Text(&'a str, &'a ModuleChange),
     /// Today's text, with plain records where no field is encrypted.
     Unseal,
     /// As `Unseal`, with all other records and their indexes under this generation.
@@ -57,8 +59,19 @@ pub fn apply<'f>(
     sdl: &'f str,
     options: ApplyOptions,
 ) -> BoxFuture<'f, Result<Applied, Error>> {
+    Box::pin(async move { apply_within((node, database, report), sdl, options, &Limits::default()).await })
+}
+
+/// As [`apply`]. The module's top-level code runs under `limits`.
+pub(super) fn apply_within<'f>(
+    (node, database, report): Place<'f>,
+    sdl: &'f str,
+    options: ApplyOptions,
+    limits: &'f Limits,
+) -> BoxFuture<'f, Result<Applied, Error>> {
     Box::pin(async move {
-        let applied = reach((node, database, report), Goal::Text(sdl), &options).await?;
+        let module = ModuleChange::check(options.functions.as_ref(), limits).await?;
+        let applied = reach((node, database, report), Goal::Text(sdl, &module), &options).await?;
         if options.dry_run || !node.keyrings().is_ok_and(|all| all.contains_key(&database)) {
             return Ok(applied);
         }
@@ -107,8 +120,10 @@ impl Goal<'_> {
         let previous = stored.unwrap_or(&none);
         let in_use = previous.key_generation.unwrap_or_default();
         match (self, &options.dropped) {
-            (Goal::Text(sdl), Some(dropped)) => sdl::redeclare::declare_again(sdl, previous, dropped),
-            (Goal::Text(sdl), None) => sdl::declare(sdl, stored),
+            (Goal::Text(sdl, module), Some(dropped)) => {
+                module.apply(sdl::redeclare::declare_again(sdl, previous, dropped), previous)
+            }
+            (Goal::Text(sdl, module), None) => module.apply(sdl::declare(sdl, stored), previous),
             (Goal::Unseal, _) if sealing::has_needless_seal(previous) => sdl::resealed(previous, in_use),
             (Goal::Reseal(newer), _) if previous.is_sealed() && newer > in_use => sdl::resealed(previous, newer),
             (Goal::Unseal | Goal::Reseal(_), _) => Ok(previous.clone()),
@@ -143,7 +158,7 @@ async fn try_apply(
         sealing::choose_generation(&transaction, database, stored)?;
     }
     let target = goal.target(stored.as_ref(), options).map_err(Error::Schema)?;
-    let differences = diff::between(&previous, &target);
+    let mut differences = diff::between(&previous, &target);
     if differences.is_empty() {
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
@@ -154,10 +169,11 @@ async fn try_apply(
     }
     if options.only_newer {
         let past = catalog_store::history(&mut transaction, database, OUTDATED_MAX).await?;
-        if let Some(past) = past.iter().find(|past| past.sdl == target.sdl) {
+        if let Some(past) = past.iter().find(|past| past.is_of(&target)) {
             return Err(Error::Outdated { version: past.version, found });
         }
     }
+    differences.extend(diff::stranded_jobs((node, database), &previous, &target).await?);
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
     refuse_breaking(&changes, options)?;
     access::check_applicable((node, database), &mut transaction, &target).await?;
@@ -243,7 +259,7 @@ async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Resu
     let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
     let applied = catalog_store::schema_version(&mut transaction, database, target.version).await?;
-    Ok(applied.is_some_and(|applied| applied.sdl == target.sdl))
+    Ok(applied.is_some_and(|applied| applied.is_of(target)))
 }
 
 /// Refuses breaking changes that were not accepted.

@@ -9,9 +9,10 @@ use super::catalog_history::{self, CommittedMigration};
 use super::catalog_store::{self, PendingChange};
 use super::record_migrator::{InvalidDocument, RecordMigrator};
 use super::{Error, access, transition};
-use crate::catalog::{Collection, Conversion};
+use crate::catalog::{Collection, Conversion, Logic};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
+use crate::database::functions::Reported;
 use crate::migrate::{Migration, Violation};
 use crate::write::Sequences;
 use crate::{Catalog, blind_keys, meta, sdl};
@@ -81,6 +82,8 @@ pub(in crate::database) struct BufferedChange {
     /// The schema after the last edit.
     pub(in crate::database) schema: Arc<CompiledSchema>,
     pub(in crate::database) sequences: Sequences,
+    /// The written records as they were after the last edit. Triggers see only later changes.
+    pub(in crate::database) reported: Reported,
     migrations: Vec<Arc<CommittedMigration>>,
     /// An edit has read the records of a collection that others can write, if only to index them.
     has_read_records: bool,
@@ -105,6 +108,7 @@ impl BufferedChange {
             schema: base.clone(),
             base,
             sequences: database.inner.sequences.clone(),
+            reported: Reported::default(),
             migrations: Vec::new(),
             has_read_records: false,
             drop_collections: Vec::new(),
@@ -222,7 +226,7 @@ impl BufferedChange {
         }
         transaction.require_level(FeatureLevel::EXTENDED_SDL)?;
         let part = |catalog: &Catalog| {
-            let mut part = Catalog { sdl: String::new(), ..catalog.clone() };
+            let mut part = Catalog { sdl: String::new(), logic: Logic::default(), ..catalog.clone() };
             part.collections.retain(is_migrated);
             part
         };

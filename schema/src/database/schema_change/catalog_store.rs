@@ -87,6 +87,9 @@ pub(super) struct ResumePoint {
 struct Entry {
     applied_micros: i64,
     sdl: String,
+    /// The digest of the module.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    module: Option<String>,
 }
 
 /// `[5][database][version]`, big-endian: a schema that was applied.
@@ -179,7 +182,8 @@ pub(super) fn put_pending(transaction: &mut Transaction, database: DatabaseId, p
 /// Appends a schema to the history.
 pub(super) fn put_history(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog, now_micros: u64) {
     let applied_micros = i64::try_from(now_micros).unwrap_or(i64::MAX);
-    let entry = Entry { applied_micros, sdl: catalog.sdl.clone() };
+    let module = catalog.logic.module.as_ref().map(|module| module.digest.clone());
+    let entry = Entry { applied_micros, sdl: catalog.sdl.clone(), module };
     transaction.put(Space::Meta, history_key(database, catalog.version), json(&entry));
 }
 
@@ -217,7 +221,7 @@ pub(in crate::database) async fn schema_version(
     version: u32,
 ) -> Result<Option<SchemaVersion>> {
     let entry = read::<Entry>(transaction, history_key(database, version), "schema history").await?;
-    Ok(entry.map(|(Entry { applied_micros, sdl }, _)| SchemaVersion { version, applied_micros, sdl }))
+    Ok(entry.map(|(Entry { applied_micros, sdl, module }, _)| SchemaVersion { version, applied_micros, sdl, module }))
 }
 
 /// The schemas applied so far, newest first.
@@ -234,7 +238,12 @@ pub(super) async fn history(
         let version = key.get(prefix.len()..).and_then(|bytes| bytes.try_into().ok()).map(u32::from_be_bytes);
         let version = version.ok_or_else(|| corrupt("schema history", "its key has no version".to_owned()))?;
         let entry: Entry = decode(&cell.value, "schema history")?;
-        versions.push(SchemaVersion { version, applied_micros: entry.applied_micros, sdl: entry.sdl });
+        versions.push(SchemaVersion {
+            version,
+            applied_micros: entry.applied_micros,
+            sdl: entry.sdl,
+            module: entry.module,
+        });
     }
     Ok(versions)
 }

@@ -96,7 +96,7 @@ fn migrate_writes<'f>(
 }
 
 /// The documents that a transaction has written or deleted.
-fn written_records(
+pub(in crate::database) fn written_records(
     transaction: &Transaction,
     database: DatabaseId,
     target: &Catalog,

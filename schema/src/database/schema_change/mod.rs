@@ -13,6 +13,7 @@ mod compatibility;
 mod diff;
 mod dual_write;
 mod keys;
+mod module_change;
 mod pairs;
 mod progress;
 mod record_migrator;
@@ -32,16 +33,19 @@ pub(super) use resume::{ActiveChanges, adopt, delete_dropped_later, resume_inter
 pub(super) use runner::full_disk;
 pub(super) use transition::{index_ids, tightened};
 
+use super::functions::ModuleSource;
 use super::{Database, Error};
+use crate::catalog::Module;
 use crate::database::transact;
 use crate::{Catalog, sdl};
+use module_change::ModuleChange;
 use serde::Serialize;
 use std::fmt;
 use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId};
 
-pub(super) use dual_write::dual_write;
+pub(super) use dual_write::{dual_write, written_records};
 
 pub use apply::apply;
 pub use buffered::{SchemaEdit, SchemaRefusal};
@@ -96,6 +100,8 @@ pub struct ApplyOptions {
     pub must_be_empty: Vec<CollectionId>,
     /// Dropped types that the SDL declares again, and that get their IDs back.
     pub dropped: Option<Box<Catalog>>,
+    /// The JavaScript module. By default the applied one stays; a blank text removes it.
+    pub functions: Option<ModuleSource>,
     /// The caller's name, for the audit log.
     pub actor: String,
 }
@@ -120,6 +126,15 @@ pub struct SchemaVersion {
     pub applied_micros: i64,
     /// The SDL.
     pub sdl: String,
+    /// The digest of its module.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub module: Option<String>,
+}
+
+impl SchemaVersion {
+    fn is_of(&self, catalog: &Catalog) -> bool {
+        self.sdl == catalog.sdl && self.module.as_ref() == catalog.logic.module.as_ref().map(|module| &module.digest)
+    }
 }
 
 impl Database {
@@ -134,6 +149,14 @@ impl Database {
         })
     }
 
+    /// The module that is applied.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn module(&self) -> BoxFuture<'_, Result<Option<Module>, Error>> {
+        Box::pin(async move { Ok(applied(self.node(), self.id()).await?.logic.module) })
+    }
+
     /// Whether the applied schema has `@account(verified:)`, so that users need a mail before they can sign in.
     ///
     /// # Errors
@@ -144,15 +167,21 @@ impl Database {
         })
     }
 
-    /// What applying `sdl` would change.
+    /// What applying `sdl` and a module would change. Without `functions` the applied module stays.
     ///
     /// # Errors
     /// `Schema`, and node errors.
-    pub fn diff_schema<'f>(&'f self, sdl: &'f str) -> BoxFuture<'f, Result<Vec<Change>, Error>> {
+    pub fn diff_schema<'f>(
+        &'f self,
+        sdl: &'f str,
+        functions: Option<&'f ModuleSource>,
+    ) -> BoxFuture<'f, Result<Vec<Change>, Error>> {
         Box::pin(async move {
             let previous = applied(self.node(), self.id()).await?;
-            let next = sdl::declare(sdl, Some(&previous)).map_err(Error::Schema)?;
-            let differences = diff::between(&previous, &next);
+            let module = ModuleChange::check(functions, self.limits()).await?;
+            let next = module.apply(sdl::declare(sdl, Some(&previous)), &previous).map_err(Error::Schema)?;
+            let mut differences = diff::between(&previous, &next);
+            differences.extend(diff::stranded_jobs((self.node(), self.id()), &previous, &next).await?);
             Ok(diff::describe(self.node(), self.id(), &previous, &differences, None).await?)
         })
     }
@@ -164,7 +193,7 @@ impl Database {
     pub fn apply_schema<'f>(&'f self, sdl: &'f str, options: ApplyOptions) -> BoxFuture<'f, Result<Applied, Error>> {
         Box::pin(async move {
             let guard = self.inner.active_changes.begin().await;
-            apply::apply(self.node(), self.id(), guard.report(), sdl, options).await
+            apply::apply_within((self.node(), self.id(), guard.report()), sdl, options, self.limits()).await
         })
     }
 

@@ -3,6 +3,7 @@
 use super::{OpenTransaction, RetryCause};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
+use crate::database::execution::Execution;
 use crate::{Catalog, TransactionError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -33,6 +34,8 @@ pub(in crate::database) struct Attempt<'a> {
     pub actor: String,
     /// The records whose erasure removes the stored answer. Default none.
     pub quoted: Quoted,
+    /// The writer, for triggers. By default they run as for a caller without a credential.
+    pub execution: Option<Box<Execution<'a>>>,
     pub(super) commit: CommitOptions,
     pub(super) earlier: Option<CommitOutcome>,
 }
@@ -70,6 +73,7 @@ impl<'a> Attempt<'a> {
             owner: database.id(),
             actor: String::new(),
             quoted: Quoted::NOTHING,
+            execution: None,
             commit: CommitOptions::default(),
             earlier: None,
         }

@@ -4,6 +4,8 @@
 //! forbids beginning or committing one elsewhere.
 
 use super::Attempts;
+use crate::database::execution::Execution;
+use crate::database::functions::Reported;
 use crate::database::{Database, schema_change};
 use crate::{ApiError, Catalog, TransactionError};
 use std::ops::{Deref, DerefMut};
@@ -19,6 +21,8 @@ pub(crate) struct OpenTransaction(Transaction);
 pub(in crate::database) struct WriteChecks<'a> {
     /// The catalog of the transaction's snapshot.
     pub catalog: &'a Catalog,
+    /// Where the triggers of `catalog` run, and what they have seen so far; `None` if none can fire.
+    pub triggers: Option<(Box<Execution<'a>>, Reported)>,
     /// Whether a refusal by the dual write gives its reason, which may quote hidden records.
     pub has_diagnostics: bool,
     pub has_quota: bool,
@@ -60,7 +64,7 @@ impl Database {
     /// Checks and commits an interactive transaction, whose client retries it.
     ///
     /// # Errors
-    /// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` if a write does not fit a pending schema; `NOT_FOUND` in a dropped
+    /// Those of triggers; `CHECK_VIOLATION` or `UNIQUE_VIOLATION` if a write does not fit a pending schema; `NOT_FOUND` in a dropped
     /// database; `FORBIDDEN` beyond its quota; `DISK_FULL`; those of [`Transaction::commit`].
     pub(in crate::database) async fn commit(
         &self,
@@ -92,6 +96,9 @@ pub(super) fn before_commit<'f>(
     checks: WriteChecks<'f>,
 ) -> BoxFuture<'f, Result<(), TransactionError>> {
     Box::pin(async move {
+        if let Some((mut execution, reported)) = checks.triggers {
+            execution.fire_triggers(transaction, reported).await?;
+        }
         match schema_change::dual_write(database, transaction, checks.catalog).await {
             Err(TransactionError::Failed(failure)) => {
                 if let Some(refused) = checks.dual_write_refused {

@@ -36,7 +36,7 @@ pub(super) enum Committed<T> {
 }
 
 impl Database {
-    /// Runs `body` at the newest snapshot and commits its writes, after the dual write and the quota check. Retries
+    /// Runs `body` at the newest snapshot and commits its writes, after the triggers, the dual write and the quota check. Retries
     /// after a conflict. If `body` fails, nothing is written.
     ///
     /// # Errors

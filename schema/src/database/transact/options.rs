@@ -12,6 +12,7 @@ pub(crate) struct TransactOptions {
     pub(super) is_nested: bool,
     pub(super) is_dry_run: bool,
     pub(super) has_quota: bool,
+    pub(super) has_triggers: bool,
 }
 
 /// When retries end.
@@ -70,6 +71,11 @@ impl TransactOptions {
         TransactOptions { has_quota: false, ..self }
     }
 
+    /// Fires no triggers. For writes that copy data or follow the clock, and are no action of the application.
+    pub(crate) fn without_triggers(self) -> TransactOptions {
+        TransactOptions { has_triggers: false, ..self }
+    }
+
     fn new(limit: RetryLimit) -> TransactOptions {
         TransactOptions {
             limit,
@@ -78,6 +84,7 @@ impl TransactOptions {
             is_nested: false,
             is_dry_run: false,
             has_quota: true,
+            has_triggers: true,
         }
     }
 }

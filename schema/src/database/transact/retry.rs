@@ -5,6 +5,8 @@ use super::options::RetryLimit;
 use super::{Attempt, OnUnknownOutcome, OpenTransaction, TransactOptions, WriteChecks, begin};
 use crate::TransactionError;
 use crate::database::Database;
+use crate::database::execution::Execution;
+use crate::database::functions::Reported;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey, Node, RetryTicket};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
@@ -76,10 +78,22 @@ impl<'a> Retry<'a> {
     ) -> BoxFuture<'f, Result<CommitOutcome, TransactionError>> {
         Box::pin(async move {
             let Attempt {
-                database, mut transaction, catalog, has_diagnostics, dual_write_refused, quoted, commit, ..
+                database,
+                mut transaction,
+                schema,
+                has_diagnostics,
+                dual_write_refused,
+                quoted,
+                execution,
+                commit,
+                ..
             } = attempt;
-            let has_quota = self.options.has_quota;
-            let checks = WriteChecks { catalog: &catalog, has_diagnostics, has_quota, dual_write_refused };
+            let (catalog, has_quota) = (&*schema.catalog, self.options.has_quota);
+            let triggers = (self.options.has_triggers && !catalog.logic.triggers.is_empty()).then(|| {
+                let anonymous = || Box::new(Execution::anonymous(database, schema.clone(), self.deadline));
+                (execution.unwrap_or_else(anonymous), Reported::default())
+            });
+            let checks = WriteChecks { catalog, triggers, has_diagnostics, has_quota, dual_write_refused };
             before_commit(database, &mut transaction, checks).await?;
             let mut commit = database.seal_answer(&transaction, commit)?;
             quoted.append(database.id(), &mut commit.answer);

@@ -76,7 +76,7 @@ async fn changes_that_delete_data_sooner_are_breaking() {
         (ttl, "", Safe, "Removes @ttl"),
     ];
     for (from, to, safety, words) in cases {
-        let changes = db.diff_schema(&schema.replace(from, to)).await.unwrap();
+        let changes = db.diff_schema(&schema.replace(from, to), None).await.unwrap();
         assert!(
             matches!(&changes[..], [one] if one.safety == safety && one.description.contains(words)),
             "{changes:?}"
@@ -88,7 +88,8 @@ async fn changes_that_delete_data_sooner_are_breaking() {
 async fn a_diff_says_which_buckets_it_opens_and_closes() {
     let schema = |role| format!(r#"{FILES} extend schema @bucket(name: "carts", to: [READ], role: "{role}")"#);
     let Host { main: db, .. } = &Host::open(&schema("user")).await;
-    let changes: Vec<_> = db.diff_schema(&schema("public")).await.unwrap().iter().map(ToString::to_string).collect();
+    let changes: Vec<_> =
+        db.diff_schema(&schema("public"), None).await.unwrap().iter().map(ToString::to_string).collect();
     assert_eq!(changes, ["bucket carts: Closes READ to user.", "bucket carts: Opens READ to public."]);
 }
 

@@ -16,7 +16,7 @@ const LINKS: &str = r#"
     type Click @collection { id: ID! link: Link @relation(onDelete: SET_NULL) }"#;
 
 async fn plan(database: &Database, sdl: &str) -> String {
-    let changes = database.diff_schema(sdl).await.unwrap();
+    let changes = database.diff_schema(sdl, None).await.unwrap();
     changes.iter().map(|change| format!("{:?} {change}\n", change.safety)).collect()
 }
 

@@ -70,7 +70,7 @@ fn a_plan_of_the_old_schema_is_not_used_under_the_new_one() {
             answer(&database, "{ note(by: { number: 1 }) { body } }").await["data"],
             json!({ "note": { "body": "a" } })
         );
-        let changes = database.diff_schema(NOTES).await.unwrap();
+        let changes = database.diff_schema(NOTES, None).await.unwrap();
         assert!(changes.iter().any(|change| change.coordinate == "Note.text"), "{changes:?}");
     });
 }

@@ -330,7 +330,7 @@ fn two_relations_that_become_one_have_the_links_of_both() {
 
 /// The descriptions of a change, one per line.
 async fn described(database: &Database, sdl: &str) -> Vec<String> {
-    database.diff_schema(sdl).await.unwrap().iter().map(ToString::to_string).collect()
+    database.diff_schema(sdl, None).await.unwrap().iter().map(ToString::to_string).collect()
 }
 
 fn accept(names: &[&str]) -> ApplyOptions {

@@ -1,6 +1,6 @@
 //! The access that a schema change grants and revokes. Neither is breaking: revoking access must never need `--force`.
 
-use super::{Differ, Safety, account};
+use super::{Differ, Safety, account, logic};
 use crate::access::{Grant, PUBLIC};
 use crate::catalog::{Catalog, Rule};
 
@@ -47,6 +47,7 @@ fn rule_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
             );
         }
     }
+    changes.extend(logic::access_changes(previous, next));
     changes.extend(buckets("Closes", previous, next).chain(buckets("Opens", next, previous)));
     changes
 }

@@ -6,6 +6,7 @@ mod effect;
 mod encryption;
 mod exposure;
 mod fields;
+mod logic;
 mod relations;
 mod renames;
 mod retention;
@@ -13,6 +14,7 @@ mod tables;
 mod unpaired;
 
 pub(super) use effect::describe;
+pub(super) use logic::stranded_jobs;
 
 use super::{Change, Safety};
 use crate::api;
@@ -31,6 +33,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.embedded();
     differ.enums();
     differ.abstract_types();
+    differ.logic();
     differ.access();
     differ.sql_schemas();
     if differ.differences.is_empty() {
@@ -45,7 +48,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
         };
         differ.add("schema", Safety::Safe, what);
     }
-    if next.collections.is_empty() {
+    if next.collections.is_empty() && next.logic.is_empty() {
         // A first schema often looks like this: plain GraphQL, with no collection to store.
         let name = next.embedded.first().map_or("Todo", |embedded| &embedded.name);
         let what =

@@ -1,0 +1,134 @@
+//! The types of the variables and the data of each operation that a module has as a literal.
+
+use super::literals::{self, Literal};
+use super::{Direction, Named, array, enumeration, nullable, object, scalar};
+use crate::catalog::{Catalog, Scalar};
+use crate::sdl::SchemaError;
+use apollo_compiler::ast::Type;
+use apollo_compiler::executable::{Field, Selection, SelectionSet};
+use apollo_compiler::schema::ExtendedType;
+use apollo_compiler::{ExecutableDocument, Name, Schema};
+use std::collections::BTreeMap;
+
+/// The members of the interface `Operations`, by the text of each operation.
+pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Result<String, Vec<SchemaError>> {
+    let schema = crate::api::compile(&crate::api::generate(catalog));
+    let (mut members, mut errors) = (BTreeMap::new(), Vec::new());
+    for literal in literals::candidates(module) {
+        let document =
+            match ExecutableDocument::parse_and_validate(&schema, &literal.value, "operation") {
+                Ok(document) => document,
+                Err(invalid) => {
+                    let first = invalid.errors.iter().next().filter(|_| literal.is_operation);
+                    errors.extend(first.map(|it| {
+                        error(&literal, &it.error.to_string(), it.line_column_range().map(|range| range.start))
+                    }));
+                    continue;
+                }
+            };
+        let Ok(operation) = document.operations.get(None) else { continue };
+        let mut types = Types { schema: &schema, document: &document, named };
+        let variables = object(operation.variables.iter().map(|variable| {
+            let is_optional = !variable.ty.is_non_null() || variable.default_value.is_some();
+            (variable.name.as_str(), is_optional, types.wrapped(&variable.ty, &mut Types::input))
+        }));
+        let data = types.selection(&[&operation.selection_set]);
+        members.insert(literal.value, format!("{{\n    variables: {variables};\n    data: {data};\n  }}"));
+    }
+    let member = |(text, of): (String, String)| format!("  {}: {of};\n", serde_json::json!(text));
+    if errors.is_empty() { Ok(members.into_iter().map(member).collect()) } else { Err(errors) }
+}
+
+fn error(literal: &Literal, reason: &str, within: Option<apollo_compiler::parser::LineColumn>) -> SchemaError {
+    let (down, right) = within.map_or((0, 0), |place| (place.line as u32 - 1, place.column as u32 - 1));
+    let (line, column) = (literal.place.0 + down, right + if down == 0 { literal.place.1 } else { 1 });
+    SchemaError { message: format!("This operation is not valid: {reason}."), line, column, rule: SchemaError::MODULE }
+}
+
+struct Types<'a> {
+    schema: &'a Schema,
+    document: &'a ExecutableDocument,
+    named: &'a mut Named,
+}
+
+/// The fields with one response key, and whether all of them have a condition.
+type Collected<'a> = Vec<(Vec<&'a Field>, bool)>;
+
+impl<'a> Types<'a> {
+    fn wrapped(&mut self, of: &Type, named: &mut dyn FnMut(&mut Self, &Name) -> String) -> String {
+        let inner = match of {
+            Type::Named(name) | Type::NonNullNamed(name) => named(self, name),
+            Type::List(element) | Type::NonNullList(element) => array(&self.wrapped(element, named)),
+        };
+        nullable(inner, of.is_non_null())
+    }
+
+    fn leaf(&mut self, name: &Name, direction: Direction) -> String {
+        match self.schema.types.get(name) {
+            Some(ExtendedType::Enum(each)) => enumeration(name, each.values.keys().map(Name::as_str), self.named),
+            _ => scalar(Scalar::named(name), direction).to_owned(),
+        }
+    }
+
+    /// Declares an input type, and those that it leads to.
+    fn input(&mut self, name: &Name) -> String {
+        let mut ahead = Vec::new();
+        let reference = self.input_reference(name, &mut ahead);
+        while let Some(name) = ahead.pop() {
+            let Some(ExtendedType::InputObject(input)) = self.schema.types.get(&name) else { continue };
+            let members = object(input.fields.values().map(|field| {
+                let of = self.wrapped(&field.ty, &mut |types, name| types.input_reference(name, &mut ahead));
+                (field.name.as_str(), !field.is_required(), of)
+            }));
+            self.named.insert(name.to_string(), members);
+        }
+        reference
+    }
+
+    fn input_reference(&mut self, name: &Name, ahead: &mut Vec<Name>) -> String {
+        if !matches!(self.schema.types.get(name), Some(ExtendedType::InputObject(_))) {
+            return self.leaf(name, Direction::Gives);
+        }
+        if !self.named.contains_key(name.as_str()) {
+            self.named.insert(name.to_string(), String::new());
+            ahead.push(name.clone());
+        }
+        format!("Schema.{name}")
+    }
+
+    fn selection(&mut self, sets: &[&'a SelectionSet]) -> String {
+        let mut collected = Collected::new();
+        sets.iter().for_each(|set| self.collect(set, (&set.ty, false), &mut collected));
+        object(collected.iter().map(|(fields, is_conditional)| {
+            let below = Vec::from_iter(fields.iter().filter_map(|field| field.selection_set.as_ref()));
+            let mut named = |types: &mut Self, name: &Name| match below.is_empty() {
+                true => types.leaf(name, Direction::Gets),
+                false => types.selection(&below),
+            };
+            (fields[0].response_name().as_str(), *is_conditional, self.wrapped(fields[0].ty(), &mut named))
+        }))
+    }
+
+    fn collect(&self, set: &'a SelectionSet, (parent, is_conditional): (&Name, bool), collected: &mut Collected<'a>) {
+        let is_conditional = is_conditional || set.ty != *parent && !self.schema.is_subtype(&set.ty, parent);
+        for selection in &set.selections {
+            let is_conditional =
+                is_conditional || selection.directives().has("skip") || selection.directives().has("include");
+            let inner = match selection {
+                Selection::InlineFragment(fragment) => &fragment.selection_set,
+                Selection::FragmentSpread(spread) => &self.document.fragments[&spread.fragment_name].selection_set,
+                Selection::Field(field) => {
+                    match collected.iter_mut().find(|(known, _)| known[0].response_name() == field.response_name()) {
+                        Some((known, all_conditional)) => {
+                            known.push(field);
+                            *all_conditional &= is_conditional;
+                        }
+                        None => collected.push((vec![field], is_conditional)),
+                    }
+                    continue;
+                }
+            };
+            self.collect(inner, (parent, is_conditional), collected);
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! What one attempt has beside its transaction: its caller, its time and chance, and what its functions have used up.
+
+use super::authorize::Authorization;
+use super::compiled_schema::CompiledSchema;
+use super::functions::Meter;
+use super::{Database, Request};
+use crate::write::{Deferred, Sequences};
+use std::sync::Arc;
+use vivarium_storage::runtime::{Instant, Runtime};
+
+/// The state that an operation shares with the functions, their operations and the triggers of the same attempt.
+pub(super) struct Execution<'a> {
+    pub(super) database: &'a Database,
+    pub(super) caller: Authorization,
+    pub(super) runtime: Runtime,
+    pub(super) sequences: Sequences,
+    pub(super) now_micros: i64,
+    pub(super) deadline: Instant,
+    pub(super) deferred: Deferred,
+    /// For the log. If it is empty, a failure makes one up.
+    pub(super) request_id: &'a str,
+    /// Whether errors and the console of functions are shown to the client.
+    pub(super) has_diagnostics: bool,
+    /// Made on first use.
+    pub(super) meter: Option<Arc<Meter>>,
+}
+
+impl<'a> Execution<'a> {
+    pub(super) fn new(database: &'a Database, caller: Authorization, deadline: Instant) -> Execution<'a> {
+        let runtime = database.node().runtime().clone();
+        Execution {
+            database,
+            has_diagnostics: caller.has_diagnostics(),
+            caller,
+            now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
+            runtime,
+            sequences: database.inner.sequences.clone(),
+            deadline,
+            deferred: Deferred::default(),
+            request_id: "",
+            meter: None,
+        }
+    }
+
+    /// For work that no user has asked for. `tx.run` has the rules of `public`.
+    pub(super) fn anonymous(database: &'a Database, schema: Arc<CompiledSchema>, deadline: Instant) -> Execution<'a> {
+        Execution::new(database, database.authorize_principal(schema, Arc::default(), None), deadline)
+    }
+
+    pub(super) fn of_request(self, request: &'a Request) -> Execution<'a> {
+        Execution { request_id: &request.request_id, ..self }
+    }
+
+    pub(super) fn meter(&mut self) -> Arc<Meter> {
+        self.meter.get_or_insert_with(|| Arc::new(Meter::new(self.database.limits(), self.has_diagnostics))).clone()
+    }
+
+    /// What its functions have logged, if the client may see it.
+    pub(super) fn console(&self) -> Vec<String> {
+        self.meter.as_ref().map(|meter| meter.console()).unwrap_or_default()
+    }
+}

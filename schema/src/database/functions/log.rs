@@ -1,0 +1,72 @@
+//! What functions write to the console, and their failures: in the server's log, and the newest lines in memory.
+
+use super::lock;
+use crate::Database;
+use std::collections::VecDeque;
+use std::sync::Mutex;
+
+/// For each database. A line has at most some kilobytes.
+const LINES_MAX: usize = 200;
+
+/// One call of `console`, or one failure.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogLine {
+    /// The time of its transaction, in microseconds since 1970.
+    pub time_micros: i64,
+    /// The export that was called.
+    pub function: String,
+    /// A failure is an error.
+    pub level: LogLevel,
+    /// The line, or the exception.
+    pub text: String,
+    /// The frames of an exception, innermost first.
+    pub stack: Vec<String>,
+    /// The request, or the job. May be empty.
+    pub request_id: String,
+}
+
+/// The severity of a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+#[allow(missing_docs, reason = "named after the methods of console")]
+pub enum LogLevel {
+    Info,
+    Warn,
+    Error,
+}
+
+#[derive(Default)]
+pub(super) struct Log(Mutex<VecDeque<LogLine>>);
+
+impl Log {
+    pub(super) fn write(&self, database: &str, line: LogLine) {
+        let (function, request, text) = (&line.function, &line.request_id, &line.text);
+        // The application's errors are not the server's, so none is logged as an error.
+        match line.level {
+            LogLevel::Info => tracing::info!(database, function, request, text, "a function logged"),
+            LogLevel::Warn | LogLevel::Error => tracing::warn!(database, function, request, text, "a function logged"),
+        }
+        self.keep(line);
+    }
+
+    pub(super) fn write_failure(&self, database: &str, line: LogLine) {
+        let (function, request, reason) = (&line.function, &line.request_id, &line.text);
+        tracing::warn!(database, function, request, reason, stack = line.stack.join(" "), "a function failed");
+        self.keep(line);
+    }
+
+    fn keep(&self, line: LogLine) {
+        let mut lines = lock(&self.0);
+        if lines.len() == LINES_MAX {
+            lines.pop_front();
+        }
+        lines.push_back(line);
+    }
+}
+
+impl Database {
+    /// The newest lines of its functions on this node, oldest first. Only admins may see them.
+    pub fn function_log(&self) -> Vec<LogLine> {
+        lock(&self.inner.functions.log.0).iter().cloned().collect()
+    }
+}

@@ -1,0 +1,47 @@
+//! `@account(mail:)`: a function words the mail that carries a token. Nothing of the call is stored.
+
+use super::call::Invocation;
+use super::outgoing::Outgoing;
+use super::tx::Purpose;
+use crate::auth::{Mail, MailKind};
+use crate::database::execution::Execution;
+use crate::database::jobs::{Control, Work};
+use crate::{ApiError, Code, Database, TransactionError};
+use serde_json::json;
+use vivarium_storage::runtime::BoxFuture;
+
+impl Database {
+    /// Whether the schema that it served last has `@account(mail:)`.
+    pub fn has_mail_function(&self) -> bool {
+        self.inner.compiled_schema.load().catalog.logic.mail.is_some()
+    }
+
+    /// The requests that the schema's mail function makes for a token; `None` if it has no such function.
+    ///
+    /// # Errors
+    /// `PRECONDITION_FAILED` while jobs are paused; those of the function; node errors.
+    pub fn compose_mail<'f>(
+        &'f self,
+        mail: &'f Mail,
+    ) -> BoxFuture<'f, Result<Option<Vec<Outgoing>>, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.begin_read().await?;
+            attempt.transaction.read_only();
+            let Some(export) = &attempt.schema.catalog.logic.mail else { return Ok(None) };
+            if Control::pause(self, &mut attempt.transaction)?.is_some() {
+                let message = "Jobs are paused, so no mail is sent: see `vivarium jobs`.";
+                return Err(ApiError::new(Code::PreconditionFailed, message).into());
+            }
+            let kind = match mail.kind {
+                MailKind::Verify => "VERIFY",
+                MailKind::Reset => "RESET",
+            };
+            let argument = json!({ "to": mail.to, "kind": kind, "token": mail.token.expose() }).to_string();
+            let mut execution = Execution::anonymous(self, attempt.schema.clone(), self.default_deadline());
+            let finished =
+                execution.call(&mut attempt.transaction, Invocation { export, argument, purpose: Purpose::Mail });
+            let request = |(_, work)| if let Work::Delivery { request, .. } = work { Some(request) } else { None };
+            Ok(Some(finished.await?.jobs.into_iter().filter_map(request).collect()))
+        })
+    }
+}

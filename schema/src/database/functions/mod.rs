@@ -1,0 +1,93 @@
+//! Runs the exports of a schema's JavaScript module inside a transaction. See docs/decisions/0068-functions.md.
+//!
+//! Invariant: a call reaches data only through GraphQL operations in its transaction, and the world only through rows
+//! of the job queue in that transaction. So an attempt that does not commit leaves nothing but lines in the log.
+
+mod call;
+mod changes;
+mod engine;
+mod failure;
+mod hook;
+mod log;
+mod mail;
+mod meter;
+mod module;
+mod operation;
+mod outgoing;
+mod root;
+mod trigger;
+mod tx;
+
+use super::Database;
+use crate::plan::Limits;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use tokio::sync::Semaphore;
+
+pub(super) use changes::Reported;
+pub use hook::HookRequest;
+pub use log::{LogLevel, LogLine};
+pub(super) use meter::Meter;
+pub use module::ModuleSource;
+pub use outgoing::Outgoing;
+pub(super) use tx::date_time;
+
+/// The largest body of a hook or a reply, and the largest job. Each is kept in memory, or on every node.
+pub const PAYLOAD_BYTES_MAX: usize = 256 << 10;
+/// The largest operation, answer to one, result of a call, or argument of a trigger. An engine holds it as text and as
+/// values.
+const JSON_BYTES_MAX: usize = 4 << 20;
+
+/// What a node's configuration offers to the functions of one database.
+#[derive(Clone, Default)]
+pub struct Endpoints {
+    /// The names that `tx.send` accepts.
+    pub destinations: BTreeSet<String>,
+    /// The keys of `tx.verify`, by the name that `@hook(secret:)` gives.
+    pub secrets: BTreeMap<String, Vec<u8>>,
+}
+
+/// What the functions of all databases of a node share.
+pub(super) struct Engines {
+    permits: Arc<Semaphore>,
+    /// By database name.
+    endpoints: OnceLock<BTreeMap<String, Arc<Endpoints>>>,
+}
+
+/// A node's state for the functions of one database.
+#[derive(Default)]
+pub(super) struct Functions {
+    /// The module that was used last, with its digest.
+    compiled: Mutex<Option<(String, vivarium_script::Module)>>,
+    log: Arc<log::Log>,
+    /// Only a planted bug keeps an engine.
+    kept: Mutex<Option<engine::Kept>>,
+}
+
+impl Engines {
+    pub(super) fn new(limits: &Limits) -> Engines {
+        let permits = Arc::new(Semaphore::new(limits.engines_max.clamp(1, Semaphore::MAX_PERMITS)));
+        Engines { permits, endpoints: OnceLock::new() }
+    }
+}
+
+impl Database {
+    /// Lets this node run the jobs of all its databases while it leads, with these endpoints by database name. Only the
+    /// first call counts. A process that merely opens a folder does not call it.
+    pub fn start_jobs(&self, endpoints: BTreeMap<String, Endpoints>) {
+        self.inner
+            .engines
+            .endpoints
+            .get_or_init(|| endpoints.into_iter().map(|(name, each)| (name, Arc::new(each))).collect());
+    }
+
+    /// `None` before [`Database::start_jobs`].
+    pub(super) fn endpoints(&self) -> Option<Arc<Endpoints>> {
+        Some(self.inner.engines.endpoints.get()?.get(&self.inner.name).cloned().unwrap_or_default())
+    }
+}
+
+/// No holder of these locks leaves a state half changed.
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

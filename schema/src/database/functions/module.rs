@@ -1,0 +1,103 @@
+//! A module's source: checked when it is applied, and compiled once on each node that calls it.
+
+use super::engine::Engine;
+use super::{Meter, lock};
+use crate::catalog::Module;
+use crate::database::fingerprint::hash;
+use crate::plan::Limits;
+use crate::sdl::SchemaError;
+use crate::{ApiError, Code, Database, TransactionError};
+use std::sync::Arc;
+use std::time::Duration;
+use vivarium_script::Thrown;
+use vivarium_storage::runtime::{self, Instant};
+
+/// As for the SDL. Every call loads all of it.
+const MODULE_BYTES_MAX: usize = 1 << 20;
+const NAME_CHARS_MAX: usize = 100;
+
+/// A JavaScript module, as a client gives it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ModuleSource {
+    /// Its file's name, for stack traces. Folders are dropped.
+    pub name: String,
+    /// An ES module without imports.
+    pub text: String,
+}
+
+impl ModuleSource {
+    /// Compiles it and runs its top-level code. `None` for a blank text.
+    ///
+    /// # Errors
+    /// The first error, with its place in the module.
+    pub async fn check(&self, limits: &Limits) -> Result<Option<Module>, SchemaError> {
+        let error = |message, (line, column)| SchemaError { message, line, column, rule: SchemaError::MODULE };
+        let (name, text) = (self.file_name(), Arc::<str>::from(self.text.trim_start_matches('\u{feff}')));
+        if text.trim().is_empty() {
+            return Ok(None);
+        }
+        if text.len() > MODULE_BYTES_MAX {
+            return Err(error(
+                format!("The module has {} bytes; the limit is {MODULE_BYTES_MAX}.", text.len()),
+                (1, 1),
+            ));
+        }
+        let deadline = runtime::now() + Duration::from_millis(limits.timeout_ms);
+        let source = (name.clone(), text.clone());
+        let mut engine = Engine::unaccounted(Arc::new(Meter::new(limits, false)), deadline);
+        let exports =
+            engine.step(move |host| vivarium_script::Module::compile(&source.0, &source.1, host)?.exports(host));
+        match exports.await {
+            Ok(Ok(exports)) => {
+                let digest =
+                    hash([name.as_bytes(), text.as_bytes()].into_iter()).map(|byte| format!("{byte:02x}")).concat();
+                Ok(Some(Module { name, text, digest, exports }))
+            }
+            Ok(Err(thrown)) => {
+                Err(error(format!("{}.", thrown.message.trim_end_matches('.')), thrown.place().unwrap_or((1, 1))))
+            }
+            Err(abort) => {
+                Err(error(abort.into_failure().message.replace("The function", "The top-level code"), (1, 1)))
+            }
+        }
+    }
+
+    fn file_name(&self) -> String {
+        let last = self.name.rsplit(['/', '\\']).next().unwrap_or_default();
+        let plain = last.chars().filter(|letter| !letter.is_control() && !"<>".contains(*letter));
+        Some(String::from_iter(plain.take(NAME_CHARS_MAX)))
+            .filter(|name| !name.is_empty())
+            .unwrap_or_else(|| "app.js".into())
+    }
+}
+
+impl Database {
+    /// The bytecode of an applied module.
+    pub(super) async fn compiled(
+        &self,
+        module: &Module,
+        deadline: Instant,
+    ) -> Result<vivarium_script::Module, TransactionError> {
+        let known =
+            || lock(&self.inner.functions.compiled).as_ref().filter(|it| it.0 == module.digest).map(|it| it.1.clone());
+        if let Some(compiled) = known() {
+            return Ok(compiled);
+        }
+        let mut engine = Engine::admit(self, Arc::new(Meter::new(self.limits(), false)), deadline).await?;
+        let (database, module) = (self.clone(), module.clone());
+        let compiled = engine.step(move |host| {
+            // The calls that arrive together after a change of the module take turns here.
+            let cache = &database.inner.functions.compiled;
+            if let Some((_, compiled)) = lock(cache).as_ref().filter(|it| it.0 == module.digest) {
+                return Ok(compiled.clone());
+            }
+            let compiled = vivarium_script::Module::compile(&module.name, &module.text, host)?;
+            *lock(cache) = Some((module.digest, compiled.clone()));
+            Ok(compiled)
+        });
+        let broken = |thrown: Thrown| {
+            ApiError::new(Code::InternalServerError, format!("the module does not compile: {}", thrown.message))
+        };
+        Ok(compiled.await?.map_err(broken)?)
+    }
+}

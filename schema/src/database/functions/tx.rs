@@ -1,0 +1,269 @@
+//! The parts of `tx` and `console` that answer at once. They run on the engine's thread, and touch no transaction.
+
+use super::Endpoints;
+use super::log::{Log, LogLevel, LogLine};
+use super::meter::Meter;
+use super::outgoing::{Outgoing, SendOptions};
+use crate::database::execution::Execution;
+use crate::database::jobs::Work;
+use crate::scalar::{self, Scalar};
+use crate::{ApiError, Catalog, Code, Input, did_you_mean};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use hmac::{Hmac, Mac};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use sha2::Sha256;
+use std::sync::Arc;
+use vivarium_storage::runtime::{Runtime, mutant};
+
+/// A hundred years, as for `@ttl`.
+const DELAY_MICROS_MAX: i64 = 36_500 * 86_400_000_000;
+/// For the reason and the message of `tx.fail`.
+const FAILURE_BYTES_MAX: usize = 4 << 10;
+
+/// Why an export is called, which decides what it may do.
+#[derive(Clone)]
+pub(super) enum Purpose {
+    /// It only reads, and has no clock and no chance.
+    Query,
+    Write,
+    /// As `Write`, once it has verified a signature with this secret.
+    Hook(Vec<u8>),
+    /// It only reads and sends.
+    Mail,
+}
+
+/// The host's side of one call's `tx`.
+pub(super) struct Tx {
+    purpose: Purpose,
+    is_verified: bool,
+    /// What it has added to the queue, each with its due time.
+    pub(super) jobs: Vec<(i64, Work)>,
+    /// The part that all its log lines share.
+    line: LogLine,
+    identity: String,
+    runtime: Runtime,
+    catalog: Arc<Catalog>,
+    endpoints: Arc<Endpoints>,
+    log: (Arc<Log>, String),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Question<'a> {
+    User,
+    Now,
+    Token,
+    Seed,
+    Log {
+        level: LogLevel,
+        text: String,
+    },
+    Fail {
+        reason: Option<Value>,
+        message: Option<Value>,
+    },
+    Later {
+        name: String,
+        #[serde(borrow)]
+        argument: Option<&'a RawValue>,
+        delay: Option<Value>,
+    },
+    Send {
+        destination: String,
+        #[serde(borrow)]
+        request: SendOptions<'a>,
+    },
+    Verify {
+        text: String,
+        signature: String,
+    },
+}
+
+/// Why a question has no answer.
+enum Refusal {
+    /// Code gets an exception with this message.
+    Throw(String),
+    /// The call ends.
+    Stop(ApiError),
+}
+
+impl From<ApiError> for Refusal {
+    fn from(stop: ApiError) -> Refusal {
+        Refusal::Stop(stop)
+    }
+}
+
+impl Tx {
+    pub(super) fn new(execution: &Execution<'_>, export: &str, purpose: Purpose) -> Tx {
+        let inner = &execution.database.inner;
+        Tx {
+            is_verified: !matches!(purpose, Purpose::Hook(_)) || mutant("hook-commits-unverified"),
+            purpose,
+            jobs: Vec::new(),
+            line: execution.log_line(export),
+            identity: execution.caller.identity().expect("the schema has a module"),
+            runtime: execution.runtime.clone(),
+            catalog: execution.caller.schema.catalog.clone(),
+            endpoints: execution.database.endpoints().unwrap_or_default(),
+            log: (inner.functions.log.clone(), inner.name.clone()),
+        }
+    }
+
+    /// Fails in a hook until `tx.verify` has returned true.
+    pub(super) fn require_verified(&self) -> Result<(), ApiError> {
+        let refusal = || ApiError::new(Code::Unauthenticated, "The signature of this request is missing or wrong.");
+        self.is_verified.then_some(()).ok_or_else(refusal)
+    }
+
+    /// `{ value }` or `{ error }`.
+    ///
+    /// # Errors
+    /// What ends the call.
+    pub(super) fn answer(&mut self, question: &str, meter: &Meter) -> Result<String, ApiError> {
+        let answered = serde_json::from_str(question).map_err(|error| misuse(question, &error));
+        match answered.and_then(|question| self.value(question, meter)) {
+            Ok(value) => Ok(format!("{{\"value\":{value}}}")),
+            Err(Refusal::Throw(message)) => Ok(json!({ "error": message }).to_string()),
+            Err(Refusal::Stop(stop)) => Err(stop),
+        }
+    }
+
+    fn value(&mut self, question: Question<'_>, meter: &Meter) -> Result<String, Refusal> {
+        if matches!(question, Question::Token | Question::Fail { .. } | Question::Later { .. } | Question::Send { .. })
+        {
+            self.require_verified()?;
+        }
+        let throw = |message: &str| Err(Refusal::Throw(message.to_owned()));
+        match (question, &self.purpose) {
+            (Question::User, _) => Ok(self.identity.clone()),
+            (Question::Log { level, text }, _) => {
+                if let Some(text) = meter.count_line(text) {
+                    self.log.0.write(&self.log.1, LogLine { level, text, ..self.line.clone() });
+                }
+                Ok("null".to_owned())
+            }
+            (Question::Fail { reason, message }, _) => Err(rejection(reason, message)),
+            (Question::Verify { text, signature }, Purpose::Hook(secret)) => {
+                let is_valid = is_signed(secret, &text, &signature);
+                self.is_verified |= is_valid;
+                Ok(is_valid.to_string())
+            }
+            (Question::Verify { .. }, _) => throw("tx.verify works only in a hook"),
+            (Question::Now | Question::Token | Question::Seed, Purpose::Query) => {
+                throw("a query has no clock and no random numbers, because its result may depend only on data")
+            }
+            (Question::Later { .. } | Question::Send { .. }, Purpose::Query) => {
+                throw("a query cannot add a job or send a request")
+            }
+            (Question::Later { .. }, Purpose::Mail) => {
+                throw("a mail function cannot add a job, because its token must not be stored")
+            }
+            (Question::Now, _) => Ok(date_time(self.line.time_micros).to_string()),
+            (Question::Token, _) => Ok(format!("\"{:032x}\"", u128::from_be_bytes(self.runtime.random_bytes()))),
+            (Question::Seed, _) if mutant("random-is-the-engines") => Ok("null".to_owned()),
+            (Question::Seed, _) => Ok(json!([(); 4].map(|()| self.runtime.random() as i32)).to_string()),
+            (Question::Later { name, argument, delay }, _) => {
+                let delay = self.check_export(&name).and_then(|()| delay_micros(delay));
+                let delay = delay.map_err(|reason| Refusal::Throw(format!("tx.later: {reason}")))?;
+                self.add(delay, Work::Call { run: name, argument: json_text(argument) }, meter)
+            }
+            (Question::Send { destination, request }, _) => {
+                let work = self
+                    .delivery(destination, request)
+                    .map_err(|reason| Refusal::Throw(format!("tx.send: {reason}")))?;
+                self.add(0, work, meter)
+            }
+        }
+    }
+
+    fn delivery(&self, destination: String, options: SendOptions<'_>) -> Result<Work, String> {
+        let known = &self.endpoints.destinations;
+        if !known.contains(&destination) {
+            let meant = did_you_mean(&destination, known.iter().map(String::as_str));
+            return Err(format!(
+                "this node's configuration has no destination {destination:?} in [functions.destinations].{meant}"
+            ));
+        }
+        match &options.then {
+            Some(_) if matches!(self.purpose, Purpose::Mail) => {
+                return Err("a mail function cannot use then".to_owned());
+            }
+            Some(then) => self.check_export(then)?,
+            None => {}
+        }
+        let request = Outgoing::new(destination, &options)?;
+        Ok(Work::Delivery { request, context: json_text(options.context), then: options.then })
+    }
+
+    fn check_export(&self, name: &str) -> Result<(), String> {
+        let exports = self.catalog.logic.module.iter().flat_map(|module| &module.exports).map(String::as_str);
+        let unknown = || format!("the module exports no function {name:?}.{}", did_you_mean(name, exports));
+        self.catalog.logic.exports(name).then_some(()).ok_or_else(unknown)
+    }
+
+    fn add(&mut self, delay_micros: i64, work: Work, meter: &Meter) -> Result<String, Refusal> {
+        meter.count_job(work.payload_bytes())?;
+        self.jobs.push((self.line.time_micros.saturating_add(delay_micros), work));
+        Ok("null".to_owned())
+    }
+}
+
+/// A time as the scalar `DateTime` shows it.
+pub(in crate::database) fn date_time(micros: i64) -> Value {
+    let mut text = Vec::new();
+    scalar::write_date_time(micros, &mut text);
+    String::from_utf8(text).expect("a time is ASCII").into()
+}
+
+fn json_text(value: Option<&RawValue>) -> String {
+    value.map_or("null", RawValue::get).to_owned()
+}
+
+/// The exception for arguments of the wrong type. A question begins with the name of its method.
+fn misuse(question: &str, error: &serde_json::Error) -> Refusal {
+    let (method, reason) = (question.split('"').nth(1).unwrap_or_default(), error.to_string());
+    Refusal::Throw(format!("tx.{method}: {}", reason.rsplit_once(" at line ").map_or(&*reason, |(reason, _)| reason)))
+}
+
+fn rejection(reason: Option<Value>, message: Option<Value>) -> Refusal {
+    let is_short = |text: &String| (1..=FAILURE_BYTES_MAX).contains(&text.len());
+    match (reason, message) {
+        (Some(Value::String(reason)), Some(Value::String(message))) if is_short(&reason) && is_short(&message) => {
+            ApiError::new(Code::Rejected, message).with("reason", reason).into()
+        }
+        (Some(Value::String(reason)), None) if is_short(&reason) => {
+            ApiError::new(Code::Rejected, reason.clone()).with("reason", reason).into()
+        }
+        // Code that catches this must not go on as if it had not meant to fail.
+        _ => {
+            let message =
+                format!("tx.fail takes a reason and a message, each a string of 1 to {FAILURE_BYTES_MAX} bytes");
+            ApiError::new(Code::FunctionFailed, message).into()
+        }
+    }
+}
+
+fn delay_micros(delay: Option<Value>) -> Result<i64, String> {
+    let Some(delay) = delay else { return Ok(0) };
+    let coerced =
+        delay.as_str().and_then(|text| scalar::coerce(Scalar::Duration, None, &Input::String(text.to_owned())).ok());
+    match coerced {
+        Some(vivarium_storage::Value::Duration(micros @ 0..=DELAY_MICROS_MAX)) => Ok(micros),
+        _ => Err("the delay is a duration like \"PT30M\" or \"P7D\", from \"PT0S\" to \"P36500D\"".to_owned()),
+    }
+}
+
+/// Whether `signature` is the HMAC-SHA256 of `text`, in hexadecimal or in either alphabet of base64.
+fn is_signed(secret: &[u8], text: &str, signature: &str) -> bool {
+    let tag = if signature.len() == 64 {
+        let digits: Option<Vec<u32>> = signature.chars().map(|digit| digit.to_digit(16)).collect();
+        digits.map(|digits| digits.chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
+    } else {
+        STANDARD_NO_PAD.decode(signature.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
+    };
+    let mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC takes keys of any length");
+    tag.is_some_and(|tag: Vec<u8>| mac.chain_update(text).verify_slice(&tag).is_ok())
+}

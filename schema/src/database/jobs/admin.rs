@@ -1,0 +1,274 @@
+//! What admins see of a queue, and do to it.
+
+use super::attempt::now;
+use super::control::{Control, Pause};
+use super::lane::pause;
+use super::row::{self, Job, JobState, Place, Work};
+use crate::auth::Scope;
+use crate::database::transact::{self, Attempt};
+use crate::{ApiError, Code, Database, Session, TransactionError, counted};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use vivarium_consensus::Consistency;
+use vivarium_storage::runtime::BoxFuture;
+
+/// Counting reads every key.
+const COUNTED_MAX: usize = 100_000;
+/// The rows and the bytes that one commit moves.
+const BATCH: usize = 500;
+const BATCH_BYTES: usize = 1 << 20;
+
+/// The state of a database's queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JobStatus {
+    /// Why it stands still.
+    pub pause: Option<Pause>,
+    /// Jobs, schedules and requests that are due or will be, up to 100,000.
+    pub waiting: u64,
+    /// Those that were given up, up to 100,000.
+    pub failed: u64,
+    /// For how long the oldest has been due.
+    pub lag: Duration,
+}
+
+/// One row of the queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobInfo {
+    /// A UUID.
+    pub id: String,
+    /// What it does.
+    pub kind: JobKind,
+    /// The export, or the destination.
+    pub name: String,
+    /// The argument, or the method, the path and the body.
+    pub detail: String,
+    /// Its attempts so far.
+    pub attempts: u32,
+    /// When it was added, in microseconds since 1970.
+    pub created_micros: i64,
+    /// When it is due, or was given up.
+    pub due_micros: i64,
+    /// Why its last attempt failed.
+    pub error: Option<String>,
+}
+
+/// The kinds of job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobKind {
+    /// `tx.later`, or a `then` that has failed.
+    Call,
+    /// The next run of a `@schedule`.
+    Schedule,
+    /// `tx.send`.
+    Delivery,
+}
+
+#[derive(Clone, Copy)]
+enum Action {
+    Retry,
+    Drop,
+}
+
+impl Database {
+    /// The state of its queue in this node's newest snapshot.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn job_status(&self) -> BoxFuture<'_, Result<JobStatus, TransactionError>> {
+        Box::pin(async move {
+            let mut snapshot = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
+            snapshot.read_only();
+            let now = i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX);
+            let waiting = row::places(&mut snapshot, JobState::Waiting.range(self.id()), COUNTED_MAX).await?;
+            let failed = row::places(&mut snapshot, JobState::Failed.range(self.id()), COUNTED_MAX).await?;
+            let oldest = waiting.iter().map(|place| place.time_micros).fold(now, i64::min);
+            // The clock also jumps for data that expires.
+            let pause =
+                pause(self, &mut snapshot, now)?.filter(|pause| *pause != Pause::ClockJump || !waiting.is_empty());
+            let lag = Duration::from_micros(now.abs_diff(oldest));
+            Ok(JobStatus { pause, waiting: waiting.len() as u64, failed: failed.len() as u64, lag })
+        })
+    }
+
+    /// At most `limit` jobs: those that are due first, or those that were given up last.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller is an admin; node errors.
+    pub fn jobs<'f>(
+        &'f self,
+        session: &'f Session,
+        state: JobState,
+        limit: usize,
+    ) -> BoxFuture<'f, Result<Vec<JobInfo>, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
+            attempt.transaction.read_only();
+            let mut places = row::places(&mut attempt.transaction, state.range(self.id()), usize::MAX).await?;
+            places.sort_by_key(|place| if state == JobState::Waiting { place.time_micros } else { -place.time_micros });
+            let mut jobs = Vec::new();
+            for place in places.into_iter().take(limit) {
+                jobs.extend(place.read(&mut attempt.transaction, self.id())?.map(|job| JobInfo::of(&place, job)));
+            }
+            Ok(jobs)
+        })
+    }
+
+    /// Makes jobs due now, with three more days of retries: these, or else all that were given up. Returns their number.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` for an unknown id, before anything is changed; as [`Database::jobs`].
+    pub fn retry_jobs<'f>(
+        &'f self,
+        session: &'f Session,
+        ids: Option<&'f [String]>,
+    ) -> BoxFuture<'f, Result<u64, TransactionError>> {
+        Box::pin(self.change_jobs(session, ids, Action::Retry))
+    }
+
+    /// Deletes jobs: these, or else all that were given up. A schedule skips one run. Returns their number.
+    ///
+    /// # Errors
+    /// As [`Database::retry_jobs`].
+    pub fn drop_jobs<'f>(
+        &'f self,
+        session: &'f Session,
+        ids: Option<&'f [String]>,
+    ) -> BoxFuture<'f, Result<u64, TransactionError>> {
+        Box::pin(self.change_jobs(session, ids, Action::Drop))
+    }
+
+    /// Starts no further job or request. Returns false if the queue was paused already.
+    ///
+    /// # Errors
+    /// As [`Database::jobs`].
+    pub fn pause_jobs<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<bool, TransactionError>> {
+        Box::pin(self.set_pause(session, Some(Pause::ByAdmin)))
+    }
+
+    /// Ends the pause of an admin or a restore. Returns false if there was none.
+    ///
+    /// # Errors
+    /// As [`Database::jobs`].
+    pub fn resume_jobs<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<bool, TransactionError>> {
+        Box::pin(self.set_pause(session, None))
+    }
+
+    async fn set_pause(&self, session: &Session, new: Option<Pause>) -> Result<bool, TransactionError> {
+        let changed = self.transact(self.control_options().without_quota(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                if Control::pause(self, &mut attempt.transaction)?.is_some() == new.is_some() {
+                    return Ok(false);
+                }
+                let reason = "Older releases have no jobs.";
+                crate::feature_level::require(
+                    self.node(),
+                    &mut attempt.transaction,
+                    vivarium_consensus::FeatureLevel::FUNCTIONS,
+                    reason,
+                )
+                .await?;
+                Control::write((self.node(), self.id()), &mut attempt.transaction, new);
+                attempt.audit(if new.is_some() { "jobs.pause" } else { "jobs.resume" }, "").map(|()| true)
+            })
+        });
+        changed.await
+    }
+
+    async fn change_jobs(
+        &self,
+        session: &Session,
+        ids: Option<&[String]>,
+        action: Action,
+    ) -> Result<u64, TransactionError> {
+        let (places, mut changed) = (self.find_jobs(session, ids).await?, 0);
+        let mut rest = &places[..];
+        while !rest.is_empty() {
+            let batch = self.transact(self.control_options().without_quota(), move |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    change_batch(attempt, rest, action)
+                })
+            });
+            let (visited, found) = batch.await?;
+            (rest, changed) = (&rest[visited..], changed + found as u64);
+        }
+        Ok(changed)
+    }
+
+    /// The rows of these ids, or of all jobs that were given up.
+    async fn find_jobs(&self, session: &Session, ids: Option<&[String]>) -> Result<Vec<Place>, TransactionError> {
+        let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
+        attempt.transaction.read_only();
+        let mut places = row::places(&mut attempt.transaction, JobState::Failed.range(self.id()), usize::MAX).await?;
+        let Some(ids) = ids else { return Ok(places) };
+        places.extend(row::places(&mut attempt.transaction, JobState::Waiting.range(self.id()), usize::MAX).await?);
+        let mut missing = BTreeSet::from_iter(ids.iter().map(|id| id.to_ascii_lowercase()));
+        places.retain(|place| missing.remove(&row::id_text(place.id)));
+        match missing.first() {
+            Some(id) => Err(ApiError::new(
+                Code::NotFound,
+                format!("There is no job {id}; it may be done. Nothing was changed."),
+            )
+            .into()),
+            None => Ok(places),
+        }
+    }
+}
+
+/// Changes the first of these rows. Returns how many it has looked for, and how many of them it has found.
+fn change_batch(
+    attempt: &mut Attempt<'_>,
+    places: &[Place],
+    action: Action,
+) -> Result<(usize, usize), TransactionError> {
+    let (database, now, transaction) = (attempt.database.id(), now(attempt), &mut *attempt.transaction);
+    let (mut visited, mut found, mut bytes) = (0, 0, 0);
+    for place in places.iter().take(BATCH) {
+        if bytes >= BATCH_BYTES {
+            break;
+        }
+        visited += 1;
+        let Some(job) = place.take(transaction, database)? else { continue };
+        (found, bytes) = (found + 1, bytes + job.work.payload_bytes());
+        match (action, &job.work) {
+            (Action::Retry, _) => {
+                drop(Job { since_micros: now, attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
+            }
+            (Action::Drop, Work::Schedule(schedule)) if attempt.catalog.logic.schedules.contains(schedule) => {
+                row::put_next_run(transaction, database, schedule, now.max(job.since_micros), None);
+            }
+            (Action::Drop, _) => {}
+        }
+    }
+    let detail = if let [only] = places { row::id_text(only.id) } else { counted(found, "job").to_string() };
+    attempt.audit(if matches!(action, Action::Retry) { "jobs.retry" } else { "jobs.drop" }, &detail)?;
+    Ok((visited, found))
+}
+
+impl JobInfo {
+    fn of(place: &Place, Job { work, created_micros, attempts, error, .. }: Job) -> JobInfo {
+        let (kind, name, detail) = match work {
+            Work::Call { run, argument } => (JobKind::Call, run, argument),
+            Work::Schedule(schedule) => (JobKind::Schedule, schedule.run, String::new()),
+            Work::Delivery { request, .. } => {
+                let parts = [request.method, request.path, request.body.unwrap_or_default()];
+                (
+                    JobKind::Delivery,
+                    request.destination,
+                    Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(" "),
+                )
+            }
+        };
+        JobInfo {
+            id: row::id_text(place.id),
+            kind,
+            name,
+            detail,
+            attempts,
+            created_micros,
+            due_micros: place.time_micros,
+            error,
+        }
+    }
+}

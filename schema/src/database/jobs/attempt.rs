@@ -1,0 +1,174 @@
+//! One attempt at a call, and what becomes of a job whose attempt has failed.
+
+use super::control::Control;
+use super::row::{self, Job, JobState, Place, Work};
+use crate::database::execution::Execution;
+use crate::database::functions::date_time;
+use crate::database::transact::{Attempt, OnUnknownOutcome, TransactOptions};
+use crate::{ApiError, Code, Database, TransactionError};
+use serde_json::json;
+use std::sync::atomic::Ordering::Relaxed;
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{DocumentId, KeyRange, Space};
+
+const SECOND_MICROS: i64 = 1_000_000;
+const DAY_MICROS: i64 = 86_400 * SECOND_MICROS;
+/// The pause after the first attempt. It doubles with each further one.
+const BACKOFF_MICROS_MIN: i64 = 10 * SECOND_MICROS;
+const BACKOFF_MICROS_MAX: i64 = 3_600 * SECOND_MICROS;
+/// An outage over a weekend loses nothing.
+const RETRY_MICROS_MAX: i64 = 3 * DAY_MICROS;
+const FAILED_RETENTION_MICROS: i64 = 14 * DAY_MICROS;
+/// Rows that one commit deletes.
+const PRUNE_BATCH: usize = 500;
+
+impl Database {
+    /// Runs the call or the schedule at `place`, if it is still there.
+    pub(super) async fn attempt_call(&self, place: &Place) -> Result<(), TransactionError> {
+        let (id, is_split) = (&row::id_text(place.id), mutant("job-deleted-in-second-commit"));
+        let called = self.transact(self.job_options(), |attempt| {
+            Box::pin(async move {
+                let transaction = &mut *attempt.transaction;
+                if Control::pause(self, transaction)?.is_some() {
+                    return Ok(false);
+                }
+                let job =
+                    if is_split { place.read(transaction, self.id())? } else { place.take(transaction, self.id())? };
+                let Some(Job { work, since_micros, .. }) = job else { return Ok(false) };
+                match work {
+                    Work::Call { run, argument } => call(attempt, id, &run, argument).await?,
+                    Work::Schedule(schedule) if attempt.catalog.logic.schedules.contains(&schedule) => {
+                        sometimes("a schedule runs");
+                        let now = now(attempt).max(since_micros);
+                        row::put_next_run(&mut attempt.transaction, self.id(), &schedule, now, None);
+                        call(attempt, id, &schedule.run, json!({ "time": date_time(since_micros) }).to_string())
+                            .await?;
+                    }
+                    Work::Schedule(_) | Work::Delivery { .. } => return Ok(false),
+                }
+                Ok(true)
+            })
+        });
+        match called.await {
+            Ok(_) if is_split => self.remove_job(place).await,
+            Ok(is_done) => {
+                self.counters().jobs_done.fetch_add(is_done.into(), Relaxed);
+                Ok(())
+            }
+            Err(abort) => self.record_failure(place, None, abort).await,
+        }
+    }
+
+    /// Deletes the row of a job that is done.
+    pub(super) async fn remove_job(&self, place: &Place) -> Result<(), TransactionError> {
+        let taken = self.transact(self.job_options().without_quota(), |attempt| {
+            Box::pin(async move { Ok(place.take(&mut attempt.transaction, self.id())?) })
+        });
+        self.counters().jobs_done.fetch_add(taken.await?.is_some().into(), Relaxed);
+        Ok(())
+    }
+
+    /// Moves a row to its next attempt, or gives it up: for `REJECTED`, and after three days. `instead` replaces its work.
+    pub(super) async fn record_failure(
+        &self,
+        place: &Place,
+        instead: Option<&Work>,
+        abort: TransactionError,
+    ) -> Result<(), TransactionError> {
+        let failure = abort.into_failure();
+        let (is_final, error) = (failure.code == Code::Rejected, &describe(&failure));
+        let recorded = self.transact(self.job_options().without_quota(), |attempt| {
+            Box::pin(async move {
+                let (now, transaction) = (now(attempt), &mut *attempt.transaction);
+                let Some(old) = place.take(transaction, self.id())? else { return Ok(None) };
+                let mut job = instead.map_or(old.clone(), |work| Job::new(work.clone(), old.created_micros, now));
+                // A delivery is counted before it leaves.
+                job.attempts += u32::from(!matches!(job.work, Work::Delivery { .. }));
+                job.error = Some(error.clone());
+                let due = now + backoff_micros(job.attempts);
+                let is_given_up = is_final || now - job.since_micros >= RETRY_MICROS_MAX;
+                match &job.work {
+                    Work::Schedule(schedule) if is_given_up || due >= schedule.next_after(now) => {
+                        row::put_next_run(
+                            transaction,
+                            self.id(),
+                            schedule,
+                            now.max(job.since_micros),
+                            job.error.clone(),
+                        );
+                        return Ok(Some(true));
+                    }
+                    _ if is_given_up => job.put_failed(transaction, self.id(), place.id, now),
+                    _ => drop(job.put_waiting(transaction, self.id(), place.id, due)),
+                }
+                Ok(Some(is_given_up))
+            })
+        });
+        let (database, job) = (&self.inner.name, row::id_text(place.id));
+        match recorded.await? {
+            Some(true) => {
+                self.counters().jobs_given_up.fetch_add(1, Relaxed);
+                tracing::warn!(database, job, error, "a job was given up: see `vivarium jobs list --failed`");
+            }
+            Some(false) => {
+                sometimes("a job is retried");
+                self.counters().jobs_retried.fetch_add(1, Relaxed);
+                tracing::info!(database, job, error, "a job failed, and will be retried");
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Deletes jobs that were given up long ago. Returns whether more may be left.
+    pub(super) async fn prune_failed_jobs(&self, now: i64) -> Result<bool, TransactionError> {
+        let end = Place::failed(now - FAILED_RETENTION_MICROS, DocumentId([0; 16])).key(self.id());
+        let range = &KeyRange { end, ..JobState::Failed.range(self.id()) };
+        let pruned = self.transact(self.job_options().without_quota(), |attempt| {
+            Box::pin(async move {
+                let places = row::places(&mut attempt.transaction, range.clone(), PRUNE_BATCH).await?;
+                places.iter().for_each(|place| attempt.transaction.delete(Space::Meta, place.key(self.id())));
+                Ok(places.len() == PRUNE_BATCH)
+            })
+        });
+        pruned.await
+    }
+
+    /// Each body first checks that its row is still there, so it can run again after an unknown outcome.
+    pub(super) fn job_options(&self) -> TransactOptions {
+        TransactOptions::until(self.default_deadline()).on_unknown_outcome(OnUnknownOutcome::Retry)
+    }
+}
+
+/// Calls an export for the job `id`. Only admins see its errors.
+pub(super) async fn call<'a>(
+    attempt: &mut Attempt<'a>,
+    id: &'a str,
+    export: &str,
+    argument: String,
+) -> Result<(), TransactionError> {
+    let mut execution =
+        Execution::anonymous(attempt.database, attempt.schema.clone(), attempt.database.default_deadline());
+    (execution.request_id, execution.has_diagnostics, attempt.has_diagnostics) = (id, true, true);
+    execution.call_writer(&mut attempt.transaction, export, argument).await?;
+    attempt.execution = Some(Box::new(execution));
+    Ok(())
+}
+
+/// The pause after so many attempts.
+pub(super) fn backoff_micros(attempts: u32) -> i64 {
+    (BACKOFF_MICROS_MIN << attempts.saturating_sub(1).min(16)).min(BACKOFF_MICROS_MAX)
+}
+
+pub(super) fn now(attempt: &Attempt<'_>) -> i64 {
+    i64::try_from(attempt.now).unwrap_or(i64::MAX)
+}
+
+/// An error with its innermost frame.
+fn describe(failure: &ApiError) -> String {
+    let stack = failure.extra.iter().find(|(name, _)| *name == "stack");
+    match stack.and_then(|(_, frames)| frames.get(0)?.as_str()) {
+        Some(frame) => format!("{} {frame}", failure.message),
+        None => failure.message.clone(),
+    }
+}

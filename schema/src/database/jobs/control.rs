@@ -1,0 +1,61 @@
+//! Whether a database's queue runs.
+//!
+//! The cell names the cluster in which it may. A restore makes a new cluster, so every copy begins paused.
+
+use crate::Database;
+use crate::meta::{self, JOBS};
+use serde::{Deserialize, Serialize};
+use vivarium_consensus::{Node, Result, Transaction};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{DatabaseId, Key, Space};
+
+/// Why no job runs, and no request leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pause {
+    /// Until [`Database::resume_jobs`].
+    ByAdmin,
+    /// The database is a copy of another cluster's. Until [`Database::resume_jobs`].
+    Restored,
+    /// Until [`Database::confirm_clock`].
+    ClockJump,
+}
+
+/// The cell `[1e][database][00]`. It exists from the first module on.
+#[derive(Serialize, Deserialize)]
+pub(in crate::database) struct Control {
+    cluster: String,
+    is_paused: bool,
+}
+
+impl Control {
+    /// The pause that an admin can end, if any. The cell joins the read set.
+    pub(in crate::database) fn pause(database: &Database, transaction: &mut Transaction) -> Result<Option<Pause>> {
+        let Some(control) = meta::get::<Control>(transaction, &key(database.id()))? else { return Ok(None) };
+        if control.cluster != database.node().status().cluster && !mutant("restored-copy-sends") {
+            return Ok(Some(Pause::Restored));
+        }
+        Ok(control.is_paused.then_some(Pause::ByAdmin))
+    }
+
+    /// Whether the local store has the cell.
+    pub(super) fn exists(database: &Database) -> bool {
+        let Ok(snapshot) = database.node().store().map(|store| store.snapshot()) else { return false };
+        snapshot.get_many(Space::Meta, &[key(database.id())], snapshot.version()).is_ok_and(|cells| cells[0].is_some())
+    }
+
+    /// Writes the cell of a running queue, unless there is one.
+    pub(super) fn create((node, database): (&Node, DatabaseId), transaction: &mut Transaction) -> Result<()> {
+        if meta::get::<Control>(transaction, &key(database))?.is_none() {
+            Control::write((node, database), transaction, None);
+        }
+        Ok(())
+    }
+
+    pub(super) fn write((node, database): (&Node, DatabaseId), transaction: &mut Transaction, pause: Option<Pause>) {
+        meta::put(transaction, key(database), &Control { cluster: node.status().cluster, is_paused: pause.is_some() });
+    }
+}
+
+fn key(database: DatabaseId) -> Key {
+    meta::key(JOBS, database, &[0])
+}

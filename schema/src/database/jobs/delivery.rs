@@ -1,0 +1,156 @@
+//! The outbox: requests leave at least once, and the function of `then` runs exactly once.
+//!
+//! This crate has no network. The server pulls each [`Delivery`], sends it, and reports the answer.
+
+use super::attempt::{backoff_micros, call, now};
+use super::control::Control;
+use super::row::{self, Job, Place, Work};
+use crate::database::functions::{Outgoing, PAYLOAD_BYTES_MAX};
+use crate::{ApiError, Code, Database, TransactionError};
+use serde_json::json;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tokio::sync::{Mutex, mpsc, oneshot};
+use vivarium_storage::DocumentId;
+use vivarium_storage::runtime::{self, BoxFuture, mutant, sometimes};
+
+/// How long the sender may wait for an answer.
+pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A request whose attempt is committed. Dropping it counts as no answer.
+pub struct Delivery {
+    /// The name of the database.
+    pub database: String,
+    /// The job's id, which is the same in every attempt: the `Idempotency-Key`.
+    pub id: String,
+    /// What to send.
+    pub request: Outgoing,
+    /// Whether a function gets the body of the answer.
+    pub wants_body: bool,
+    outcome: oneshot::Sender<Result<Reply, String>>,
+}
+
+/// The answer of a destination.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reply {
+    /// Its HTTP status.
+    pub status: u16,
+    /// Empty unless it was wanted. The sender may stop reading one byte past [`PAYLOAD_BYTES_MAX`].
+    pub body: Vec<u8>,
+}
+
+/// The deliveries of all databases of a node that wait for the sender. The lanes bound their number.
+pub(in crate::database) struct Outbox {
+    sender: mpsc::UnboundedSender<Delivery>,
+    receiver: Mutex<mpsc::UnboundedReceiver<Delivery>>,
+}
+
+impl Default for Outbox {
+    fn default() -> Outbox {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        Outbox { sender, receiver: Mutex::new(receiver) }
+    }
+}
+
+impl Delivery {
+    /// Reports the answer, or why there was none. Admins see that text.
+    pub fn finish(self, outcome: Result<Reply, String>) {
+        // Nobody waits for an answer that is very late. The request is then sent again.
+        let _ = self.outcome.send(outcome);
+    }
+}
+
+impl Database {
+    /// Waits for the next request of any database of this node. Dropping the future loses none.
+    pub fn next_delivery(&self) -> BoxFuture<'_, Delivery> {
+        Box::pin(
+            async move { self.inner.outbox.receiver.lock().await.recv().await.expect("the outbox holds a sender") },
+        )
+    }
+
+    /// Sends the request at `place`, if it is still there, and commits what follows from the answer.
+    pub(super) async fn attempt_delivery(&self, place: &Place) -> Result<(), TransactionError> {
+        let Some((place, Job { work: Work::Delivery { request, then, context }, .. })) = self.claim(place).await?
+        else {
+            return Ok(());
+        };
+        if mutant("delivery-deleted-before-answer") {
+            self.remove_job(&place).await?;
+        }
+        let outcome = runtime::timeout(2 * DELIVERY_TIMEOUT, self.hand_over(place.id, request, then.is_some())).await;
+        let outcome =
+            outcome.ok().and_then(Result::ok).unwrap_or_else(|| Err("the sender has not reported".to_owned()));
+        let (code, message) = match (outcome, then) {
+            (Err(reason), _) => (Code::Unavailable, format!("No answer: {reason}")),
+            (Ok(Reply { status: status @ (408 | 429 | 500..), .. }), _) => {
+                (Code::Unavailable, format!("The answer was HTTP {status}."))
+            }
+            (Ok(Reply { status: 200..300, .. }), None) => return self.remove_job(&place).await,
+            (Ok(Reply { status, .. }), None) => (Code::Rejected, format!("The answer was HTTP {status}.")),
+            (Ok(Reply { status, body }), Some(then)) => match String::from_utf8(body) {
+                Ok(body) if body.len() <= PAYLOAD_BYTES_MAX => {
+                    let argument = format!(r#"{{"status":{status},"body":{},"context":{context}}}"#, json!(body));
+                    return self.continue_with(&place, then, argument).await;
+                }
+                _ => (
+                    Code::Rejected,
+                    format!(
+                        "The answer was HTTP {status}, with a body that is not UTF-8 or has more than {PAYLOAD_BYTES_MAX} bytes."
+                    ),
+                ),
+            },
+        };
+        self.record_failure(&place, None, ApiError::new(code, message).into()).await
+    }
+
+    /// Gives a request to the sender.
+    pub(super) fn hand_over(
+        &self,
+        id: DocumentId,
+        request: Outgoing,
+        wants_body: bool,
+    ) -> oneshot::Receiver<Result<Reply, String>> {
+        let (outcome, receiver) = oneshot::channel();
+        let delivery =
+            Delivery { database: self.inner.name.clone(), id: row::id_text(id), request, wants_body, outcome };
+        assert!(self.inner.outbox.sender.send(delivery).is_ok(), "the outbox holds the receiver");
+        receiver
+    }
+
+    /// Commits an attempt, and the time of the next in case that this node never reports its answer.
+    async fn claim(&self, place: &Place) -> Result<Option<(Place, Job)>, TransactionError> {
+        let claimed = self.transact(self.job_options().without_quota(), |attempt| {
+            Box::pin(async move {
+                let (now, transaction) = (now(attempt), &mut *attempt.transaction);
+                if Control::pause(self, transaction)?.is_some() {
+                    return Ok(None);
+                }
+                let Some(mut job) = place.take(transaction, self.id())? else { return Ok(None) };
+                job.attempts += 1;
+                Ok(Some((job.put_waiting(transaction, self.id(), place.id, now + backoff_micros(job.attempts)), job)))
+            })
+        });
+        claimed.await
+    }
+
+    /// Runs `then` in the commit that deletes the row. If it fails, it becomes a job, so the request is not sent again.
+    async fn continue_with(&self, place: &Place, run: String, argument: String) -> Result<(), TransactionError> {
+        let (id, export, answer) = (&row::id_text(place.id), &run, &argument);
+        let called = self.transact(self.job_options(), |attempt| {
+            Box::pin(async move {
+                if place.take(&mut attempt.transaction, self.id())?.is_none() {
+                    return Ok(false);
+                }
+                sometimes("a function gets the answer to its request");
+                call(attempt, id, export, answer.clone()).await.map(|()| true)
+            })
+        });
+        match called.await {
+            Ok(is_done) => {
+                self.counters().jobs_done.fetch_add(is_done.into(), Relaxed);
+                Ok(())
+            }
+            Err(abort) => self.record_failure(place, Some(&Work::Call { run, argument }), abort).await,
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! One lane of a queue on the leader: the calls, or the requests to one destination. It starts those that are due.
+
+use super::control::{Control, Pause};
+use super::row::{self, Place};
+use crate::TransactionError;
+use crate::database::expiry::Clock;
+use crate::database::functions::lock;
+use crate::database::operation::catch_panic;
+use crate::database::{Database, Inner, transact};
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use vivarium_consensus::{Consistency, Error, ReadSet, Role, Transaction};
+use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::{DocumentId, KeyRange, Version};
+
+/// The longest pause between rounds.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Jobs that arrive closer together than this share a round.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+/// Enough to share fsyncs, and a quarter of the default number of engines.
+const CALLS_AT_ONCE: usize = 16;
+const DELIVERIES_AT_ONCE: usize = 8;
+/// Rows that one round starts.
+const BATCH: usize = 256;
+/// A row is written some time after the moment at which it is due. Later ones are found by a scan from the start.
+const LOOK_BACK_MICROS: i64 = 1_000_000;
+/// Such a scan must skip deleted rows, so the next waits this many times its duration.
+const RESCAN_PAUSE_FACTOR: u32 = 50;
+const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
+
+pub(super) struct Lane {
+    /// The destination; empty for calls.
+    name: String,
+    slots: Arc<Semaphore>,
+    running: Arc<Mutex<BTreeSet<DocumentId>>>,
+    /// No row was due earlier at the last scan.
+    start_micros: i64,
+    rescan_at: Instant,
+    prune_at: Instant,
+}
+
+/// A job that this node is working on.
+struct Running {
+    all: Arc<Mutex<BTreeSet<DocumentId>>>,
+    id: DocumentId,
+    _slot: OwnedSemaphorePermit,
+}
+
+/// What a lane waits for after a round.
+enum Wait {
+    Nothing,
+    Poll,
+    /// A write into what it has read, or else the next due time.
+    Change(ReadSet, Version, Duration),
+}
+
+impl Lane {
+    pub(super) fn new(name: String) -> Lane {
+        let slots = Arc::new(Semaphore::new(if name.is_empty() { CALLS_AT_ONCE } else { DELIVERIES_AT_ONCE }));
+        Lane {
+            name,
+            slots,
+            running: Arc::default(),
+            start_micros: 0,
+            rescan_at: runtime::now(),
+            prune_at: runtime::now(),
+        }
+    }
+
+    /// Runs until the database is closed.
+    pub(super) async fn run(mut self, database: Weak<Inner>) {
+        while let Some(database) = database.upgrade().map(|inner| Database { inner }) {
+            let (round, node) = (self.round(&database).await, database.node().clone());
+            drop(database);
+            match round {
+                Ok(Wait::Nothing) => {}
+                Ok(Wait::Change(reads, version, time)) => {
+                    runtime::sleep(PAUSE_MIN).await;
+                    let _ = runtime::timeout(time.saturating_sub(PAUSE_MIN), node.changed(reads, version)).await;
+                }
+                Err(TransactionError::Consensus(Error::Stopped(_))) => return,
+                Ok(Wait::Poll) | Err(_) => {
+                    drop(node);
+                    runtime::sleep(POLL_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    async fn round(&mut self, database: &Database) -> Result<Wait, TransactionError> {
+        if database.node().status().role != Role::Leader {
+            return Ok(Wait::Poll);
+        }
+        let Some(now) = database.node().agreed_time().await?.and_then(|now| i64::try_from(now).ok()) else {
+            return Ok(Wait::Poll);
+        };
+        // Taken before the snapshot, which therefore has the commit of every job that has left this set.
+        let running = lock(&self.running).clone();
+        let mut snapshot = transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
+        database.inner.registration.check_live(&mut snapshot)?;
+        if pause(database, &mut snapshot, now)?.is_some() {
+            return Ok(Wait::Poll);
+        }
+        let mut due = self.scan(database, &mut snapshot, now).await?;
+        let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
+        let (version, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
+        for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
+            self.start(database.clone(), place).await;
+        }
+        if self.name.is_empty() && runtime::now() >= self.prune_at && !database.prune_failed_jobs(now).await? {
+            self.prune_at = runtime::now() + PRUNE_INTERVAL;
+        }
+        let next = later.first().map_or(POLL_INTERVAL, |place| Duration::from_micros(place.time_micros.abs_diff(now)));
+        Ok(if is_full { Wait::Nothing } else { Wait::Change(reads, version, next.min(POLL_INTERVAL)) })
+    }
+
+    /// The first rows that are due before the next round.
+    async fn scan(&mut self, database: &Database, snapshot: &mut Transaction, now: i64) -> Result<Vec<Place>, Error> {
+        let began = runtime::now();
+        let is_rescan = began >= self.rescan_at;
+        let key = |time| Place::waiting(&self.name, time, DocumentId([0; 16])).key(database.id());
+        let start = key(if is_rescan { 0 } else { self.start_micros.min(now) });
+        let places =
+            row::places(snapshot, KeyRange { start, end: key(now + POLL_INTERVAL.as_micros() as i64) }, BATCH).await?;
+        if is_rescan {
+            self.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
+        }
+        self.start_micros = places.first().map_or(i64::MAX, |first| first.time_micros).min(now - LOOK_BACK_MICROS);
+        Ok(places)
+    }
+
+    /// Waits for a free slot, and works on a row in a task of its own.
+    async fn start(&self, database: Database, place: Place) {
+        let slot = self.slots.clone().acquire_owned().await.expect("the semaphore is never closed");
+        if !lock(&self.running).insert(place.id) {
+            return;
+        }
+        let (running, is_call) =
+            (Running { all: self.running.clone(), id: place.id, _slot: slot }, self.name.is_empty());
+        let work = Box::pin(async move {
+            let attempt = async {
+                if is_call { database.attempt_call(&place).await } else { database.attempt_delivery(&place).await }
+            };
+            match catch_panic(pin!(attempt)).await {
+                Ok(outcome) => outcome,
+                Err(panic) => database.record_failure(&place, None, panic.into()).await,
+            }
+        });
+        let task = async move {
+            if let Err(error) = runtime::offload(Duration::ZERO, work).await {
+                tracing::debug!(?error, "a job is postponed");
+                runtime::sleep(POLL_INTERVAL).await;
+            }
+            drop(running);
+        };
+        runtime::spawn("job", task).detach();
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        lock(&self.all).remove(&self.id);
+    }
+}
+
+/// Why the queue stands still at the time `now`, if it does.
+pub(super) fn pause(database: &Database, transaction: &mut Transaction, now: i64) -> Result<Option<Pause>, Error> {
+    let has_jumped = Clock::read(transaction, database.id())?.is_some_and(|clock| clock.at(now).jump().is_some());
+    Ok(Control::pause(database, transaction)?.or(has_jumped.then_some(Pause::ClockJump)))
+}

@@ -1,0 +1,201 @@
+//! The rows of the queue: `[1e][database][state][lane][00][time][id]`, with a job as JSON.
+//!
+//! They are in the meta space, which every node has, and are sealed if any collection of their database is.
+
+use crate::catalog::Schedule;
+use crate::database::Outgoing;
+use crate::database::fingerprint::hash;
+use crate::meta::{self, JOBS};
+use serde::{Deserialize, Serialize};
+use vivarium_consensus::{Result, Transaction};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, Space, ValueRef};
+
+/// The two parts of the queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobState {
+    /// It is due, or will be.
+    Waiting = 1,
+    /// It was given up.
+    Failed = 2,
+}
+
+/// The value of a row.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Job {
+    pub(super) work: Work,
+    pub(super) created_micros: i64,
+    /// When it was first due. Retries end some time after that.
+    pub(super) since_micros: i64,
+    pub(super) attempts: u32,
+    /// Why the last attempt failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) error: Option<String>,
+}
+
+/// What a job does. Arguments and contexts are JSON.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::database) enum Work {
+    Call {
+        run: String,
+        argument: String,
+    },
+    /// A call that also writes the row of its next run.
+    Schedule(Schedule),
+    Delivery {
+        request: Outgoing,
+        then: Option<String>,
+        context: String,
+    },
+}
+
+/// The key of a row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) state: JobState,
+    /// The destination of a waiting request; otherwise empty.
+    lane: String,
+    /// When it is due, or was given up.
+    pub(super) time_micros: i64,
+    /// It stays the same when the row moves.
+    pub(super) id: DocumentId,
+}
+
+impl JobState {
+    pub(super) fn range(self, database: DatabaseId) -> KeyRange {
+        KeyRange::prefix(&meta::key(JOBS, database, &[self as u8]))
+    }
+}
+
+impl Work {
+    pub(in crate::database) fn payload_bytes(&self) -> usize {
+        match self {
+            Work::Call { argument, .. } => argument.len(),
+            Work::Schedule(_) => 0,
+            Work::Delivery { request, context, .. } => {
+                let headers: usize = request.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
+                request.path.len() + headers + request.body.as_ref().map_or(0, String::len) + context.len()
+            }
+        }
+    }
+}
+
+impl Job {
+    pub(super) fn new(work: Work, created_micros: i64, due_micros: i64) -> Job {
+        Job { work, created_micros, since_micros: due_micros, attempts: 0, error: None }
+    }
+
+    pub(super) fn put_waiting(
+        &self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        id: DocumentId,
+        due_micros: i64,
+    ) -> Place {
+        let lane = if let Work::Delivery { request, .. } = &self.work { request.destination.as_str() } else { "" };
+        let place = Place::waiting(lane, due_micros, id);
+        meta::put_confidential(transaction, place.key(database), self);
+        place
+    }
+
+    pub(super) fn put_failed(
+        &self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        id: DocumentId,
+        now_micros: i64,
+    ) {
+        meta::put_confidential(transaction, Place::failed(now_micros, id).key(database), self);
+    }
+}
+
+impl Place {
+    pub(super) fn waiting(lane: &str, time_micros: i64, id: DocumentId) -> Place {
+        Place { state: JobState::Waiting, lane: lane.to_owned(), time_micros, id }
+    }
+
+    pub(super) fn failed(time_micros: i64, id: DocumentId) -> Place {
+        Place { state: JobState::Failed, lane: String::new(), time_micros, id }
+    }
+
+    pub(super) fn key(&self, database: DatabaseId) -> Key {
+        let time = self.time_micros.max(0).to_be_bytes();
+        meta::key(JOBS, database, &[&[self.state as u8], self.lane.as_bytes(), &[0], &time, &self.id.0].concat())
+    }
+
+    fn parse(key: &[u8]) -> Option<Place> {
+        let (state, rest) = meta::split(JOBS, key)?.1.split_first()?;
+        let (rest, id) = rest.split_last_chunk()?;
+        let (lane, time) = rest.split_last_chunk()?;
+        Some(Place {
+            state: [JobState::Waiting, JobState::Failed].into_iter().find(|each| *each as u8 == *state)?,
+            lane: String::from_utf8(lane.strip_suffix(&[0])?.to_vec()).ok()?,
+            time_micros: i64::from_be_bytes(*time),
+            id: DocumentId(*id),
+        })
+    }
+
+    /// The job, if it is still here. The row joins the read set.
+    pub(super) fn read(&self, transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Job>> {
+        meta::get(transaction, &self.key(database))
+    }
+
+    /// As [`Place::read`], and deletes the row.
+    pub(super) fn take(&self, transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Job>> {
+        Ok(self.read(transaction, database)?.inspect(|_| transaction.delete(Space::Meta, self.key(database))))
+    }
+}
+
+/// The keys of the first `limit` rows of a range. No row is opened.
+pub(super) async fn places(transaction: &mut Transaction, range: KeyRange, limit: usize) -> Result<Vec<Place>> {
+    let (scan, mut places) = (Scan { range, reverse: false, limit }, Vec::new());
+    transaction.visit_keys(Space::Meta, &scan, &mut |key| places.extend(Place::parse(key))).await?;
+    Ok(places)
+}
+
+/// Writes the row of a schedule's first run after `now_micros`. `error` is that of the run before.
+pub(super) fn put_next_run(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    schedule: &Schedule,
+    now_micros: i64,
+    error: Option<String>,
+) {
+    let due = schedule.next_after(now_micros);
+    let job = Job { error, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
+    job.put_waiting(transaction, database, schedule_id(schedule), due);
+}
+
+/// The same for all runs, so two rows for one time are one.
+pub(super) fn schedule_id(schedule: &Schedule) -> DocumentId {
+    let times = [schedule.every_micros, schedule.offset_micros].map(i64::to_be_bytes).concat();
+    DocumentId(*hash([schedule.run.as_bytes(), &times].into_iter()).first_chunk().expect("a digest has 32 bytes"))
+}
+
+/// A job's id as a UUID.
+pub(super) fn id_text(id: DocumentId) -> String {
+    let mut quoted = Vec::new();
+    crate::scalar::write_json(crate::scalar::Scalar::Uuid, ValueRef::Uuid(id), &mut quoted);
+    String::from_utf8_lossy(&quoted).trim_matches('"').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_format_of_a_row_is_stable() {
+        let place = Place::waiting("to", 258, DocumentId([7; 16]));
+        let key = place.key(DatabaseId(1));
+        assert_eq!(*key, [&[0x1e, 0, 0, 0, 1, 1, b't', b'o', 0, 0, 0, 0, 0, 0, 0, 1, 2][..], &[7; 16]].concat());
+        assert_eq!(Place::parse(&key), Some(place));
+        let rows = [
+            r#"{"work":{"Call":{"run":"f","argument":"[1]"}},"created_micros":1,"since_micros":2,"attempts":3,"error":"no"}"#,
+            r#"{"work":{"Schedule":{"run":"f","every_micros":5,"offset_micros":4}},"created_micros":1,"since_micros":2,"attempts":0}"#,
+            r#"{"work":{"Delivery":{"request":{"destination":"to","method":"PUT","path":"/a","headers":[["b","c"]],"body":"d"},"then":"f","context":"null"}},"created_micros":1,"since_micros":2,"attempts":0}"#,
+        ];
+        for row in rows {
+            assert_eq!(serde_json::to_string(&serde_json::from_str::<Job>(row).unwrap()).unwrap(), row);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Changes of functions, their inputs, triggers, hooks, schedules and the module.
+
+use super::{Differ, Difference, Effect, Safety};
+use crate::api::{argument_type, result_type};
+use crate::catalog::{Argument, Catalog, RootFunction, Schedule, Trigger};
+use crate::database::jobs;
+use crate::{counted, scalar};
+use vivarium_consensus::{Node, Result};
+use vivarium_storage::{DatabaseId, ValueRef};
+
+impl Differ<'_> {
+    pub(super) fn logic(&mut self) {
+        let (previous, next) = (&self.previous.logic, &self.next.logic);
+        for known in &previous.functions {
+            match next.function(&known.field.name).filter(|new| new.is_mutation == known.is_mutation) {
+                Some(new) => self.function(known, new),
+                None => self.add(known.coordinate(), Safety::Breaking, "Removes the function."),
+            }
+        }
+        for known in &previous.inputs {
+            if let Some(new) = next.inputs.iter().find(|new| new.name == known.name) {
+                self.arguments(&known.name, &known.fields, &new.fields);
+            }
+        }
+        for known in previous.hooks.iter().filter(|known| next.hooks.iter().all(|new| new.name != known.name)) {
+            self.add(format!("hooks.{}", known.name), Safety::Breaking, "Removes the hook. Its sender will get 404.");
+        }
+        for (verb, catalog, other) in [("Removes", self.previous, next), ("Adds", self.next, previous)] {
+            for trigger in catalog.logic.triggers.iter().filter(|each| !other.triggers.contains(each)) {
+                let name = &catalog.collection(trigger.collection).expect("a catalog resolves its triggers").name;
+                self.add(name, Safety::Safe, format!("{verb} {}.", describe_trigger(trigger)));
+            }
+            for schedule in catalog.logic.schedules.iter().filter(|each| !other.schedules.contains(each)) {
+                self.add("schema", Safety::Safe, format!("{verb} {}.", describe_schedule(schedule)));
+            }
+        }
+    }
+
+    fn function(&mut self, known: &RootFunction, new: &RootFunction) {
+        let (before, after) = (result_type(self.previous, &known.field), result_type(self.next, &new.field));
+        if before != after {
+            let safety = if is_narrower(&after, &before) { Safety::Safe } else { Safety::Breaking };
+            self.add(new.coordinate(), safety, format!("Changes the result from {before} to {after}."));
+        }
+        self.arguments(&new.coordinate(), &known.arguments, &new.arguments);
+    }
+
+    fn arguments(&mut self, owner: &str, known: &[Argument], new: &[Argument]) {
+        let must_be_given = |argument: &Argument| argument.required && argument.default.is_none();
+        for gone in known.iter().filter(|known| new.iter().all(|new| new.name != known.name)) {
+            self.add(owner, Safety::Breaking, format!("Removes \"{}\".", gone.name));
+        }
+        for argument in new {
+            let (name, after) = (&argument.name, argument_type(self.next, argument));
+            let Some(old) = known.iter().find(|old| old.name == *name) else {
+                let safety = if must_be_given(argument) { Safety::Breaking } else { Safety::Safe };
+                self.add(owner, safety, format!("Adds \"{name}\" of the type {after}."));
+                continue;
+            };
+            let before = argument_type(self.previous, old);
+            if before != after {
+                let safety = if is_narrower(&before, &after) { Safety::Safe } else { Safety::Breaking };
+                self.add(owner, safety, format!("Changes \"{name}\" from {before} to {after}."));
+            } else if old.default != argument.default {
+                let safety = if must_be_given(argument) { Safety::Breaking } else { Safety::Safe };
+                self.add(owner, safety, format!("Changes the default of \"{name}\"."));
+            }
+        }
+    }
+}
+
+/// The changes of who can run which code: each with its coordinate, and a description. They are audited.
+pub(super) fn access_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
+    let (previous, next, mut changes) = (&previous.logic, &next.logic, Vec::new());
+    for function in &next.functions {
+        let roles = function.rule.roles.join(", ");
+        changes.extend(
+            match previous.function(&function.field.name).filter(|old| old.is_mutation == function.is_mutation) {
+                None => Some((function.coordinate(), format!("Adds the function, for {roles}."))),
+                Some(old) if old.rule != function.rule => Some((
+                    function.coordinate(),
+                    format!("Changes its callers from {} to {roles}.", old.rule.roles.join(", ")),
+                )),
+                Some(_) => None,
+            },
+        );
+    }
+    for hook in next.hooks.iter().filter(|hook| !previous.hooks.contains(hook)) {
+        let (name, run, secret) = (&hook.name, &hook.run, &hook.secret);
+        changes
+            .push((format!("hooks.{name}"), format!("POST /hooks/{name} runs {run}, with the secret \"{secret}\".")));
+    }
+    if previous.mail != next.mail {
+        let sender = next.mail.as_deref().unwrap_or("the mail hook");
+        changes.push(("schema".to_owned(), format!("Verification and reset mails go to {sender}.")));
+    }
+    let sentence = match (&previous.module, &next.module) {
+        (Some(old), None) => Some(format!("Removes the module {}.", old.name)),
+        (old, Some(new)) if old.as_ref() != Some(new) => {
+            let verb = if old.is_some() { "Replaces the module by" } else { "Adds the module" };
+            Some(format!("{verb} {} ({}).", new.name, &new.digest[..12]))
+        }
+        _ => None,
+    };
+    changes.extend(sentence.map(|sentence| ("functions".to_owned(), sentence)));
+    changes
+}
+
+/// A breaking change for each export that goes, and that jobs still name.
+pub(in crate::database) async fn stranded_jobs(
+    (node, database): (&Node, DatabaseId),
+    previous: &Catalog,
+    next: &Catalog,
+) -> Result<Vec<Difference>> {
+    let mut exports = previous.logic.module.iter().flat_map(|module| &module.exports);
+    if exports.all(|name| next.logic.exports(name)) {
+        return Ok(Vec::new());
+    }
+    let mut waiting = jobs::waiting_calls(node, database).await?;
+    waiting.retain(|name, _| previous.logic.exports(name) && !next.logic.exports(name));
+    let stranded = |(name, count): (String, usize)| Difference {
+        coordinate: format!("functions.{name}"),
+        safety: Safety::Breaking,
+        what: format!(
+            "Removes an export that is still needed by {}: see `vivarium jobs list`.",
+            counted(count, "waiting job")
+        ),
+        effect: Effect::None,
+        successor: None,
+        opposite: None,
+    };
+    Ok(waiting.into_iter().map(stranded).collect())
+}
+
+/// Whether two types differ only in that `one` is non-null in more places.
+fn is_narrower(one: &str, other: &str) -> bool {
+    let mut wanted = other.chars().peekable();
+    one.chars().all(|letter| wanted.next_if_eq(&letter).is_some() || letter == '!') && wanted.next().is_none()
+}
+
+fn describe_trigger(trigger: &Trigger) -> String {
+    let kinds = Vec::from_iter(trigger.on.iter().map(|kind| kind.name()));
+    format!("the trigger {} on {}", trigger.run, kinds.join(", "))
+}
+
+fn describe_schedule(schedule: &Schedule) -> String {
+    let [every, offset] = [schedule.every_micros, schedule.offset_micros].map(|micros| {
+        let mut text = Vec::new();
+        scalar::write_json(scalar::Scalar::Duration, ValueRef::Duration(micros), &mut text);
+        String::from_utf8_lossy(&text).into_owned()
+    });
+    format!("the schedule of {}, every {every} with the offset {offset}", schedule.run)
+}

@@ -1,0 +1,98 @@
+//! The call of a function: its arguments, and the selection over its result.
+//!
+//! The result is planned as the only field of a record that is not stored, so it is read and written like any field.
+
+use super::bind::Binder;
+use super::build::Builder;
+use super::collect::CollectedField;
+use super::selection::{SelectionScope, location, selected};
+use super::template::Template;
+use super::tree::{Leaf, RecordField, RecordPlan, Root, Slot};
+use crate::catalog::{FieldKind, RootFunction, Scalar};
+use crate::function::arguments_json;
+use crate::{ApiError, Code, Input};
+use std::borrow::Cow;
+use vivarium_storage::CollectionId;
+
+/// Larger data belongs into records, which a function can read.
+const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
+
+/// A root field with `@function`.
+#[derive(Debug)]
+pub(crate) struct CallPlan {
+    pub(crate) name: Box<str>,
+    pub(crate) slot: usize,
+    pub(crate) required: bool,
+    /// It has one field. A `ToOne` may hold a list.
+    pub(crate) result: RecordPlan,
+}
+
+/// The arguments of a call.
+#[derive(Debug)]
+pub(crate) struct CallSlot {
+    name: Box<str>,
+    pub(super) location: (u32, u32),
+    /// An object.
+    arguments: Template,
+}
+
+/// A call with its variables filled in.
+#[derive(Debug)]
+pub(crate) struct BoundCall {
+    /// A JSON object.
+    pub(crate) arguments: String,
+    /// What its result counts as in the cost. The length of a list is not known before the call.
+    pub(super) records: u64,
+}
+
+impl<'d> Builder<'d> {
+    pub(super) fn call(&mut self, field: &CollectedField<'d>, function: &'d RootFunction) -> Result<Root, ApiError> {
+        let (declared, location) = (&function.field, location(self.lines, field));
+        if self.conditions.operation.is_mutation() && !function.is_mutation {
+            let message = format!("The function {} cannot be called in a payload: send a query for it.", declared.name);
+            return Err(ApiError {
+                locations: vec![location],
+                ..ApiError::new(Code::GraphqlValidationFailed, message)
+            });
+        }
+        let given = function
+            .arguments
+            .iter()
+            .filter_map(|each| Some((each.name.clone(), self.argument(field.field(), &each.name)?)));
+        let (name, arguments) = (Box::<str>::from(declared.name.as_str()), Template::Object(given.collect()));
+        let slot = self.slot(Slot::Call(Box::new(CallSlot { name: name.clone(), location, arguments })));
+        self.within.push(slot);
+        let mut children = Vec::new();
+        let kind = match (declared.kind, declared.list) {
+            // A stored field of this type takes an argument "path", which here would be the function's own.
+            (FieldKind::Scalar(Scalar::Json), None) => Ok(RecordField::Leaf {
+                field: declared.id,
+                leaf: Leaf::Scalar(Scalar::Json),
+                required: declared.required,
+            }),
+            _ => self.record_field(
+                &SelectionScope { type_name: "", path: &[], collection: None },
+                declared,
+                field,
+                &mut children,
+            ),
+        };
+        self.within.pop();
+        let result =
+            RecordPlan { collection: CollectionId(0), fields: vec![selected(self.lines, field, 0, kind?)], children };
+        Ok(Root::Function(Box::new(CallPlan { name, slot, required: declared.required, result })))
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn call(&self, slot: &CallSlot) -> Result<BoundCall, ApiError> {
+        let function = self.catalog.logic.function(&slot.name).expect("a plan is used with its own catalog");
+        let given = slot.arguments.bind(self.variables).unwrap_or(Cow::Owned(Input::Null));
+        let arguments = arguments_json(self.catalog, &function.arguments, &given)?;
+        if arguments.len() > ARGUMENTS_BYTES_MAX {
+            let message = format!("The arguments of {} take more than {ARGUMENTS_BYTES_MAX} bytes as JSON.", slot.name);
+            return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", ARGUMENTS_BYTES_MAX));
+        }
+        Ok(BoundCall { arguments, records: function.field.list.map_or(1, |_| self.limits.page_default as u64) })
+    }
+}
