@@ -41,8 +41,8 @@ pub use policy::Policy;
 pub(crate) use policy::{BoundCondition, BoundRule};
 pub use record::Record;
 pub(crate) use scan::{RangeScan, ScanSource};
-pub(crate) use statistics::EntryCount;
 pub use statistics::Statistics;
+pub(crate) use statistics::{EntryCount, Sample};
 pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
 
 /// The version of records that the view's own transaction wrote.

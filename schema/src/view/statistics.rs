@@ -13,6 +13,10 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Snapshot,
 const PROBE_ENTRIES_MAX: usize = 512;
 /// Of an access with more ranges, only a sample is probed.
 const RANGES_MAX: usize = 16;
+/// A sample ends once it has used this much of the budget: after two long ranges, not after one.
+const SAMPLE_ENTRIES_MAX: usize = 2 * PROBE_ENTRIES_MAX;
+/// Coprime to [`RANGES_MAX`], so that a sample repeats no range, and is spread over the list even if it ends early.
+const SAMPLE_STRIDE: usize = 7;
 /// The probe budget of one operation, in entries.
 const ENTRIES_MAX: usize = 4_096;
 /// The minimum assumed size of a collection. Below it every plan is cheap.
@@ -27,6 +31,15 @@ const SEEK_COST: usize = 8;
 pub(crate) enum EntryCount {
     Exactly(usize),
     MoreThan(usize),
+}
+
+/// What a sample says about all ranges of an access.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sample {
+    /// Their entries, at least one for each. A long range counts only as far as its probe went.
+    pub(crate) entries: f64,
+    /// The share of the ranges that are longer than a probe.
+    pub(crate) long_share: f64,
 }
 
 /// Sizes as of one snapshot, and the remaining probe budget.
@@ -53,11 +66,25 @@ impl<'n> Statistics<'n> {
         self.count(Space::Index, ranges)
     }
 
-    /// The entries in more ranges than can be probed, estimated from a sample; `None` unless those are short.
-    pub(crate) fn sampled_entries(&self, ranges: &[KeyRange]) -> Option<f64> {
-        let sample = Vec::from_iter(ranges.iter().step_by(ranges.len().div_ceil(RANGES_MAX).max(1)).cloned());
-        let EntryCount::Exactly(entries) = self.entries(&sample)? else { return None };
-        Some((entries as f64 / sample.len().max(1) as f64).max(1.0) * ranges.len() as f64)
+    /// Extrapolates from some of the ranges; `None` if they are few, or if probing is over budget or fails.
+    pub(crate) fn sample(&self, ranges: &[KeyRange]) -> Option<Sample> {
+        if ranges.len() <= RANGES_MAX {
+            return None;
+        }
+        let (left, mut probed, mut entries, mut long) = (self.left.get(), 0, 0, 0);
+        // Each range has its own probe, so that one common value does not hide that the others are rare.
+        while probed < RANGES_MAX && left - self.left.get() < SAMPLE_ENTRIES_MAX {
+            let at = probed * SAMPLE_STRIDE % RANGES_MAX * ranges.len() / RANGES_MAX;
+            let Some(count) = self.entries(&ranges[at..=at]) else { break };
+            let (EntryCount::Exactly(found) | EntryCount::MoreThan(found)) = count;
+            entries += found;
+            long += usize::from(matches!(count, EntryCount::MoreThan(_)));
+            probed += 1;
+        }
+        (probed > 0).then(|| Sample {
+            entries: (entries.max(probed) * ranges.len()) as f64 / probed as f64,
+            long_share: long as f64 / probed as f64,
+        })
     }
 
     /// The cached size of a collection, or else that of all collections together.

@@ -154,8 +154,8 @@ impl<'a> PathEnumerator<'a> {
             match self.planner.statistics.entries(&ranges) {
                 Some(EntryCount::Exactly(entries)) => candidate.rows = entries as f64,
                 Some(EntryCount::MoreThan(entries)) => candidate.rows = candidate.rows.max(2.0 * entries as f64),
-                None => match self.planner.statistics.sampled_entries(&ranges) {
-                    Some(entries) => candidate.rows = candidate.rows.min(entries),
+                None => match self.planner.statistics.sample(&ranges) {
+                    Some(sample) => candidate.rows = cost::sampled_rows(candidate.rows, sample, self.records),
                     None => continue,
                 },
             }

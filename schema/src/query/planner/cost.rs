@@ -5,6 +5,7 @@
 use super::access_path::{Access, ElementBound, RANGES_MAX};
 use super::candidate::Candidate;
 use super::optimizer::Requirements;
+use crate::view::Sample;
 
 /// Selectivity of an equality on an index's first element.
 pub(super) const FIRST_EQUALITY_SELECTIVITY: f64 = 0.01;
@@ -12,6 +13,9 @@ pub(super) const FIRST_EQUALITY_SELECTIVITY: f64 = 0.01;
 const NEXT_EQUALITY_SELECTIVITY: f64 = 0.1;
 /// Selectivity of one end of a range.
 const RANGE_SELECTIVITY: f64 = 0.3;
+/// The most that is assumed for a sampled list of values, unless more was counted. If the list selects everything after
+/// all, its index costs less than two scans; a needless scan can cost a hundred times the index.
+const LIST_SELECTIVITY_MAX: f64 = 0.3;
 /// Selectivity of a string prefix.
 const PREFIX_SELECTIVITY: f64 = 0.02;
 /// Selectivity of a filter about which nothing is known.
@@ -108,6 +112,12 @@ pub(super) fn listed_keys(bound: &ElementBound) -> Option<f64> {
     (LISTED_KEYS_MIN..=RANGES_MAX as f64).contains(&count).then_some(count)
 }
 
+/// The rows of a sampled list of values, at most the `default` estimate. Values with long ranges keep their share of that.
+pub(super) fn sampled_rows(default: f64, sample: Sample, records: f64) -> f64 {
+    let assumed = (sample.entries + default * sample.long_share).min(records * LIST_SELECTIVITY_MAX);
+    assumed.max(sample.entries).min(default)
+}
+
 /// The selectivity of a bound.
 pub(super) fn selectivity(bound: &ElementBound, first: bool) -> f64 {
     let equal = if first { FIRST_EQUALITY_SELECTIVITY } else { NEXT_EQUALITY_SELECTIVITY };
@@ -121,4 +131,22 @@ pub(super) fn selectivity(bound: &ElementBound, first: bool) -> f64 {
         ElementBound::Prefix(_) => PREFIX_SELECTIVITY,
     };
     selectivity.min(1.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sampled_list_is_capped_unless_more_was_counted() {
+        // 64 values, at 1 % each by default.
+        let rows = |records: f64, entries, long_share| {
+            sampled_rows(0.64 * records, Sample { entries, long_share }, records).round() as u64
+        };
+        assert_eq!(rows(1e6, 2_560.0, 0.0), 2_560, "all were counted");
+        assert_eq!(rows(1e6, 2_108.0, 1.0 / 16.0), 42_108, "four are common");
+        assert_eq!(rows(1e6, 32_768.0, 1.0), 300_000, "all are common");
+        assert_eq!(rows(60_000.0, 32_768.0, 1.0), 32_768, "more than the cap was counted");
+        assert_eq!(rows(40_000.0, 32_768.0, 1.0), 25_600, "a sample only lowers the estimate");
+    }
 }

@@ -342,3 +342,28 @@ fn a_long_list_of_rare_values_uses_its_index() {
         }
     });
 }
+
+#[test]
+fn a_long_list_uses_its_index_although_its_sample_exceeds_one_probe() {
+    run(async {
+        let schema = "type Row @collection { id: ID! kind: Int! @index tags: [Int!]! @index }";
+        let server = Server::with(schema, Limits::default()).await;
+        // 40 records have each of the kinds below 100. Tag 0 is common, and each other tag is in one record.
+        let row = |n: i64| json!({ "kind": n % 100, "tags": [if n < 600 { 0 } else { n }] });
+        for batch in Vec::from_iter((0..4_000).map(row)).chunks(1_000) {
+            let create = "mutation($data: [RowCreate!]!) { createRows(data: $data) { affectedCount } }";
+            server.data(create, json!({ "data": batch })).await;
+        }
+        let (kinds, tags) = (json!(Vec::from_iter(0..70)), json!(Vec::from_iter((600..699).chain([0]))));
+        for (filter, found, estimate) in [
+            (format!("kind: {{ in: {kinds} }}"), 2_800, "[in 70 values], rows~2800 "),
+            // The common tag is one of 16 in the sample, so it stands for six.
+            (format!("tags: {{ hasAny: {tags} }}"), 699, "[in 100 values], rows~3294 "),
+        ] {
+            let query = format!("{{ rows(where: {{ {filter} }}) {{ totalCount nodes {{ id }} }} }}");
+            let plan = server.explain(&query, json!({})).await;
+            assert!(plan.contains(estimate), "{plan}");
+            assert_eq!(server.data(&query, json!({})).await["rows"]["totalCount"], found);
+        }
+    });
+}
