@@ -99,6 +99,7 @@ impl ConflictWindow {
         while let Some(oldest) = self.commits.pop_front_if(|oldest| is_aged(oldest) || self.bytes > self.bytes_max) {
             if is_aged(&oldest) {
                 self.floor = oldest.version;
+                self.evicted.forget_through(self.floor);
             }
             self.evicted_through = oldest.version;
             self.bytes -= oldest.bytes;
@@ -259,11 +260,81 @@ mod tests {
         }
         let test = "conflict_check::window::tests::an_evicted_load_refuses_only_the_readers_of_what_it_wrote";
         vivarium_storage::runtime::mutation_testing::assert_killed("window-keeps-first-evicted-version", test);
+        for bug in ["evicted-range-does-not-grow", "evicted-range-restarts-too-early"] {
+            let test = "conflict_check::window::tests::evicted_ranges_hide_no_conflict_of_a_list_of_all_writes";
+            vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
+        }
+    }
+
+    /// A key of an index of database 1.
+    fn entry(index: u8, rest: &[u8]) -> Key {
+        [&[0, 0, 0, 1, 0, 0, 0, index], rest].concat().into()
+    }
+
+    #[test]
+    fn evicted_ranges_hide_no_conflict_of_a_list_of_all_writes() {
+        let (mut refused, mut spared) = (0, 0);
+        for seed in 0..200 {
+            let runtime = Runtime::seeded(seed);
+            let below = |bound: u64| runtime.random() % bound;
+            // Some keys differ only near the length at which the ends of a range are cut.
+            let draw = |index| {
+                entry(index, &[&vec![1; [0, 0, 41, 54][below(4) as usize]][..], &random_key(&runtime)].concat())
+            };
+            let place = || ([Space::Document, Space::Index][below(2) as usize], below(3) as u8);
+            let writes = WriteLog::new(seed, Geometry { buckets: 8, block: 7 });
+            let mut window =
+                ConflictWindow { writes, bytes_max: below(2_000) as usize, ..ConflictWindow::new(Version(0)) };
+            let (mut all, mut now) = (Vec::<(Version, Space, Key)>::new(), 0);
+            for _ in 0..60 {
+                // Pauses age commits, which raises the floor.
+                now += if below(10) == 0 { WINDOW_MICROS + 1 } else { 1 };
+                let keys = Vec::from_iter((0..below(4)).map(|_| place()).map(|(space, index)| (space, draw(index))));
+                all.extend(keys.iter().map(|(space, key)| (Version(now), *space, key.clone())));
+                window.add(Version(now), keys);
+                for _ in 0..8 {
+                    let (snapshot, (space, index)) = (Version(now.saturating_sub(below(16))), place());
+                    let mut read_set = ReadSet::default();
+                    match below(4) {
+                        0 => read_set.range(space, KeyRange { start: draw(index), end: draw(index + below(2) as u8) }),
+                        1 => read_set.range(space, KeyRange::prefix(&draw(index))),
+                        _ => read_set.key(space, &draw(index)),
+                    }
+                    read_set.normalize();
+                    let since = all.iter().filter(|(version, of, _)| *version > snapshot && *of == space);
+                    let conflicts = since.clone().any(|(_, _, key)| read_set.covers(space, key));
+                    let admits = window.admits(snapshot, &read_set);
+                    assert!(!(admits && conflicts), "seed {seed}: {read_set:?} at {snapshot}");
+                    let mut evicted = since.filter(|(version, ..)| *version <= window.evicted_through);
+                    refused += usize::from(evicted.clone().any(|(_, _, key)| read_set.covers(space, key)));
+                    spared += usize::from(admits && read_set.count() > 0 && evicted.any(|(_, _, key)| key[7] == index));
+                }
+            }
+        }
+        assert!(refused > 1_000 && spared > 1_000, "{refused} read an evicted key, {spared} only its index");
+    }
+
+    #[test]
+    fn an_evicted_load_spares_the_readers_of_older_records_of_its_collection() {
+        let mut window = ConflictWindow { bytes_max: 1_000, ..ConflictWindow::new(Version(0)) };
+        // The second load lies below the first, whose range no longer counts.
+        for (start, ids, admitted) in
+            [(0, 150..200, [true, false, true]), (2 * WINDOW_MICROS, 50..100, [false, true, true])]
+        {
+            for id in ids {
+                window.add(Version(start + u64::from(id)), vec![(Space::Document, entry(5, &[id]))]);
+            }
+            let admits = |id| {
+                let mut read_set = ReadSet::default();
+                read_set.key(Space::Document, &entry(5, &[id]));
+                window.admits(Version(start), &read_set)
+            };
+            assert_eq!([60, 160, 220].map(admits), admitted);
+        }
     }
 
     #[test]
     fn an_evicted_load_refuses_only_the_readers_of_what_it_wrote() {
-        let entry = |index: u8, rest: &[u8]| -> Key { [&[0, 0, 0, 1, 0, 0, 0, index], rest].concat().into() };
         let mut window = ConflictWindow { bytes_max: 1_000, ..ConflictWindow::new(Version(0)) };
         for number in 1..100 {
             window.add(Version(number.into()), vec![(Space::Index, entry(5, &[number]))]);
