@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Checks the types of the blog, the tracker and the shop, and tests each on a real server with a client that cheats.
+# Needs Node 20 and npm. Usage: examples/check.sh BINARY
+set -euo pipefail
+VIVARIUM_BINARY=$(realpath "${1:?usage: examples/check.sh BINARY}")
+export VIVARIUM_BINARY
+cd "$(dirname "$0")"
+
+tsc=$PWD/../playground/node_modules/.bin/tsc
+[ -x "$tsc" ] || npm ci --prefix ../playground --silent --no-audit --no-fund --ignore-scripts
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+for app in blog tracker checkout; do
+    mkdir "$work/$app"
+    cp $app/app.js "$work/$app"
+    "$VIVARIUM_BINARY" schema types $app/schema.graphql --functions $app/app.js > "$work/$app/app.d.ts"
+done
+(cd "$work" && "$tsc" --noEmit --allowJs --strict --noUnusedLocals --lib es2023 --target es2023 --module preserve ./*/app.js)
+
+node --test --test-reporter spec test/*.test.mjs

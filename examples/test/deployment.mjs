@@ -1,0 +1,123 @@
+//! An example on a real Vivarium process with a key, with its own vivarium.toml and the stand-ins of its services.
+
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { PORTS, startMail, startPayments } from '../services.mjs';
+import { Client, WAIT_MS_MAX } from './client.mjs';
+
+const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run examples/check.sh BINARY');
+/** All users of the tests come from one address. */
+const RATE_LIMITS = `
+[rate_limits]
+sign_ins_per_minute = 0
+account_sign_ins_per_minute = 0
+public_requests_per_second = 0
+user_requests_per_second = 0
+`;
+
+export const PASSWORD = 'correct horse';
+
+export async function deploy(name) {
+  const folder = mkdtempSync(join(tmpdir(), `vivarium-${name}-`));
+  const source = file => new URL(`../${name}/${file}`, import.meta.url);
+  /** Copies a file of the example, with each key of `edits` replaced by its value. */
+  const copy = (file, edits = {}) => {
+    let text = readFileSync(source(file), 'utf8');
+    for (const [from, to] of Object.entries(edits)) {
+      assert.ok(text.includes(from), `${file} has ${from}`);
+      text = text.replace(from, to);
+    }
+    writeFileSync(join(folder, file), text);
+  };
+
+  const mail = await startMail({ folder });
+  const payments = await startPayments({ folder, hook: () => `${url}/hooks/payments` });
+  const config = (existsSync(source('vivarium.toml')) ? readFileSync(source('vivarium.toml'), 'utf8') : '')
+    .replace(`http://127.0.0.1:${PORTS.mail}`, mail.url)
+    .replace(`http://127.0.0.1:${PORTS.payments}`, payments.url);
+  writeFileSync(join(folder, 'vivarium.toml'), config + RATE_LIMITS);
+  copy('schema.graphql');
+  copy('app.js');
+
+  const files = ['schema.graphql', '--functions', 'app.js'];
+  const options = ['--config', 'vivarium.toml', '--admin-key-file', 'admin.key', '--listen', '127.0.0.1:0'];
+  const server = spawn(BINARY, ['serve', ...options, '--schema', ...files], { cwd: folder });
+  const exited = once(server, 'close');
+  process.on('exit', () => {
+    server.kill('SIGKILL');
+    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  });
+  const url = await addressOf(server);
+  const admin = new Client({ url, token: readFileSync(join(folder, 'admin.key'), 'utf8').trim() });
+  const visitor = new Client({ url, admin });
+  const env = { ...process.env, VIVARIUM_URL: url, VIVARIUM_KEY: admin.token };
+  const vivarium = (...words) => promisify(execFile)(BINARY, words, { cwd: folder, env, timeout: WAIT_MS_MAX });
+
+  /** The client of the session that `/auth/ROUTE` opens. */
+  const enter = async (route, body) => {
+    const { status, json } = await visitor.http('POST', `/auth/${route}`, body);
+    assert.equal(status, 200, JSON.stringify(json));
+    return new Client({ url, admin, token: json.token, id: json.user.id, email: body.email });
+  };
+  const jobs = async () => {
+    const query = '{ jobs(first: 1000) { id kind name detail attempts createdAt dueAt } jobStatus { failed } }';
+    const { json } = await admin.http('POST', '/admin/graphql', { query });
+    assert.equal(json.data?.jobStatus.failed, 0, JSON.stringify(json));
+    return json.data.jobs;
+  };
+
+  return {
+    url,
+    admin,
+    visitor,
+    mail,
+    payments,
+    enter,
+    jobs,
+    vivarium,
+    /** Waits until the outbox is empty: what the services lack by then was never sent. */
+    delivered: () => until('an empty outbox', async () => (await jobs()).every(({ kind }) => kind !== 'DELIVERY')),
+    /** Applies the example again with edits, so that a test need not wait for half an hour or a night. */
+    async apply(edits = {}) {
+      for (const file of ['schema.graphql', 'app.js']) copy(file, edits[file]);
+      await vivarium('schema', 'apply', ...files);
+    },
+    async stop() {
+      server.kill();
+      await exited;
+      mail.stop();
+      payments.stop();
+    },
+  };
+}
+
+/** Returns the first value of `probe` that is not false or missing. */
+export async function until(what, probe) {
+  const deadline = Date.now() + WAIT_MS_MAX;
+  for (let pauseMs = 5; Date.now() < deadline; pauseMs = Math.min(2 * pauseMs, 200)) {
+    const value = await probe();
+    if (value) return value;
+    await setTimeout(pauseMs);
+  }
+  assert.fail(`waited in vain for ${what}`);
+}
+
+async function addressOf(server) {
+  let log = '';
+  server.stderr.on('data', chunk => {
+    log += chunk;
+  });
+  for await (const line of createInterface({ input: server.stdout })) {
+    const address = /http:\/\/127\.0\.0\.1:\d+/.exec(line)?.[0];
+    if (address) return address;
+  }
+  await once(server, 'close');
+  assert.fail(`the server did not start: ${log}`);
+}

@@ -1,0 +1,270 @@
+// @ts-check
+// The tracker's functions and triggers. `tx.run` has the caller's rights. `tx.admin` has all rights, so a function
+// checks its caller before it writes with it.
+
+/** @import { Functions, Tx } from "./app.d" */
+
+/** The front end, whose pages take the tokens in mailed links. */
+const SITE = "https://tracker.example.com";
+/** The most records that one list returns, or one createXs takes. */
+const PAGE_MAX = 1000;
+
+// Accounts
+
+/** @type {Functions["sendAccountMail"]} */
+export function sendAccountMail({ to, kind, token }, tx) {
+  if (kind === "VERIFY") mail(tx, to, "Confirm your address", `${SITE}/verify#${token}`);
+  else mail(tx, to, "Choose a new password", `${SITE}/reset#${token}`);
+}
+
+/** @type {Functions["changeEmail"]} */
+export async function changeEmail({ email }, tx) {
+  const token = tx.token();
+  await tx.admin(
+    `mutation ($email: Email!, $token: String!) {
+      deleteEmailChanges(where: { user: { id: { eq: "$user.id" } } }) { affectedCount }
+      createEmailChange(data: { user: { connect: { id: "$user.id" } }, email: $email, token: $token }) {
+        emailChange { id }
+      }
+    }`,
+    { email, token },
+  );
+  mail(tx, email, "Confirm your new address", `${SITE}/confirm#${token}`);
+  return true;
+}
+
+/** @type {Functions["confirmEmail"]} */
+export async function confirmEmail({ token }, tx) {
+  const { emailChange: change } = await tx.admin(
+    `query ($token: String!) { emailChange(by: { token: $token }) { id email user { id email } } }`,
+    { token },
+  );
+  if (!change || change.user.id !== tx.user?.id) return tx.fail("INVALID_TOKEN", "This link is not valid.");
+
+  const { user: holder } = await tx.admin(
+    `query ($email: Email!) { user(by: { email: $email }) { id } }`,
+    { email: change.email },
+  );
+  if (holder) return tx.fail("TAKEN", "This address has an account already.");
+
+  // A new login counts as not verified, unless the same write says otherwise.
+  await tx.admin(
+    `mutation ($id: ID!, $email: Email!, $now: DateTime!) {
+      deleteEmailChange(by: { id: $id }) { deletedId }
+      updateUser(by: { id: "$user.id" }, data: { email: $email, verifiedAt: $now }) { user { id } }
+    }`,
+    { id: change.id, email: change.email, now: tx.now },
+  );
+  mail(tx, change.user.email, "Your address has changed", `You now sign in as ${change.email}.`);
+  return change.user.id;
+}
+
+// Organisations
+
+/** @type {Functions["foundOrg"]} */
+export async function foundOrg({ name }, tx) {
+  const { createOrg } = await tx.admin(
+    `mutation ($name: String!) {
+      createOrg(data: { name: $name, members: { create: [{ role: OWNER, user: { connect: { id: "$user.id" } } }] } }) {
+        org { id }
+      }
+    }`,
+    { name },
+  );
+  return createOrg.org;
+}
+
+/** @type {Functions["invite"]} */
+export async function invite({ org, email, role }, tx) {
+  email = email.toLowerCase();
+  const { sender, invitee } = await tx.run(
+    `query ($org: ID!, $email: String!) {
+      sender: member(by: { org_user: { org: $org, user: "$user.id" } }) { id role org { name } }
+      invitee: members(where: { org: { id: { eq: $org } }, user: { email: { eq: $email } } }) { totalCount }
+    }`,
+    { org, email },
+  );
+  if (sender?.role !== "OWNER") return tx.fail("NOT_ALLOWED", "Only an owner can invite.");
+  if (invitee.totalCount > 0) return tx.fail("ALREADY_MEMBER", "This user is a member already.");
+
+  const token = tx.token();
+  const { createInvitation } = await tx.admin(
+    `mutation ($org: ID!, $email: String!, $data: InvitationCreate!) {
+      deleteInvitations(where: { org: { id: { eq: $org } }, email: { eq: $email } }) { affectedCount }
+      createInvitation(data: $data) { invitation { id } }
+    }`,
+    { org, email, data: { org: { connect: { id: org } }, sender: { connect: { id: sender.id } }, email, role, token } },
+  );
+  mail(tx, email, "You are invited", `Join ${sender.org?.name}: ${SITE}/join#${token}`);
+  return createInvitation.invitation;
+}
+
+/** @type {Functions["invitingOrg"]} */
+export async function invitingOrg({ token }, tx) {
+  const invitation = await findInvitation(tx, token);
+  return invitation?.org.name ?? null;
+}
+
+/** @type {Functions["acceptInvitation"]} */
+export async function acceptInvitation({ token }, tx) {
+  const invitation = await findInvitation(tx, token);
+  if (!invitation) return tx.fail("INVALID_TOKEN", "This invitation is not valid.");
+  const { me } = await tx.run(`{ me { email } }`);
+  if (me?.email !== invitation.email) return tx.fail("WRONG_ADDRESS", "This invitation is for another address.");
+
+  await tx.admin(
+    `mutation ($id: ID!, $org: ID!, $role: Role!) {
+      deleteInvitation(by: { id: $id }) { deletedId }
+      upsertMember(
+        by: { org_user: { org: $org, user: "$user.id" } }
+        create: { org: { connect: { id: $org } }, user: { connect: { id: "$user.id" } }, role: $role }
+      ) { created }
+    }`,
+    { id: invitation.id, org: invitation.org.id, role: invitation.role },
+  );
+  return invitation.org.id;
+}
+
+/**
+ * An invitation is valid while its sender is an owner.
+ * @param {Tx} tx
+ * @param {string} token
+ */
+async function findInvitation(tx, token) {
+  const { invitation } = await tx.admin(
+    `query ($token: String!) { invitation(by: { token: $token }) { id email role org { id name } sender { role } } }`,
+    { token },
+  );
+  return invitation?.sender.role === "OWNER" ? invitation : null;
+}
+
+// Issues
+
+/** @type {Functions["openIssue"]} */
+export async function openIssue({ team, title, body }, tx) {
+  const { members } = await tx.run(
+    `query ($team: ID!) {
+      members(where: {
+        user: { id: { eq: "$user.id" } }, role: { ne: GUEST }, org: { teams: { some: { id: { eq: $team } } } }
+      }) { totalCount }
+    }`,
+    { team },
+  );
+  if (members.totalCount === 0) return tx.fail("NOT_ALLOWED", "You cannot open issues in this team.");
+
+  // Concurrent calls take turns at this record, and one that fails gives its number back.
+  const { updateTeam } = await tx.admin(
+    `mutation ($team: ID!) { updateTeam(by: { id: $team }, increment: { lastNumber: 1 }) { team { lastNumber } } }`,
+    { team },
+  );
+  const { createIssue } = await tx.admin(
+    `mutation ($data: IssueCreate!) { createIssue(data: $data) { issue { id } } }`,
+    { data: { team: { connect: { id: team } }, number: updateTeam.team.lastNumber, title, body } },
+  );
+  return createIssue.issue;
+}
+
+/** @type {Functions["searchIssues"]} */
+export async function searchIssues({ text }, tx) {
+  const words = wordsOf(text);
+  if (words.length === 0) return [];
+  const { issues } = await tx.run(
+    `query ($words: [String!]!) {
+      issues(where: { words: { hasAll: $words } }, orderBy: { id: DESC }, first: 50) { nodes { id } }
+    }`,
+    { words },
+  );
+  return issues.nodes;
+}
+
+// Triggers run before the commit of every write to issues, by any API. Each gets all changes of that write.
+
+/** @type {Functions["checkAndNotifyAssignees"]} */
+export async function checkAndNotifyAssignees(changes, tx) {
+  const assigned = changes.filter(({ before, after }) => after?.assignee && after.assignee.id !== before?.assignee?.id);
+  for (const page of pages(assigned)) {
+    const { issues } = await tx.admin(
+      `query ($ids: [ID!]!, $first: Int!) {
+        issues(where: { id: { in: $ids } }, first: $first) {
+          nodes { id number title team { key org { id } } assignee { id org { id } user { id } } }
+        }
+      }`,
+      { ids: page.map(({ id }) => id), first: page.length },
+    );
+    const data = [];
+    for (const { id, number, title, team, assignee } of issues.nodes) {
+      if (assignee?.org.id !== team.org.id) return tx.fail("NOT_A_MEMBER", "The assignee is in another organisation.");
+      if (assignee.user.id === tx.user?.id) continue;
+      const text = `${team.key}-${number} was assigned to you: ${title}`;
+      data.push({ to: { connect: { id: assignee.id } }, issue: { connect: { id } }, text });
+    }
+    await tx.admin(
+      `mutation ($data: [NotificationCreate!]!) { createNotifications(data: $data) { affectedCount } }`,
+      { data },
+    );
+  }
+}
+
+/** @type {Functions["logActivity"]} */
+export async function logActivity(changes, tx) {
+  const actor = tx.user?.id ? { connect: { id: tx.user.id } } : undefined;
+  const entries = changes.flatMap(({ id, before, after }) => {
+    const texts = [];
+    if (!before) texts.push("opened the issue");
+    if (before && after) {
+      if (after.title !== before.title) texts.push(`changed the title from "${before.title}" to "${after.title}"`);
+      if (after.body !== before.body) texts.push("edited the description");
+      if (after.status !== before.status) texts.push(`moved it from ${before.status} to ${after.status}`);
+      if (after.assignee?.id !== before.assignee?.id) texts.push(after.assignee ? "assigned it" : "unassigned it");
+    }
+    return texts.map((text) => ({ issue: { connect: { id } }, actor, text }));
+  });
+  for (const data of pages(entries)) {
+    await tx.admin(
+      `mutation ($data: [ActivityCreate!]!) { createActivities(data: $data) { affectedCount } }`,
+      { data },
+    );
+  }
+}
+
+/** @type {Functions["indexWords"]} */
+export async function indexWords(changes, tx) {
+  for (const { id, before, after } of changes) {
+    // The write below fires the triggers again. This test ends that second round.
+    if (!after || (after.title === before?.title && after.body === before?.body)) continue;
+    await tx.admin(
+      `mutation ($id: ID!, $words: [String!]!) {
+        updateIssue(by: { id: $id }, data: { words: $words }) { issue { id } }
+      }`,
+      { id, words: wordsOf(`${after.title} ${after.body ?? ""}`) },
+    );
+  }
+}
+
+/**
+ * "Café: café login" has the words "cafe" and "login".
+ * @param {string} text
+ */
+function wordsOf(text) {
+  const plain = text.normalize("NFKD").replace(/\p{Mark}/gu, "").toLowerCase();
+  return [...new Set(plain.match(/[\p{Letter}\p{Number}]{1,40}/gu))];
+}
+
+/**
+ * @template T
+ * @param {T[]} list
+ */
+function* pages(list) {
+  for (let start = 0; start < list.length; start += PAGE_MAX) yield list.slice(start, start + PAGE_MAX);
+}
+
+/**
+ * The request leaves after the commit, and only if there is one. vivarium.toml has the service's URL and key.
+ * @param {Tx} tx
+ * @param {string} to
+ * @param {string} subject
+ * @param {string} text
+ */
+function mail(tx, to, subject, text) {
+  tx.send("mail", { path: "/messages", json: { to, subject, text } });
+}
