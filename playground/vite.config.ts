@@ -3,6 +3,7 @@
 import { defineConfig } from 'vitest/config';
 
 const EDITOR = /codemirror|lezer|marijn|style-mod|crelt|w3c-keyname|cm6-graphql|language-service|vscode-lang/;
+const LATE_GRAMMAR = /lang-sql|lang-javascript|@lezer\/javascript/;
 const server = process.env.VIVARIUM_URL ?? 'http://127.0.0.1:4000';
 const proxy = { target: server, changeOrigin: true };
 
@@ -30,8 +31,8 @@ export default defineConfig({
             { name: 'shell', tags: ['$initial'], priority: 3 },
             { name: 'Query', test: /src\/pages\/query\/Query\.tsx/ },
             { name: 'graphql', test: /node_modules\/graphql\//, priority: 2 },
-            // The grammar of SQL comes with its page.
-            { name: 'codemirror', test: id => EDITOR.test(id) && !id.includes('lang-sql'), priority: 1 },
+            // The grammars of SQL and JavaScript come with their pages.
+            { name: 'codemirror', test: id => EDITOR.test(id) && !LATE_GRAMMAR.test(id), priority: 1 },
           ],
         },
       },

@@ -63,7 +63,9 @@ function writesOf(
   creators: ReadonlyMap<string, string>,
 ): Pick<Collection, 'create' | 'update' | 'writes' | 'payload' | 'orders'> {
   const mutations = schema.getMutationType()?.getFields() ?? {};
-  const present = (field: string) => (mutations[field] ? field : undefined);
+  // A function can have the name of a mutation that the collection lacks, but not its payload.
+  const present = (field: string) =>
+    getNamedType(mutations[field]?.type)?.name.endsWith('Payload') ? field : undefined;
   const order = schema.getType(`${name}Order`);
   const orders = isInputObjectType(order) ? Object.values(order.getFields()) : [];
   const payload = schema.getType(`${name}Payload`);
@@ -119,7 +121,8 @@ function singlesOf(schema: GraphQLSchema): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   for (const field of Object.values(schema.getQueryType()?.getFields() ?? {})) {
     const { name } = getNamedType(field.type);
-    if (!found.has(name) && field.args.some(arg => arg.name === 'by')) found.set(name, field.name);
+    const key = field.args.find(arg => arg.name === 'by');
+    if (!found.has(name) && getNamedType(key?.type)?.name === `${name}Key`) found.set(name, field.name);
   }
   return found;
 }

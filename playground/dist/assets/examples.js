@@ -1,4 +1,4 @@
-import{a as e,rt as t}from"./graphql.js";import{Bt as n,Jn as r,O as i,gn as a,j as o,k as s}from"./app.js";import{ut as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
+import{a as e,it as t}from"./graphql.js";import{Bt as n,O as r,Yn as i,_n as a,j as o,k as s}from"./app.js";import{ft as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
     by: { email: "${u[e]}" }
     create: {
       email: "${u[e]}"
@@ -51,4 +51,4 @@ ${d(`Bob`,[`Order tulip bulbs`])}
     }
   }
 }
-`}];async function p(l,u){let d=c(u);if(!l||!d||!n.value?.clusterAdmin)return[];if(d===`todos`){let n=f.find(e=>e.id===`view`)?.query;return(e(l,t(n)).length===0?await s(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?f:[]}let p=f.filter(e=>e.tour===`shop`);if(p.some(n=>e(l,t(n.query)).length>0)||!(await a(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let m=(await o()).some(e=>e.name===`todos`&&i(e));return r===`main`&&m?f:p}export{p as i,f as n,u as r,l as t};
+`}];async function p(l,u){let d=c(u);if(!l||!d||!n.value?.clusterAdmin)return[];if(d===`todos`){let n=f.find(e=>e.id===`view`)?.query;return(e(l,t(n)).length===0?await s(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?f:[]}let p=f.filter(e=>e.tour===`shop`);if(p.some(n=>e(l,t(n.query)).length>0)||!(await a(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let m=(await o()).some(e=>e.name===`todos`&&r(e));return i===`main`&&m?f:p}export{p as i,f as n,u as r,l as t};

@@ -65,6 +65,9 @@ export interface SchemaFault {
   rule: string;
 }
 
+/** Its line and column are in the module, not in the schema. */
+export const isOfModule = ({ rule }: SchemaFault): boolean => rule === 'module';
+
 export interface DeclaredSchema {
   sdl: string;
   version: number;
@@ -113,7 +116,7 @@ export interface ApplyOptions {
   expectedVersion: number;
 }
 
-/** Applies a schema, or tries how that would go. */
+/** Applies a schema, or tries how that would go. The applied module stays. */
 export const applySchema = async (sdl: string, options: ApplyOptions) =>
   (
     await admin<{ applySchema: Applied }>(

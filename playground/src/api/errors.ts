@@ -17,6 +17,12 @@ export interface GraphQLFault {
     inputPath?: (string | number)[];
     /** The fields of the record that it is about. */
     fields?: string[];
+    /** Of `REJECTED`: the first argument of `tx.fail`. */
+    reason?: string;
+    /** Of `FUNCTION_FAILED`, for admins and under --dev. */
+    stack?: string[];
+    /** What the function wrote to the console before it failed. */
+    logs?: string[];
   };
 }
 

@@ -45,6 +45,8 @@ export interface Extensions {
   cost?: Cost | number;
   warnings?: ({ code: string; message: string } | string)[];
   plan?: PlanNode | PlanNode[];
+  /** What functions wrote to the console. */
+  logs?: string[];
 }
 
 export interface Body {

@@ -5,8 +5,8 @@ import { EditorState, type Extension } from '@codemirror/state';
 import { isAsked } from './ask';
 import { graphqlText } from './graphql';
 
-/** `abstract` is an interface or a union, and `value` a value of an enum. */
-type Place = 'schema' | 'type' | 'abstract' | 'field' | 'enum' | 'value';
+/** `abstract` is an interface or a union, `value` a value of an enum, and `root` a field of Query or Mutation. */
+type Place = 'schema' | 'type' | 'abstract' | 'field' | 'enum' | 'value' | 'root';
 
 interface Directive {
   name: string;
@@ -102,7 +102,7 @@ export const DIRECTIVES: Directive[] = [
   },
   {
     name: 'deprecated',
-    on: ['field', 'value'],
+    on: ['field', 'root', 'value'],
     given: '(reason: "")',
     info: 'Tells clients to stop using it. It keeps working.',
     args: ['reason'],
@@ -112,7 +112,35 @@ export const DIRECTIVES: Directive[] = [
     on: ['type'],
     given: '(login: "email")',
     info: 'Makes its records the users that can sign in.',
-    args: ['login', 'role', 'subject', 'verified'],
+    args: ['login', 'role', 'subject', 'verified', 'mail'],
+  },
+  {
+    name: 'function',
+    on: ['root'],
+    given: '(role: "user")',
+    info: 'Runs the export of the module that has this name, for callers with the role.',
+    args: ['role'],
+  },
+  {
+    name: 'trigger',
+    on: ['type'],
+    given: '(run: "")',
+    info: 'Runs an export of the module in each transaction that changes its records.',
+    args: ['run', 'on'],
+  },
+  {
+    name: 'hook',
+    on: ['schema'],
+    given: '(name: "", run: "", secret: "")',
+    info: 'Runs an export of the module for each signed POST to /hooks/NAME.',
+    args: ['name', 'run', 'secret'],
+  },
+  {
+    name: 'schedule',
+    on: ['schema'],
+    given: '(run: "", every: "P1D")',
+    info: 'Runs an export of the module at regular times, counted in UTC.',
+    args: ['run', 'every', 'offset'],
   },
   {
     name: 'history',
@@ -189,23 +217,30 @@ export const DIRECTIVES: Directive[] = [
 export const SCALARS =
   'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode'.split(' ');
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
+const EVENTS = ['CREATED', 'UPDATED', 'DELETED'];
+const INTERVALS = ['PT1M', 'PT15M', 'PT1H', 'P1D', 'P7D'];
+const KEYWORDS = ['type', 'enum', 'interface', 'union', 'input', 'extend type', 'extend schema'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
 const COLUMN_TYPES = 'smallint real numeric varchar char timestamp timestamptz time json jsonb enum'.split(' ');
 const STRINGS_AND_COMMENTS = /"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|#.*/g;
 
-/** Names of the types that a text declares. */
+/** Names of the types that a text declares, and that a field can have. */
 export const typesOf = (text: string): string[] =>
-  [...text.matchAll(/^\s*(?:type|enum|interface|union|input)\s+([A-Za-z_]\w*)/gm)].map(match => match[1] as string);
+  [...text.matchAll(/^\s*(?:type|enum|interface|union|input)\s+(?!(?:Query|Mutation)\b)([A-Za-z_]\w*)/gm)].map(
+    match => match[1] as string,
+  );
 
 const options = (names: string[], type: string): Completion[] => names.map(label => ({ label, type }));
 
-/** What a directive at the end of `text` applies to. */
-function placeOf(text: string): Place {
+/** What a directive at the end of `text` applies to. An input takes none. */
+function placeOf(text: string): Place | undefined {
   // Descriptions and arguments hold braces and keywords that declare nothing.
   const outline = text.replace(STRINGS_AND_COMMENTS, '').replace(/\([^()]*\)/g, '');
   const [head = '', body] = outline.slice(outline.lastIndexOf('}') + 1).split('{');
-  const keyword = head.match(/\b(schema|type|interface|union|enum)\b/g)?.at(-1);
+  const keyword = head.match(/\b(schema|type|interface|union|enum|input)\b/g)?.at(-1);
+  if (keyword === 'input') return undefined;
+  if (/\btype\s+(Query|Mutation)\s*(@\w*)?$/.test(head)) return body === undefined ? undefined : 'root';
   if (body !== undefined) return keyword === 'enum' ? 'value' : 'field';
   if (keyword === 'interface' || keyword === 'union') return 'abstract';
   return keyword === 'schema' || keyword === 'type' || keyword === 'enum' ? keyword : 'field';
@@ -224,7 +259,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return {
       from: context.pos - directive[0].length,
       // In this order, which begins with what is needed most.
-      options: DIRECTIVES.filter(one => one.on.includes(place)).map((one, at) => ({
+      options: DIRECTIVES.filter(one => place && one.on.includes(place)).map((one, at) => ({
         boost: -at,
         label: `@${one.name}`,
         apply: `@${one.name}${one.given ?? ''}`,
@@ -238,6 +273,10 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return { from, options: options(OPERATIONS, 'enum') };
   if (/@(access|bucket)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
     return { from, options: options(['user', 'public'], 'enum') };
+  if (/@function\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
+    return { from, options: options(['user', 'public', 'admin'], 'enum') };
+  if (/@trigger\([^()]*\bon:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(EVENTS, 'enum') };
+  if (/@schedule\([^()]*\bevery:\s*"\w*$/.test(before)) return { from, options: options(INTERVALS, 'enum') };
   if (/@(history|ttl)\([^()]*\b(retain|after):\s*"\w*$/.test(before))
     return { from, options: options(DURATIONS, 'enum') };
   const variable = /@(?:access|bucket|default)\([^()]*"(\$[\w.]*)$/.exec(before)?.[1];
@@ -256,7 +295,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return { from, options: [...options(typesOf(context.state.doc.toString()), 'type'), ...options(SCALARS, 'type')] };
   }
   if (/^\w*$/.test(before) && (isAsked(context) || from < context.pos)) {
-    return { from, options: options(['type', 'enum', 'interface', 'union', 'extend schema'], 'keyword') };
+    return { from, options: options(KEYWORDS, 'keyword') };
   }
   return null;
 }

@@ -65,6 +65,14 @@ export const GROUPS: Page[][] = [
       commands: () => import('./schema/schema-commands').then(found => found.commands()),
     },
     {
+      id: 'functions',
+      name: 'Functions',
+      needs: 'admin',
+      icon: 'M14.5 3.5c-5-1.5-3 14.5-9 13M6.5 8.5h7',
+      keywords: 'javascript module triggers webhooks hooks schedules',
+      load: () => import('./functions/Functions'),
+    },
+    {
       id: 'live',
       name: 'Live',
       icon: 'M2 10h4l2.5-6 3 12 2.5-6h4',

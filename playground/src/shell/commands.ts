@@ -29,6 +29,8 @@ const PLACES = [
   place('Requests and latency', 'overview', 'requests', 'errors charts traffic'),
   place('Disk', 'overview', 'disk', 'storage size space memory'),
   place('Elections', 'cluster', '', 'leader raft timeline nodes shards replicas'),
+  place('Function log', 'functions', 'log', 'console errors stack'),
+  place('Jobs and deliveries', 'functions', 'jobs', 'queue outbox retry pause resume'),
   place('Rules', 'access', 'rules', 'permissions roles grants'),
   place('Keys', 'access', 'keys', 'api token rotate revoke'),
   place('Users', 'access', 'users', 'accounts sessions block'),

@@ -136,6 +136,7 @@ describe('layout', () => {
     ['#/schema/Customer', '.map-card'],
     ['#/schema?view=text', '.cm-content[aria-label="Schema"]'],
     ['#/data/Customer', 'table[aria-label="Customer"] td'],
+    ['#/functions', '.functions-begin'],
     ['#/live', '.cm-content[aria-label="Subscription"]'],
     ['#/sql', '.sql-table'],
     ['#/buckets/carts', '.empty'],

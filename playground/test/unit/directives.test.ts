@@ -14,6 +14,7 @@ const PLACES: Record<string, string> = {
   Object: 'type',
   AbstractType: 'abstract',
   Field: 'field',
+  RootField: 'root',
   Enum: 'enum',
   EnumValue: 'value',
 };
@@ -71,4 +72,24 @@ test.each([
 
 test('arguments are offered after a string with parentheses', () => {
   expect(offered('  key: UUID @column(default: "gen_random_uuid()", ')).toContain('name');
+});
+
+test.each([
+  ['type Query {\n  total(of: [ID!]! = []): Int @', ['@deprecated', '@function']],
+  ['type A { id: ID! }\nextend type Mutation { pay(id: ID!): A! @', ['@deprecated', '@function']],
+  ['type Mutation @', []],
+  ['input Item {\n  sku: String! @', []],
+  ['type Query { a: Int @function(role: ["user", "', ['user', 'public', 'admin']],
+  ['type A @collection @trigger(run: "a", on: [CREATED, ', ['CREATED', 'UPDATED', 'DELETED']],
+  ['extend schema @hook(name: "a", ', ['name', 'run', 'secret']],
+])('after %j the editor offers %j', (doc, expected) => {
+  expect(offered(doc)).toEqual(expected);
+});
+
+test('a field can have an input as its type, but no root type, and only a root field is a function', () => {
+  const types = offered('input Item { a: Int }\ntype Query {\n  f(item: ');
+  expect(types).toContain('Item');
+  expect(types).not.toContain('Query');
+  expect(offered('type QueryLog @collection {\n  input: String @')).toContain('@index');
+  expect(offered('type QueryLog @collection {\n  input: String @')).not.toContain('@function');
 });

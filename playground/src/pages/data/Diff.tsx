@@ -3,6 +3,7 @@
 import { fieldNamed, type Input } from '../../collection';
 import { FieldDiff, labelOfValue } from '../../ui/FieldDiff';
 import { summary } from '../../ui/Grid';
+import { Stack } from '../../ui/Stack';
 import { toast } from '../../ui/Toast';
 import { type Conflict, keepMine, keepTheirs } from './conflicts';
 import type { Edit, Refusal } from './edits';
@@ -12,11 +13,12 @@ import { type Linked, linksOf, nameOfKey } from './linking';
 const SHOWN_CHARS_MAX = 300;
 const brief = (text: string): string => (text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text);
 
-export function Refused({ refusal: { fields = [], message } }: { refusal: Refusal }) {
+export function Refused({ refusal: { fields = [], message, stack } }: { refusal: Refusal }) {
   return (
     <p class="bad refusal" role="alert">
       ✗ {fields.length > 0 && <b class="mono">{fields.join(', ')}: </b>}
       {message}
+      <Stack frames={stack} />
     </p>
   );
 }

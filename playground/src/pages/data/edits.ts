@@ -60,6 +60,8 @@ export interface Refusal {
   /** The fields that it is about. */
   fields?: string[];
   message: string;
+  /** Of a trigger that failed. */
+  stack?: string[];
 }
 export const refused = signal<readonly Refusal[]>([]);
 
@@ -279,6 +281,7 @@ function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
     at: place === undefined ? undefined : Number(place),
     code: extensions?.code,
     fields: extensions?.fields,
+    stack: extensions?.stack,
     message: message.replace(OF_VARIABLE, ''),
   };
 }

@@ -11,6 +11,7 @@ import {
   type TypeNode,
 } from 'graphql';
 import { isNumeric } from '../../collection';
+import { ROOTS } from '../schema/outline';
 import type { Holds } from './lines';
 
 /** The map asks about each collection of one text. */
@@ -21,12 +22,13 @@ function typesOf(sdl: string): ObjectTypeDefinitionNode[] {
   return last.types;
 }
 
-/** The declared types, each with what its extensions add. */
+/** The declared types that hold data, each with what its extensions add. */
 function parseTypes(sdl: string): ObjectTypeDefinitionNode[] {
   const definitions = sdl.trim() === '' ? [] : parse(sdl, { noLocation: true }).definitions;
   const extensions = definitions.filter(one => one.kind === Kind.OBJECT_TYPE_EXTENSION);
   return definitions
     .filter(one => one.kind === Kind.OBJECT_TYPE_DEFINITION)
+    .filter(one => !ROOTS.includes(one.name.value))
     .map(type => {
       const parts = [type, ...extensions.filter(one => one.name.value === type.name.value)];
       const fields = parts.flatMap(one => one.fields ?? []);

@@ -8,6 +8,7 @@ import { columnsOf, Grid } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
 import { Time } from '../../ui/Time';
 import { count, counted } from '../../words';
+import { Console } from '../query/Console';
 import { Faults } from '../query/Faults';
 import type { List } from '../query/lists';
 import { ChangeLog, recordFieldsOf } from './ChangeLog';
@@ -73,6 +74,7 @@ export function FeedView({ feed, onPlace }: { feed: Feed; onPlace(line: number, 
           {JSON.stringify(latest.data, null, 2)}
         </pre>
       )}
+      <Console body={{ extensions: latest?.extensions, errors: feed.faults.value }} />
       <Status feed={feed} />
     </>
   );

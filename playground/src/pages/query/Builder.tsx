@@ -9,11 +9,12 @@ import type { Collection } from '../../collection';
 import { amendDocument } from '../../editor/create';
 import { href } from '../../router';
 import { collections, isEmpty } from '../../state/server';
-import { activeId, activeTab, openTab } from '../../state/tabs';
+import { activeId, activeTab, openTab, showTab } from '../../state/tabs';
 import type { EditorRef } from '../../ui/Editor';
 import { HiddenCollections, NothingReadable } from '../Hidden';
 import { Condition, FieldButtons, type List, PageSize } from './Arguments';
 import { Draft, type Path } from './draft';
+import { ownRootsOf, sampleCall } from './own-roots';
 import './builder.css';
 
 interface Props {
@@ -65,8 +66,17 @@ export default function Builder({ schema, editor, onDocs }: Props) {
     );
   }, [draft, schema]);
 
+  const functions = useMemo(() => <Functions schema={schema} />, [schema]);
+
   if (isEmpty.value) return <NoCollections />;
-  if (collections.value.length === 0) return <NothingReadable />;
+  if (collections.value.length === 0) {
+    return (
+      <div class="builder">
+        <NothingReadable />
+        {functions}
+      </div>
+    );
+  }
   return (
     // The cursor may have moved to another operation.
     <div class="builder" onPointerEnter={() => setDraft(read())} onFocusIn={() => setDraft(read())}>
@@ -77,7 +87,33 @@ export default function Builder({ schema, editor, onDocs }: Props) {
       <ul>
         <HiddenCollections />
       </ul>
+      {functions}
     </div>
+  );
+}
+
+/** A function takes arguments, so a click opens a whole operation with its variables. */
+function Functions({ schema }: { schema: GraphQLSchema }) {
+  const roots = ownRootsOf(schema);
+  if (roots.length === 0) return null;
+  return (
+    <>
+      <h3>Functions</h3>
+      <Rows label="Functions" items={roots}>
+        {root => (
+          <li key={`${root.operation} ${root.field.name}`}>
+            <button
+              type="button"
+              class="builder-row builder-function"
+              title={root.field.description ?? undefined}
+              onClick={() => showTab(sampleCall(root))}
+            >
+              <span class="field ellipsis">{root.field.name}</span> <span class="muted">{root.operation}</span>
+            </button>
+          </li>
+        )}
+      </Rows>
+    </>
   );
 }
 

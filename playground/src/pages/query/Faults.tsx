@@ -1,6 +1,7 @@
 //! The errors of an operation, with links to their places in the text and in the result.
 
 import type { GraphQLFault } from '../../api/errors';
+import { Stack } from '../../ui/Stack';
 
 interface FaultsProps {
   faults: GraphQLFault[];
@@ -17,6 +18,7 @@ export function Faults({ faults, onPlace, onPath }: FaultsProps) {
         return (
           <li key={at}>
             {fault.extensions?.code && <b class="bad mono">{fault.extensions.code}</b>}
+            {fault.extensions?.code === 'REJECTED' && <code class="mono">{fault.extensions.reason}</code>}
             <span>{fault.message}</span>
             {place && (
               <button type="button" class="link" onClick={() => onPlace(place.line, place.column)}>
@@ -28,6 +30,7 @@ export function Faults({ faults, onPlace, onPath }: FaultsProps) {
                 {path.join('.')}
               </button>
             )}
+            <Stack frames={fault.extensions?.stack} />
           </li>
         );
       })}

@@ -17,6 +17,7 @@ import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
 import { count, duration, size } from '../../words';
 import { TimeTravelButton } from '../past/TimeTravel';
+import { Console } from './Console';
 import { Faults } from './Faults';
 import { listsOf } from './lists';
 import { PlanView, Warnings } from './Plan';
@@ -92,6 +93,7 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
       )}
       {view === 'Table' && <Table reply={reply} />}
       {view === 'Plan' && <PlanView outcome={outcome} writes={writes} explain={explain} quicken={quicken} />}
+      {view !== 'Plan' && <Console body={reply?.body} />}
       <Status outcome={outcome} />
     </>
   );

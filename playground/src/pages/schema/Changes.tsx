@@ -2,10 +2,11 @@
 
 import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
-import type { Change } from '../../api/admin';
+import { type Change, isOfModule } from '../../api/admin';
 import { tellProgress } from '../../progress';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
+import { moduleHref } from '../../ui/Stack';
 import { toast } from '../../ui/Toast';
 import { CostBadge } from './CostBadge';
 import { affectsOnlyClients } from './cost';
@@ -223,9 +224,15 @@ function Faults({ onFault }: { onFault(line: number, column: number): void }) {
     <ul class="errors all" aria-label="Errors">
       {faults.value.map((fault, at) => (
         <li key={at}>
-          <button type="button" class="link mono" onClick={() => onFault(fault.line, fault.column)}>
-            {fault.line}:{fault.column}
-          </button>
+          {isOfModule(fault) ? (
+            <a class="mono" href={moduleHref(fault)}>
+              module {fault.line}:{fault.column}
+            </a>
+          ) : (
+            <button type="button" class="link mono" onClick={() => onFault(fault.line, fault.column)}>
+              {fault.line}:{fault.column}
+            </button>
+          )}
           <span>{fault.message}</span>
         </li>
       ))}

@@ -8,7 +8,7 @@ import type { FormRequest } from './forms/OpenForm';
 import { ruleValues } from './forms/rule-values';
 import { sourceOf } from './forms/splice';
 import type { Card, Marked } from './map/diagram';
-import { type DeclaredField, type DeclaredType, type Outline, rulesOf } from './outline';
+import { type DeclaredField, type DeclaredType, type Outline, rulesOf, wordsOf } from './outline';
 
 /** The types that have a word in their name, and then those that have it in the name of a field. */
 export function found({ types }: Outline, word: string): { type: DeclaredType; field?: string }[] {
@@ -85,6 +85,7 @@ export function TypeDetails({ type, card, records, onBack, onForm }: TypeProps) 
   const rules = [undefined, ...type.fields].flatMap(field =>
     rulesOf(field ?? type).map((rule, at) => ({ field, rule, at })),
   );
+  const triggers = type.directives?.flatMap(one => (one.name.value === 'trigger' ? wordsOf(one, 'run') : [])) ?? [];
   return (
     <>
       <div class="design-head">
@@ -105,6 +106,11 @@ export function TypeDetails({ type, card, records, onBack, onForm }: TypeProps) 
         </button>
       </div>
       {type.node.description && <p class="design-note muted">{type.node.description.value}</p>}
+      {triggers.length > 0 && (
+        <p class="design-note muted">
+          Its changes trigger <a href={href('functions')}>{triggers.join(', ')}</a>.
+        </p>
+      )}
       <div class="design-section">
         <h3>{counted(type.fields.length, 'field')}</h3>
         <button type="button" class="ghost" onClick={() => onForm({ kind: 'field', type: name })}>

@@ -1,5 +1,6 @@
 //! What the Schema page says around its map and its text.
 
+import { isOfModule } from '../../api/admin';
 import { chooseFiles } from '../../ui/file-drop';
 import { counted } from '../../words';
 import { applied, changes, FIRST_SCHEMA, faults, isChanged, isExample, propose } from './declared';
@@ -11,7 +12,7 @@ interface Props {
 }
 
 export function Notes({ isMap, onFault, onText }: Props) {
-  const [fault] = faults.value;
+  const fault = faults.value.find(one => !isOfModule(one));
   if (!isMap) return null;
   if (fault) {
     return (

@@ -1,7 +1,8 @@
 //! The draft as text: in an editor, or compared with what is applied.
 
 import { EditorView } from '@codemirror/view';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
+import { isOfModule } from '../../api/admin';
 import { compareWith } from '../../editor/compare';
 import { offsetOf, replaceDocument, reveal } from '../../editor/create';
 import { format } from '../../editor/graphql';
@@ -39,6 +40,7 @@ export function Text({ view, chosen, place }: Props) {
   useEffect(() => {
     if (place && view.current) reveal(view.current, offsetOf(view.current, place.line, place.column));
   }, [place]);
+  const inText = useMemo(() => faults.value.filter(fault => !isOfModule(fault)), [faults.value]);
   const run = () => {
     applyByKey();
     return true;
@@ -51,7 +53,7 @@ export function Text({ view, chosen, place }: Props) {
       keys={[{ key: SHORTCUTS.apply.key, run }]}
       onChange={type}
       view={view}
-      faults={faults.value}
+      faults={inText}
     />
   );
 }

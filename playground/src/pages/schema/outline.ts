@@ -40,6 +40,9 @@ export interface Outline {
   enums: ReadonlyMap<string, string[]>;
 }
 
+/** The types whose fields are functions. They hold no data, and are not among the `types` of an outline. */
+export const ROOTS = ['Query', 'Mutation'];
+
 /** The applied schema, the draft, and the draft as it was a moment ago. */
 const CACHED_MAX = 3;
 const cached = new Map<string, Outline | undefined>();
@@ -64,7 +67,7 @@ function read(sdl: string): Outline | undefined {
   const types = new Map<string, DeclaredType>();
   const enums = new Map<string, string[]>();
   for (const node of definitions) {
-    if (node.kind !== Kind.OBJECT_TYPE_DEFINITION) continue;
+    if (node.kind !== Kind.OBJECT_TYPE_DEFINITION || ROOTS.includes(node.name.value)) continue;
     types.set(node.name.value, { name: node.name.value, isCollection: false, fields: [], directives: [], node });
   }
   for (const node of definitions) {
