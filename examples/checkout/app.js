@@ -62,7 +62,7 @@ export async function cancelOrder({ id }, tx) {
  * @param {Tx} tx
  */
 export async function savePaymentUrl({ status, body, context: { id } }, tx) {
-  if (status >= 300) return cancelUnpaid({ id }, tx);
+  if (status >= 300 || body === null) return cancelUnpaid({ id }, tx);
   await tx.admin(
     `mutation ($id: ID!, $url: String!) { updateOrder(by: { id: $id }, data: { paymentUrl: $url }) { order { id } } }`,
     { id, url: JSON.parse(body).url },
