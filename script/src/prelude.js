@@ -120,6 +120,11 @@ function operate(isAdmin, document, variables) {
   return new Promise((resolve, reject) => queue.push({ text, error, resolve, reject }));
 }
 
+/** @param {unknown} name */
+function checkName(name) {
+  if (typeof name === "function") throw new TypeError(`give an export by its name, as the string "${name.name}"`);
+}
+
 /** @type {Record<string, any>} */
 const tx = {
   run: (/** @type {unknown} */ document, /** @type {unknown} */ variables) => operate(false, document, variables),
@@ -132,8 +137,19 @@ const tx = {
   },
   token: () => ask("token"),
   fail: (/** @type {unknown} */ reason, /** @type {unknown} */ message) => ask({ fail: { reason, message } }),
-  later: (/** @type {unknown} */ name, /** @type {unknown} */ argument, /** @type {unknown} */ delay) => ask({ later: { name, argument, delay } }),
-  send: (/** @type {unknown} */ destination, request = {}) => ask({ send: { destination, request } }),
+  /** @param {unknown} name @param {unknown} argument @param {unknown} delay */
+  later(name, argument, delay) {
+    checkName(name);
+    if (arguments.length === 2 && typeof argument === "string" && /^PT?\d[\d.DHMSTW]*$/.test(argument)) {
+      throw new TypeError("tx.later: the delay is the third argument, after that of the job");
+    }
+    ask({ later: { name, argument, delay } });
+  },
+  /** @param {unknown} destination @param {{ then?: unknown } | null} request */
+  send(destination, request = {}) {
+    checkName(request?.then);
+    ask({ send: { destination, request } });
+  },
   verify: (/** @type {unknown} */ text, /** @type {unknown} */ signature) =>
     typeof text === "string" && typeof signature === "string" && ask({ verify: { text, signature } }),
 };
@@ -162,6 +178,16 @@ function seeded(seed) {
   return () => ((next() >>> 5) * 2 ** 26 + (next() >>> 6)) / 2 ** 53;
 }
 
+/** The engine would ignore a locale or a time zone. @param {unknown[]} options */
+function refuseLocale(options) {
+  if (options.some((each) => each !== undefined)) throw new RangeError("functions have no locales and no time zones");
+}
+
+Number.prototype.toLocaleString = function (/** @type {unknown[]} */ ...options) {
+  refuseLocale(options);
+  return String(this);
+};
+
 // Most calls use no Date, so it is replaced on first use.
 const NativeDate = Date;
 Object.defineProperty(globalThis, "Date", {
@@ -181,7 +207,8 @@ function utcDate() {
   delete methods.setYear;
   methods.getTimezoneOffset = () => 0;
   for (const [name, form] of [["", "$1 $3 $2 $4 $5+0000"], ["Date", "$1 $3 $2 $4"], ["Time", "$5+0000"]]) {
-    methods[`to${name}String`] = methods[`toLocale${name}String`] = function () {
+    methods[`to${name}String`] = methods[`toLocale${name}String`] = function (/** @type {unknown[]} */ ...options) {
+      refuseLocale(options);
       return this.toUTCString().replace(/(\w+), (\d+) (\w+) (\S+) (.*)/, form);
     };
   }

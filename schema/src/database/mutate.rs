@@ -36,7 +36,7 @@ pub(super) async fn remembered(
     let (caller, _) = database.authorize_newest(session, deadline).await?;
     let Ok(key) = scoped(database, &caller, text) else { return Ok(None) };
     let Some(earlier) = database.node().outcome(&key, deadline).await? else { return Ok(None) };
-    match replayed(request, &database.open_answer(Some(&key), earlier)?) {
+    match replayed(request, &database.open_answer(Some(&key), earlier)?, Vec::new()) {
         Ok(response) => {
             runtime::sometimes("a mutation that the schema forbids by now is answered as it was");
             Ok(Some(response))
@@ -239,12 +239,16 @@ impl<'a> Mutation<'a> {
 
     /// The response to the first request with the key.
     fn replayed(&self, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
-        replayed(self.request, outcome)
+        replayed(self.request, outcome, self.console())
     }
 }
 
-/// The response to the first request with a key.
-pub(super) fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
+/// The response to the first request with a key. `logs` are not stored: they are what this request's code printed.
+pub(super) fn replayed(
+    request: &Request,
+    outcome: &CommitOutcome,
+    logs: Vec<String>,
+) -> Result<Response, TransactionError> {
     check_not_erased(outcome)?;
     let (remembered, rest) =
         postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
@@ -257,7 +261,7 @@ pub(super) fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Res
         remembered.versions.into_iter().map(place(Placeholder::Version)).collect();
     patches.extend(remembered.times.into_iter().map(place(Placeholder::Time)));
     patches.sort_unstable_by_key(|(at, _)| *at);
-    let answer = ResponseData { data: remembered.data, patches, ..ResponseData::default() };
+    let answer = ResponseData { data: remembered.data, patches, logs, ..ResponseData::default() };
     let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, ..Extensions::default() };
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }

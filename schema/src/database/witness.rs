@@ -84,9 +84,10 @@ impl Database {
         let Some(outcome) = self.node().local_outcome(key)? else { return Ok(None) };
         let outcome = self.open_answer(Some(key), outcome)?;
         match seen.executions.iter().find(|draws| outcome.answer.ends_with(&draws.seed.to_be_bytes())) {
-            Some(draws) => {
-                Ok(Some(WitnessedCommit { response: mutate::replayed(request, &outcome)?, draws: draws.clone() }))
-            }
+            Some(draws) => Ok(Some(WitnessedCommit {
+                response: mutate::replayed(request, &outcome, Vec::new())?,
+                draws: draws.clone(),
+            })),
             None => Ok(None),
         }
     }

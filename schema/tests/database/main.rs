@@ -9,6 +9,7 @@ mod encryption;
 mod examples;
 mod expiry;
 mod fixtures;
+mod functions;
 mod history;
 mod kv;
 mod laws;

@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use filter::{list_operators, operators};
 pub use function::{argument_type, result_type};
 pub use input::literal;
-pub use typescript::typescript;
+pub use typescript::{broken_operations, typescript};
 
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]

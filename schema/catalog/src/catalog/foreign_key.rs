@@ -24,13 +24,20 @@ impl Catalog {
         self.collections.iter().any(has_ttl) && self.cascades_from(collection, has_ttl)
     }
 
+    /// Whether an expiry can set a reference of the collection's records to null.
+    pub fn may_lose_reference_by_expiry(&self, collection: CollectionId) -> bool {
+        let mut targets = Vec::new();
+        self.add_targets(self.collection(collection).map_or(&[], |it| &it.fields), OnDelete::SetNull, &mut targets);
+        targets.into_iter().any(|target| self.may_expire(target))
+    }
+
     /// Whether the collection is a source, or a chain of `CASCADE` references leads from it to one.
     pub fn cascades_from(&self, collection: CollectionId, is_source: impl Fn(&Collection) -> bool) -> bool {
         let (mut targets, mut visited, mut next) = (Vec::new(), 0, Some(collection));
         while let Some(id) = next {
             match self.collection(id) {
                 Some(collection) if is_source(collection) => return true,
-                Some(collection) => self.add_cascade_targets(&collection.fields, &mut targets),
+                Some(collection) => self.add_targets(&collection.fields, OnDelete::Cascade, &mut targets),
                 None => {}
             }
             next = targets.get(visited).copied();
@@ -39,14 +46,14 @@ impl Catalog {
         false
     }
 
-    fn add_cascade_targets(&self, fields: &[Field], targets: &mut Vec<CollectionId>) {
+    fn add_targets(&self, fields: &[Field], rule: OnDelete, targets: &mut Vec<CollectionId>) {
         for field in fields {
             match field.kind {
-                FieldKind::ToOne { target, on_delete: OnDelete::Cascade, .. } if !targets.contains(&target) => {
+                FieldKind::ToOne { target, on_delete, .. } if on_delete == rule && !targets.contains(&target) => {
                     targets.push(target);
                 }
                 FieldKind::Embedded(id) => {
-                    self.add_cascade_targets(self.embedded(id).map_or(&[], |embedded| &embedded.fields), targets);
+                    self.add_targets(self.embedded(id).map_or(&[], |embedded| &embedded.fields), rule, targets);
                 }
                 _ => {}
             }

@@ -6,7 +6,7 @@ use crate::input_path::InputPath;
 use crate::{ApiError, Code, Input, scalar};
 use vivarium_storage::{Document, DocumentBuilder, FieldId};
 
-/// The object of the arguments in `given`, which has their defaults already.
+/// The object of the arguments in `given`, with their defaults.
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`. Validation lets through literals of custom scalars, and some nulls.
@@ -24,7 +24,7 @@ fn write_object(
     out: &mut Vec<u8>,
 ) -> Result<(), ApiError> {
     out.push(b'{');
-    let present = declared.iter().filter_map(|argument| Some((argument, given.field(&argument.name)?)));
+    let present = declared.iter().filter_map(|each| Some((each, given.field(&each.name).or(each.default.as_ref())?)));
     for (at, (argument, value)) in present.enumerate() {
         out.extend((at > 0).then_some(b','));
         scalar::write_string(&argument.name, out);

@@ -427,7 +427,8 @@ pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut
             continue;
         }
         if !rule.on.contains(&on) {
-            let places: Vec<&str> = rule.on.iter().map(|place| place.words()).collect();
+            let is_implied = |place: &&Location| **place == Location::RootField && rule.on.contains(&Location::Field);
+            let places = Vec::from_iter(rule.on.iter().filter(|place| !is_implied(place)).map(|place| place.words()));
             let message = format!("@{} is not allowed on {}, only on {}.", rule.name, on.words(), places.join(" or "));
             report.add(directive.location(), "directive-place", message);
             continue;

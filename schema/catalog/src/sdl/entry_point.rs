@@ -115,6 +115,10 @@ fn check_trigger(catalog: &Catalog, trigger: &Trigger) -> Result<(), &'static st
         Err("another one runs the same function. List all kinds of change in one of them.")
     } else if trigger.on.contains(&ChangeKind::Deleted) && catalog.may_expire(trigger.collection) {
         Err("its records can expire, which fires no trigger. Write on: [CREATED, UPDATED], or delete them in a job.")
+    } else if trigger.on.contains(&ChangeKind::Updated) && catalog.may_lose_reference_by_expiry(trigger.collection) {
+        Err(
+            "an expiry can set a reference of its records to null, which fires no trigger. Delete those in a job instead.",
+        )
     } else {
         Ok(())
     }

@@ -62,7 +62,7 @@ pub(super) fn ttl(
         return None;
     }
     let is_write_time = written.uses.one("updatedAt").is_some()
-        || written.uses.one("default").is_some_and(|default| default.is_true("now"));
+        || written.uses.one("default").is_some_and(|default| default.is_true("now") && default.value("plus").is_none());
     if is_write_time && each.value("after").is_none() {
         let message = format!(
             "{coordinate} is set to the time of the write, so records would expire at once: add a lifetime, like after: \"P30D\"."

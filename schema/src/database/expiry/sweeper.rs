@@ -97,8 +97,7 @@ impl Sweeper {
         let schema = database.compiled_schema(&mut snapshot).await?;
         let (horizons, old) =
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
-        let has_jobs =
-            schema.catalog.logic.module.is_some() && jobs::is_any_waiting(&mut snapshot, database.id()).await?;
+        let has_jobs = schema.catalog.logic.module.is_some() && jobs::has_any(&mut snapshot, database.id()).await?;
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         self.read_heads(&mut view).await?;
         let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);

@@ -21,7 +21,7 @@ const WITHHELD_HEADERS: [&str; 3] = ["authorization", "cookie", "proxy-authoriza
 pub struct HookRequest {
     /// The hook's name.
     pub name: String,
-    /// The values of a repeated header are joined by commas.
+    /// All headers. The function gets no credentials, and the values of a repeated header joined by commas.
     pub headers: Vec<(String, String)>,
     /// As it was sent.
     pub body: String,

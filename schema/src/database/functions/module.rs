@@ -54,7 +54,11 @@ impl ModuleSource {
                 Ok(Some(Module { name, text, digest, exports }))
             }
             Ok(Err(thrown)) => {
-                Err(error(format!("{}.", thrown.message.trim_end_matches('.')), thrown.place().unwrap_or((1, 1))))
+                let missing = thrown.message.strip_prefix("ReferenceError: ").and_then(|rest| rest.split(' ').next());
+                let is_common_js = missing.is_some_and(|name| ["exports", "module", "require"].contains(&name));
+                let advice = if is_common_js { " Write an ES module, with `export`, or bundle it as one." } else { "" };
+                let message = format!("{}.{advice}", thrown.message.trim_end_matches('.'));
+                Err(error(message, thrown.place().unwrap_or((1, 1))))
             }
             Err(abort) => {
                 Err(error(abort.into_failure().message.replace("The function", "The top-level code"), (1, 1)))

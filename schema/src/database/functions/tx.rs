@@ -4,6 +4,7 @@ use super::Endpoints;
 use super::log::{Log, LogLevel, LogLine};
 use super::meter::Meter;
 use super::outgoing::{Outgoing, SendOptions};
+use crate::database::MAIN_NAME;
 use crate::database::execution::Execution;
 use crate::database::jobs::Work;
 use crate::scalar::{self, Scalar};
@@ -20,7 +21,7 @@ use vivarium_storage::runtime::{Runtime, mutant};
 
 /// A hundred years, as for `@ttl`.
 const DELAY_MICROS_MAX: i64 = 36_500 * 86_400_000_000;
-/// For the reason and the message of `tx.fail`.
+/// For the reason of `tx.fail`. A longer message is cut, since it may quote the client.
 const FAILURE_BYTES_MAX: usize = 4 << 10;
 
 /// Why an export is called, which decides what it may do.
@@ -183,8 +184,9 @@ impl Tx {
         let known = &self.endpoints.destinations;
         if !known.contains(&destination) {
             let meant = did_you_mean(&destination, known.iter().map(String::as_str));
+            let section = if self.log.1 == MAIN_NAME { String::new() } else { format!(".databases.{}", self.log.1) };
             return Err(format!(
-                "this node's configuration has no destination {destination:?} in [functions.destinations].{meant}"
+                "this node's configuration has no destination {destination:?} in [functions{section}.destinations].{meant}"
             ));
         }
         match &options.then {
@@ -231,7 +233,11 @@ fn misuse(question: &str, error: &serde_json::Error) -> Refusal {
 fn rejection(reason: Option<Value>, message: Option<Value>) -> Refusal {
     let is_short = |text: &String| (1..=FAILURE_BYTES_MAX).contains(&text.len());
     match (reason, message) {
-        (Some(Value::String(reason)), Some(Value::String(message))) if is_short(&reason) && is_short(&message) => {
+        (Some(Value::String(reason)), Some(Value::String(mut message))) if is_short(&reason) && !message.is_empty() => {
+            if message.len() > FAILURE_BYTES_MAX {
+                message.truncate(message.floor_char_boundary(FAILURE_BYTES_MAX));
+                message.push_str("...");
+            }
             ApiError::new(Code::Rejected, message).with("reason", reason).into()
         }
         (Some(Value::String(reason)), None) if is_short(&reason) => {
@@ -239,8 +245,9 @@ fn rejection(reason: Option<Value>, message: Option<Value>) -> Refusal {
         }
         // Code that catches this must not go on as if it had not meant to fail.
         _ => {
-            let message =
-                format!("tx.fail takes a reason and a message, each a string of 1 to {FAILURE_BYTES_MAX} bytes");
+            let message = format!(
+                "tx.fail takes two strings that are not empty: a reason of at most {FAILURE_BYTES_MAX} bytes, and a message"
+            );
             ApiError::new(Code::FunctionFailed, message).into()
         }
     }

@@ -83,8 +83,8 @@ impl Database {
             let failed = row::places(&mut snapshot, JobState::Failed.range(self.id()), COUNTED_MAX).await?;
             let oldest = waiting.iter().map(|place| place.time_micros).fold(now, i64::min);
             // The clock also jumps for data that expires.
-            let pause =
-                pause(self, &mut snapshot, now)?.filter(|pause| *pause != Pause::ClockJump || !waiting.is_empty());
+            let has_jobs = !waiting.is_empty() || !failed.is_empty();
+            let pause = pause(self, &mut snapshot, now)?.filter(|pause| *pause != Pause::ClockJump || has_jobs);
             let lag = Duration::from_micros(now.abs_diff(oldest));
             Ok(JobStatus { pause, waiting: waiting.len() as u64, failed: failed.len() as u64, lag })
         })

@@ -85,6 +85,7 @@ impl Database {
                 // A delivery is counted before it leaves.
                 job.attempts += u32::from(!matches!(job.work, Work::Delivery { .. }));
                 job.error = Some(error.clone());
+                let name = job.work.name().to_owned();
                 let due = now + backoff_micros(job.attempts);
                 let is_given_up = is_final || now - job.since_micros >= RETRY_MICROS_MAX;
                 match &job.work {
@@ -96,24 +97,24 @@ impl Database {
                             now.max(job.since_micros),
                             job.error.clone(),
                         );
-                        return Ok(Some(true));
+                        return Ok(Some((name, true)));
                     }
                     _ if is_given_up => job.put_failed(transaction, self.id(), place.id, now),
                     _ => drop(job.put_waiting(transaction, self.id(), place.id, due)),
                 }
-                Ok(Some(is_given_up))
+                Ok(Some((name, is_given_up)))
             })
         });
         let (database, job) = (&self.inner.name, row::id_text(place.id));
         match recorded.await? {
-            Some(true) => {
+            Some((name, true)) => {
                 self.counters().jobs_given_up.fetch_add(1, Relaxed);
-                tracing::warn!(database, job, error, "a job was given up: see `vivarium jobs list --failed`");
+                tracing::warn!(database, job, name, error, "a job was given up: see `vivarium jobs list --failed`");
             }
-            Some(false) => {
+            Some((name, false)) => {
                 sometimes("a job is retried");
                 self.counters().jobs_retried.fetch_add(1, Relaxed);
-                tracing::info!(database, job, error, "a job failed, and will be retried");
+                tracing::warn!(database, job, name, error, "a job failed, and will be retried");
             }
             None => {}
         }

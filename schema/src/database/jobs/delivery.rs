@@ -16,6 +16,8 @@ use vivarium_storage::runtime::{self, BoxFuture, mutant, sometimes};
 
 /// How long the sender may wait for an answer.
 pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Of the body of a refusal, in a job's error.
+const QUOTED_BYTES_MAX: usize = 300;
 
 /// A request whose attempt is committed. Dropping it counts as no answer.
 pub struct Delivery {
@@ -35,7 +37,7 @@ pub struct Delivery {
 pub struct Reply {
     /// Its HTTP status.
     pub status: u16,
-    /// Empty unless it was wanted. The sender may stop reading one byte past [`PAYLOAD_BYTES_MAX`].
+    /// Empty for a 2xx unless it was wanted. The sender may stop reading one byte past [`PAYLOAD_BYTES_MAX`].
     pub body: Vec<u8>,
 }
 
@@ -49,6 +51,18 @@ impl Default for Outbox {
     fn default() -> Outbox {
         let (sender, receiver) = mpsc::unbounded_channel();
         Outbox { sender, receiver: Mutex::new(receiver) }
+    }
+}
+
+impl Reply {
+    /// A refusal, with the start of its body on one line: that is where a service says why.
+    fn describe(&self) -> String {
+        let start = String::from_utf8_lossy(&self.body[..self.body.len().min(QUOTED_BYTES_MAX)]);
+        let words = start.split(|letter: char| letter.is_whitespace() || letter.is_control());
+        match Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ") {
+            none if none.is_empty() => format!("The answer was HTTP {}.", self.status),
+            reason => format!("The answer was HTTP {}: {reason}", self.status),
+        }
     }
 }
 
@@ -82,23 +96,14 @@ impl Database {
             outcome.ok().and_then(Result::ok).unwrap_or_else(|| Err("the sender has not reported".to_owned()));
         let (code, message) = match (outcome, then) {
             (Err(reason), _) => (Code::Unavailable, format!("No answer: {reason}")),
-            (Ok(Reply { status: status @ (408 | 429 | 500..), .. }), _) => {
-                (Code::Unavailable, format!("The answer was HTTP {status}."))
-            }
+            (Ok(reply @ Reply { status: 408 | 429 | 500.., .. }), _) => (Code::Unavailable, reply.describe()),
             (Ok(Reply { status: 200..300, .. }), None) => return self.remove_job(&place).await,
-            (Ok(Reply { status, .. }), None) => (Code::Rejected, format!("The answer was HTTP {status}.")),
-            (Ok(Reply { status, body }), Some(then)) => match String::from_utf8(body) {
-                Ok(body) if body.len() <= PAYLOAD_BYTES_MAX => {
-                    let argument = format!(r#"{{"status":{status},"body":{},"context":{context}}}"#, json!(body));
-                    return self.continue_with(&place, then, argument).await;
-                }
-                _ => (
-                    Code::Rejected,
-                    format!(
-                        "The answer was HTTP {status}, with a body that is not UTF-8 or has more than {PAYLOAD_BYTES_MAX} bytes."
-                    ),
-                ),
-            },
+            (Ok(reply), None) => (Code::Rejected, reply.describe()),
+            (Ok(Reply { status, body }), Some(then)) => {
+                let body = String::from_utf8(body).ok().filter(|body| body.len() <= PAYLOAD_BYTES_MAX);
+                let argument = format!(r#"{{"status":{status},"body":{},"context":{context}}}"#, json!(body));
+                return self.continue_with(&place, then, argument).await;
+            }
         };
         self.record_failure(&place, None, ApiError::new(code, message).into()).await
     }

@@ -29,7 +29,7 @@ const BATCH: usize = 256;
 const LOOK_BACK_MICROS: i64 = 1_000_000;
 /// Such a scan must skip deleted rows, so the next waits this many times its duration.
 const RESCAN_PAUSE_FACTOR: u32 = 50;
-const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
+const PRUNE_INTERVAL_MICROS: u64 = 60_000_000;
 
 pub(super) struct Lane {
     /// The destination; empty for calls.
@@ -39,7 +39,7 @@ pub(super) struct Lane {
     /// No row was due earlier at the last scan.
     start_micros: i64,
     rescan_at: Instant,
-    prune_at: Instant,
+    pruned_micros: i64,
 }
 
 /// A job that this node is working on.
@@ -60,14 +60,7 @@ enum Wait {
 impl Lane {
     pub(super) fn new(name: String) -> Lane {
         let slots = Arc::new(Semaphore::new(if name.is_empty() { CALLS_AT_ONCE } else { DELIVERIES_AT_ONCE }));
-        Lane {
-            name,
-            slots,
-            running: Arc::default(),
-            start_micros: 0,
-            rescan_at: runtime::now(),
-            prune_at: runtime::now(),
-        }
+        Lane { name, slots, running: Arc::default(), start_micros: 0, rescan_at: runtime::now(), pruned_micros: 0 }
     }
 
     /// Runs until the database is closed.
@@ -110,8 +103,9 @@ impl Lane {
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
             self.start(database.clone(), place).await;
         }
-        if self.name.is_empty() && runtime::now() >= self.prune_at && !database.prune_failed_jobs(now).await? {
-            self.prune_at = runtime::now() + PRUNE_INTERVAL;
+        let is_prune_due = self.name.is_empty() && now.abs_diff(self.pruned_micros) >= PRUNE_INTERVAL_MICROS;
+        if is_prune_due && !database.prune_failed_jobs(now).await? {
+            self.pruned_micros = now;
         }
         let next = later.first().map_or(POLL_INTERVAL, |place| Duration::from_micros(place.time_micros.abs_diff(now)));
         Ok(if is_full { Wait::Nothing } else { Wait::Change(reads, version, next.min(POLL_INTERVAL)) })

@@ -17,10 +17,11 @@ use lane::{Lane, POLL_INTERVAL};
 use row::{Job, Place};
 use std::collections::BTreeMap;
 use std::sync::Weak;
-use vivarium_consensus::{Consistency, Node, Result, Transaction};
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Error, Node, Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{self, Task, mutant, sometimes};
-use vivarium_storage::{DatabaseId, Space};
+use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 pub use admin::{JobInfo, JobKind, JobStatus};
 pub(super) use control::Control;
@@ -29,6 +30,9 @@ pub(super) use delivery::Outbox;
 pub use delivery::{DELIVERY_TIMEOUT, Delivery, Reply};
 pub use row::JobState;
 pub(super) use row::Work;
+
+/// How often it looks for requests that have no lane.
+const STRAY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Works off a database's queue until the database is closed. Each destination has a lane of its own, so that one that
 /// hangs holds up no other.
@@ -40,12 +44,30 @@ pub(super) async fn run(database: Weak<Inner>) {
             break endpoints;
         }
     };
-    let names = [String::new()].into_iter().chain(endpoints.destinations.iter().cloned());
-    let lanes: Vec<Task> =
-        names.map(|name| runtime::spawn("job lane", Lane::new(name).run(database.clone()))).collect();
-    for lane in lanes {
-        lane.join().await;
+    let mut lanes = BTreeMap::<String, Task>::new();
+    let mut names = Vec::from_iter([String::new()].into_iter().chain(endpoints.destinations.iter().cloned()));
+    loop {
+        for name in names {
+            lanes.insert(name.clone(), runtime::spawn("job lane", Lane::new(name).run(database.clone())));
+        }
+        runtime::sleep(STRAY_INTERVAL).await;
+        let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
+        names = match stray_lanes(&database, &lanes).await {
+            Err(Error::Stopped(_)) => return,
+            found => found.unwrap_or_default(),
+        };
     }
+}
+
+/// Destinations with requests that this node's configuration lacks. In a lane they fail with that reason.
+async fn stray_lanes(database: &Database, known: &BTreeMap<String, Task>) -> Result<Vec<String>> {
+    let mut snapshot = super::transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
+    snapshot.read_only();
+    let mut strays = Vec::new();
+    for gap in row::between_lanes(database.id(), &Vec::from_iter(known.keys())) {
+        strays.extend(row::places(&mut snapshot, gap, 1).await?.into_iter().map(|place| place.lane));
+    }
+    Ok(strays)
 }
 
 /// Adds a job to a function's transaction.
@@ -79,19 +101,26 @@ pub(super) fn activate(
     Ok(())
 }
 
-pub(super) async fn is_any_waiting(transaction: &mut Transaction, database: DatabaseId) -> Result<bool> {
-    // Backwards, because the deleted rows of past jobs come first.
-    let scan = Scan { range: JobState::Waiting.range(database), reverse: true, limit: 1 };
-    Ok(!transaction.scan_rows(Space::Meta, &scan).await?.is_empty())
+/// Whether a jump of the clock could run a job early, or delete one that was given up.
+pub(super) async fn has_any(transaction: &mut Transaction, database: DatabaseId) -> Result<bool> {
+    for state in [JobState::Waiting, JobState::Failed] {
+        // Backwards, because the deleted rows of past jobs come first.
+        let scan = Scan { range: state.range(database), reverse: true, limit: 1 };
+        if !transaction.scan_rows(Space::Meta, &scan).await?.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
-/// How many waiting jobs and requests name each export.
-pub(super) async fn waiting_calls(node: &Node, database: DatabaseId) -> Result<BTreeMap<String, usize>> {
-    let deadline = runtime::now() + std::time::Duration::from_secs(30);
+/// How many jobs and requests name each export. Those that were given up count, since they can be retried.
+pub(super) async fn queued_calls(node: &Node, database: DatabaseId) -> Result<BTreeMap<String, usize>> {
+    let deadline = runtime::now() + Duration::from_secs(30);
     let mut snapshot = super::transact::begin(node, Consistency::Strong, deadline).await?;
     snapshot.read_only();
     let mut calls = BTreeMap::new();
-    for place in row::places(&mut snapshot, JobState::Waiting.range(database), usize::MAX).await? {
+    let all = KeyRange { end: JobState::Failed.range(database).end, ..JobState::Waiting.range(database) };
+    for place in row::places(&mut snapshot, all, usize::MAX).await? {
         if let Some(Work::Call { run, .. } | Work::Delivery { then: Some(run), .. }) =
             place.read(&mut snapshot, database)?.map(|job| job.work)
         {

@@ -54,7 +54,7 @@ pub(in crate::database) enum Work {
 pub(super) struct Place {
     pub(super) state: JobState,
     /// The destination of a waiting request; otherwise empty.
-    lane: String,
+    pub(super) lane: String,
     /// When it is due, or was given up.
     pub(super) time_micros: i64,
     /// It stays the same when the row moves.
@@ -68,6 +68,14 @@ impl JobState {
 }
 
 impl Work {
+    /// The export, or the destination.
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Work::Call { run, .. } | Work::Schedule(Schedule { run, .. }) => run,
+            Work::Delivery { request, .. } => &request.destination,
+        }
+    }
+
     pub(in crate::database) fn payload_bytes(&self) -> usize {
         match self {
             Work::Call { argument, .. } => argument.len(),
@@ -151,6 +159,15 @@ pub(super) async fn places(transaction: &mut Transaction, range: KeyRange, limit
     let (scan, mut places) = (Scan { range, reverse: false, limit }, Vec::new());
     transaction.visit_keys(Space::Meta, &scan, &mut |key| places.extend(Place::parse(key))).await?;
     Ok(places)
+}
+
+/// The ranges of waiting rows after each of these lanes, up to the next. The lanes are ascending.
+pub(super) fn between_lanes(database: DatabaseId, lanes: &[&String]) -> Vec<KeyRange> {
+    let key = |lane: &str, end: u8| {
+        meta::key(JOBS, database, &[&[JobState::Waiting as u8], lane.as_bytes(), &[end]].concat())
+    };
+    let ends = lanes.iter().skip(1).map(|next| key(next, 0)).chain([JobState::Waiting.range(database).end]);
+    lanes.iter().zip(ends).map(|(lane, end)| KeyRange { start: key(lane, 1), end }).collect()
 }
 
 /// Writes the row of a schedule's first run after `now_micros`. `error` is that of the run before.

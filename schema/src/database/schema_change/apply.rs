@@ -232,7 +232,7 @@ async fn try_apply(
     } else {
         catalog_store::put_catalog(&mut transaction, database, &target).await?;
         access::activate((node, database), &mut transaction, (&previous, &target), &options.actor)?;
-        catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros());
+        catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros())?;
     }
     catalog_store::put_pending(&mut transaction, database, &pending);
     match transact::commit_internal(transaction, deadline).await {

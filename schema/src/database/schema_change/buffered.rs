@@ -185,7 +185,7 @@ impl BufferedChange {
             catalog_history::add_migrations(transaction, id, (self.base.version, base), migrations);
         }
         access::activate((node, id), transaction, (base, catalog), actor)?;
-        catalog_store::put_history(transaction, id, catalog, node.runtime().now_micros());
+        catalog_store::put_history(transaction, id, catalog, node.runtime().now_micros())?;
         if self.has_drops() {
             let mut pending = PendingChange {
                 build: None,

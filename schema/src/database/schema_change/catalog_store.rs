@@ -3,6 +3,7 @@
 //! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
 use super::{SchemaVersion, catalog_history, sealing};
+use crate::catalog::Module;
 use crate::catalog::{Conversion, Owner};
 use crate::migrate::Migration;
 use crate::write::delete::link_sides;
@@ -90,6 +91,19 @@ struct Entry {
     /// The digest of the module.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     module: Option<String>,
+    /// The module, in the last [`MODULES_KEPT`] entries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    functions: Option<Module>,
+}
+
+/// Enough for a rollback. A bundle has up to 1 MiB, and `--dev` applies one at each save.
+const MODULES_KEPT: u32 = 10;
+
+impl Entry {
+    fn into_version(self, version: u32) -> SchemaVersion {
+        let Entry { applied_micros, sdl, module, functions } = self;
+        SchemaVersion { version, applied_micros, sdl, module, functions }
+    }
 }
 
 /// `[5][database][version]`, big-endian: a schema that was applied.
@@ -180,11 +194,21 @@ pub(super) fn put_pending(transaction: &mut Transaction, database: DatabaseId, p
 }
 
 /// Appends a schema to the history.
-pub(super) fn put_history(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog, now_micros: u64) {
+pub(super) fn put_history(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    catalog: &Catalog,
+    now_micros: u64,
+) -> Result<()> {
     let applied_micros = i64::try_from(now_micros).unwrap_or(i64::MAX);
     let module = catalog.logic.module.as_ref().map(|module| module.digest.clone());
-    let entry = Entry { applied_micros, sdl: catalog.sdl.clone(), module };
+    let entry = Entry { applied_micros, sdl: catalog.sdl.clone(), module, functions: catalog.logic.module.clone() };
     transaction.put(Space::Meta, history_key(database, catalog.version), json(&entry));
+    let old_key = history_key(database, catalog.version.saturating_sub(MODULES_KEPT));
+    if let Some(old @ Entry { functions: Some(_), .. }) = crate::meta::peek(transaction, &old_key)? {
+        transaction.put(Space::Meta, old_key, json(&Entry { functions: None, ..old }));
+    }
+    Ok(())
 }
 
 /// Continues the sequences of `@autoIncrement` fields that a conversion gives a new field ID.
@@ -221,7 +245,7 @@ pub(in crate::database) async fn schema_version(
     version: u32,
 ) -> Result<Option<SchemaVersion>> {
     let entry = read::<Entry>(transaction, history_key(database, version), "schema history").await?;
-    Ok(entry.map(|(Entry { applied_micros, sdl, module }, _)| SchemaVersion { version, applied_micros, sdl, module }))
+    Ok(entry.map(|(entry, _)| entry.into_version(version)))
 }
 
 /// The schemas applied so far, newest first.
@@ -237,13 +261,7 @@ pub(super) async fn history(
     for (key, cell) in rows {
         let version = key.get(prefix.len()..).and_then(|bytes| bytes.try_into().ok()).map(u32::from_be_bytes);
         let version = version.ok_or_else(|| corrupt("schema history", "its key has no version".to_owned()))?;
-        let entry: Entry = decode(&cell.value, "schema history")?;
-        versions.push(SchemaVersion {
-            version,
-            applied_micros: entry.applied_micros,
-            sdl: entry.sdl,
-            module: entry.module,
-        });
+        versions.push(decode::<Entry>(&cell.value, "schema history")?.into_version(version));
     }
     Ok(versions)
 }

@@ -129,6 +129,9 @@ pub struct SchemaVersion {
     /// The digest of its module.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub module: Option<String>,
+    /// That module, for the last ten versions.
+    #[serde(skip)]
+    pub functions: Option<crate::catalog::Module>,
 }
 
 impl SchemaVersion {

@@ -232,7 +232,7 @@ async fn switch_catalog(
             let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
             catalog_store::put_catalog(transaction, database, &catalog).await?;
             if history_version > 0 {
-                catalog_store::put_history(transaction, database, &switch.catalog, node.runtime().now_micros());
+                catalog_store::put_history(transaction, database, &switch.catalog, node.runtime().now_micros())?;
             }
             catalog_store::put_pending(transaction, database, &switch.pending);
             Ok(())

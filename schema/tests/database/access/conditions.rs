@@ -53,7 +53,7 @@ fn a_condition_holds_wherever_a_rule_names_it() {
 fn a_changed_condition_is_a_change_of_each_rule_that_uses_it() {
     let app = App::open(TEAMS);
     let plan = |sdl: &str| {
-        let changes = app.runtime.block_on(app.server.database.diff_schema(sdl)).unwrap();
+        let changes = app.runtime.block_on(app.server.database.diff_schema(sdl, None)).unwrap();
         changes.iter().map(|it| format!("{it}\n")).collect::<String>()
     };
     let written_out = TEAMS.replace(r#"_is: "mine""#, r#"members: { some: { sub: { eq: "$jwt.sub" } } }"#);
@@ -108,7 +108,7 @@ fn a_plan_warns_of_an_unknown_role_and_of_a_reference_that_history_hides() {
           id: ID! email: Email! @unique role: Role }
         type Page @collection @history @access(to: [READ, HISTORY], role: "EDITRO") { id: ID! editor: User }"#;
     let warnings = |sdl: &str| {
-        let changes = app.runtime.block_on(app.server.database.diff_schema(sdl)).unwrap();
+        let changes = app.runtime.block_on(app.server.database.diff_schema(sdl, None)).unwrap();
         changes.iter().filter(|it| it.coordinate == "schema").map(|it| format!("{it}\n")).collect::<String>()
     };
     assert_snapshot!(warnings(text), @r#"

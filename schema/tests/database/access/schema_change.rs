@@ -18,7 +18,7 @@ fn a_diff_lists_what_opens_and_closes() {
         .replace(r#" @access(to: [READ, UPDATE], role: "payroll")"#, "")
         .replace("age: Int", r#"age: Int @access(to: [READ], role: "payroll") phone: String"#);
     let diff = |sdl: &str| {
-        let changes = app.runtime.block_on(app.server.database.diff_schema(sdl)).unwrap();
+        let changes = app.runtime.block_on(app.server.database.diff_schema(sdl, None)).unwrap();
         changes.iter().map(|it| format!("{:?} {}: {}\n", it.safety, it.coordinate, it.description)).collect::<String>()
     };
     assert_eq!(diff(BLOG), "");

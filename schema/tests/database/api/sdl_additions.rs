@@ -18,7 +18,7 @@ const NOTES: &str = r#"
     enum Color { RED ROUGE @deprecated(reason: "Use RED.") }"#;
 
 fn plan(app: &App, sdl: &str) -> String {
-    let changes = app.runtime.block_on(app.server.database.diff_schema(sdl)).unwrap();
+    let changes = app.runtime.block_on(app.server.database.diff_schema(sdl, None)).unwrap();
     changes.iter().map(|it| format!("{:?} {}: {}\n", it.safety, it.coordinate, it.description)).collect()
 }
 

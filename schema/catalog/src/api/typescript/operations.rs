@@ -7,25 +7,23 @@ use crate::sdl::SchemaError;
 use apollo_compiler::ast::Type;
 use apollo_compiler::executable::{Field, Selection, SelectionSet};
 use apollo_compiler::schema::ExtendedType;
+use apollo_compiler::validation::Valid;
 use apollo_compiler::{ExecutableDocument, Name, Schema};
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The members of the interface `Operations`, by the text of each operation.
 pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Result<String, Vec<SchemaError>> {
     let schema = crate::api::compile(&crate::api::generate(catalog));
     let (mut members, mut errors) = (BTreeMap::new(), Vec::new());
     for literal in literals::candidates(module) {
-        let document =
-            match ExecutableDocument::parse_and_validate(&schema, &literal.value, "operation") {
-                Ok(document) => document,
-                Err(invalid) => {
-                    let first = invalid.errors.iter().next().filter(|_| literal.is_operation);
-                    errors.extend(first.map(|it| {
-                        error(&literal, &it.error.to_string(), it.line_column_range().map(|range| range.start))
-                    }));
-                    continue;
-                }
-            };
+        let document = match validate(&schema, &literal) {
+            Ok(document) => document,
+            Err(error) => {
+                errors.extend(literal.is_operation.then_some(error));
+                continue;
+            }
+        };
         let Ok(operation) = document.operations.get(None) else { continue };
         let mut types = Types { schema: &schema, document: &document, named };
         let variables = object(operation.variables.iter().map(|variable| {
@@ -39,10 +37,31 @@ pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Res
     if errors.is_empty() { Ok(members.into_iter().map(member).collect()) } else { Err(errors) }
 }
 
-fn error(literal: &Literal, reason: &str, within: Option<apollo_compiler::parser::LineColumn>) -> SchemaError {
-    let (down, right) = within.map_or((0, 0), |place| (place.line as u32 - 1, place.column as u32 - 1));
-    let (line, column) = (literal.place.0 + down, right + if down == 0 { literal.place.1 } else { 1 });
-    SchemaError { message: format!("This operation is not valid: {reason}."), line, column, rule: SchemaError::MODULE }
+/// The operations of the next module that are not valid, unless the previous catalog had them, and did not allow them.
+pub fn broken_operations(previous: &Catalog, next: &Catalog) -> Vec<SchemaError> {
+    let [old, new] = [previous, next].map(|catalog| catalog.logic.module.as_ref().map_or("", |module| &module.text));
+    let invalid = |catalog, module| {
+        let literals = Vec::from_iter(literals::candidates(module).into_iter().filter(|each| each.is_operation));
+        let schema = LazyCell::new(|| crate::api::compile(&crate::api::generate(catalog)));
+        Vec::from_iter(literals.into_iter().filter_map(|each| Some((validate(&schema, &each).err()?, each.value))))
+    };
+    let mut broken = invalid(next, new);
+    if !broken.is_empty() {
+        let accepted = BTreeSet::from_iter(invalid(previous, old).into_iter().map(|(_, text)| text));
+        broken.retain(|(_, text)| !accepted.contains(text));
+    }
+    broken.into_iter().map(|(error, _)| error).collect()
+}
+
+fn validate(schema: &Valid<Schema>, literal: &Literal) -> Result<Valid<ExecutableDocument>, SchemaError> {
+    ExecutableDocument::parse_and_validate(schema, &literal.value, "operation").map_err(|invalid| {
+        let first = invalid.errors.iter().next().expect("an invalid document has an error");
+        let within = first.line_column_range().map(|range| range.start);
+        let (down, right) = within.map_or((0, 0), |place| (place.line as u32 - 1, place.column as u32 - 1));
+        let (line, column) = (literal.place.0 + down, right + if down == 0 { literal.place.1 } else { 1 });
+        let message = format!("This operation is not valid: {}.", first.error);
+        SchemaError { message, line, column, rule: SchemaError::MODULE }
+    })
 }
 
 struct Types<'a> {

@@ -52,7 +52,8 @@ export interface Request {
 /** The argument of a `then`. */
 export interface Reply<Context = any> {
   status: number;
-  body: string;
+  /** Null if it is not UTF-8, or longer than 256 KiB. */
+  body: string | null;
   context: Context;
 }
 
@@ -77,7 +78,7 @@ export type Change<Stored, Kind = "CREATED" | "UPDATED" | "DELETED"> = { kind: K
 );
 
 /** An export of the module. */
-export type Export<Argument, Result = unknown> = (argument: Argument, tx: Tx) => Result | Promise<Result>;
+export type Export<Argument, Result = any> = (argument: Argument, tx: Tx) => Result | Promise<Result>;
 
 type Data<Document> = Document extends keyof Operations ? Operations[Document]["data"] : any;
 type Variables<Document> = Document extends keyof Operations

@@ -1,9 +1,10 @@
 //! Changes of functions, their inputs, triggers, hooks, schedules and the module.
 
 use super::{Differ, Difference, Effect, Safety};
-use crate::api::{argument_type, result_type};
+use crate::api::{argument_type, broken_operations, result_type};
 use crate::catalog::{Argument, Catalog, RootFunction, Schedule, Trigger};
 use crate::database::jobs;
+use crate::sdl::SchemaError;
 use crate::{counted, scalar};
 use vivarium_consensus::{Node, Result};
 use vivarium_storage::{DatabaseId, ValueRef};
@@ -32,6 +33,11 @@ impl Differ<'_> {
             }
             for schedule in catalog.logic.schedules.iter().filter(|each| !other.schedules.contains(each)) {
                 self.add("schema", Safety::Safe, format!("{verb} {}.", describe_schedule(schedule)));
+            }
+        }
+        if let Some(module) = &next.module {
+            for SchemaError { message, line, column, .. } in broken_operations(self.previous, self.next) {
+                self.add("functions", Safety::Breaking, format!("{}:{line}:{column}: {message}", module.name));
             }
         }
     }
@@ -116,20 +122,20 @@ pub(in crate::database) async fn stranded_jobs(
     if exports.all(|name| next.logic.exports(name)) {
         return Ok(Vec::new());
     }
-    let mut waiting = jobs::waiting_calls(node, database).await?;
-    waiting.retain(|name, _| previous.logic.exports(name) && !next.logic.exports(name));
+    let mut queued = jobs::queued_calls(node, database).await?;
+    queued.retain(|name, _| previous.logic.exports(name) && !next.logic.exports(name));
     let stranded = |(name, count): (String, usize)| Difference {
         coordinate: format!("functions.{name}"),
         safety: Safety::Breaking,
         what: format!(
-            "Removes an export that is still needed by {}: see `vivarium jobs list`.",
-            counted(count, "waiting job")
+            "Removes an export that is still needed by {}: see `vivarium jobs list`, also with `--failed`.",
+            counted(count, "job")
         ),
         effect: Effect::None,
         successor: None,
         opposite: None,
     };
-    Ok(waiting.into_iter().map(stranded).collect())
+    Ok(queued.into_iter().map(stranded).collect())
 }
 
 /// Whether two types differ only in that `one` is non-null in more places.
