@@ -70,7 +70,7 @@ impl Schema {
         let (stems, numbered) = (self.stems(), (2..VARIANTS_MAX).map(|number| format!("{stem}{suffix}{number}")));
         for name in [stem.to_owned(), format!("{stem}{suffix}")].into_iter().chain(numbered) {
             let item = make(&name);
-            if stems.contains(&name) || clashes(&[&item]) {
+            if stems.contains(&name) || clashes(&[&item]) || self.takes_function_name(&item) {
                 continue;
             }
             let rivals = Vec::from_iter(self.rivals(&item).map(|rival| rival.name.clone()));
@@ -93,8 +93,18 @@ impl Schema {
             overlap(&item.name, &other.name)
                 || [one, many].iter().any(|it| overlap(it, &singular) || overlap(it, &plural))
         };
-        let named = self.outline.definitions.iter().filter(|other| !other.name.is_empty());
+        let named =
+            self.outline.definitions.iter().filter(|other| !["", "Query", "Mutation"].contains(&other.name.as_str()));
         named.filter(is_near).filter(move |other| clashes(&[item, other]))
+    }
+
+    /// Whether the API would generate a root field for `item` that a function has.
+    fn takes_function_name(&self, item: &Item) -> bool {
+        if self.functions.is_empty() {
+            return false;
+        }
+        let fields = self.functions.iter().map(|each| format!(" {}: Int @function(role: \"admin\")", each.field.name));
+        sdl::declare(&format!("{}type Query {{{} }}", skeleton(&[item]), String::from_iter(fields)), None).is_err()
     }
 
     fn is_new_collection(&self, type_name: &str) -> bool {
@@ -203,6 +213,11 @@ fn root_names(item: &Item) -> (String, String) {
 
 /// Whether definitions of these names would have clashes in the API, whatever fields they got.
 fn clashes(items: &[&Item]) -> bool {
+    sdl::declare(&skeleton(items).to_string(), None).is_err()
+}
+
+/// Definitions of these names, with every kind of field for which the API generates a name.
+fn skeleton(items: &[&Item]) -> Outline {
     let mut outline = Outline::default();
     for item in items {
         let mut copy = Item::definition(if item.keyword == "enum" { "enum" } else { "type" }, &item.name);
@@ -216,5 +231,5 @@ fn clashes(items: &[&Item]) -> bool {
         }
         outline.push(copy);
     }
-    sdl::declare(&outline.to_string(), None).is_err()
+    outline
 }

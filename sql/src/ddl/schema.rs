@@ -7,6 +7,7 @@ use super::{Emptiness, invalid_schema};
 use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use vivarium_schema::catalog::RootFunction;
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState};
@@ -19,6 +20,8 @@ pub(super) struct Schema {
     pub(super) tables: BTreeMap<String, Entry>,
     /// The SDL's name of each enum, by its name in SQL.
     pub(super) enums: BTreeMap<String, String>,
+    /// The fields of `Query` and `Mutation`, which no statement changes.
+    pub(super) functions: Arc<[RootFunction]>,
     /// The text before the first edit.
     pub(super) first_text: Arc<str>,
     /// Earlier SDL texts that must be applied before the current one.
@@ -123,6 +126,7 @@ impl Schema {
             outline,
             tables: tables.iter().map(|it| (names::key(&it.schema, &it.name), Entry::of(catalog, it))).collect(),
             enums: enums.iter().filter_map(enum_name).collect(),
+            functions: catalog.logic.functions.as_slice().into(),
             ..Schema::default()
         })
     }

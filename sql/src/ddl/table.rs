@@ -9,6 +9,7 @@ use sqlparser::ast::{
     self, AlterTableOperation as Operation, CommentDef, CommentObject, DropBehavior, ObjectName, SqlOption,
 };
 use vivarium_schema::Input;
+use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::catalog::snake_case;
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState, Type, hint, identifier, object_name};
 
@@ -91,6 +92,7 @@ impl Schema {
             }
         }
         for table in &tables {
+            self.refuse_returned(table)?;
             let others = self.references_to(table).filter(|(from, _)| !tables.contains(from));
             for (from, key) in Vec::from_iter(others.map(|(from, key)| (from.clone(), key.name.clone()))) {
                 let dependent = format!("constraint {key} on table {from}");
@@ -120,6 +122,19 @@ impl Schema {
             self.remove_other_sides(&entry.type_name);
         }
         Ok(())
+    }
+
+    /// Not even `CASCADE` drops a function: clients call it, and SQL could not declare it again.
+    fn refuse_returned(&self, table: &str) -> Result<()> {
+        let stored = self.tables.get(table).filter(|entry| entry.links.is_none()).and_then(|entry| entry.stored);
+        let returns = |kind: &FieldKind| matches!(kind, FieldKind::ToOne { target, .. } if Some(*target) == stored);
+        match self.functions.iter().find(|function| returns(&function.field.kind)) {
+            None => Ok(()),
+            Some(function) => {
+                Err(has_dependents(&format!("table {table}"), &format!("function {}", function.coordinate()))
+                    .with_hint("Remove the function with `vivarium schema apply` first."))
+            }
+        }
     }
 
     pub(super) fn comment(&mut self, kind: &CommentObject, name: &ObjectName, comment: Option<&str>) -> Result<()> {

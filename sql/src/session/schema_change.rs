@@ -225,7 +225,7 @@ impl Session<'_> {
             let actor = self.check_step(&step, version)?;
             // A backfill has no deadline, and is not cancelled: the cluster would finish it anyway.
             let applied = context.port.handle.block_on(async {
-                let changes = context.database.diff_schema(&step.sdl).await?;
+                let changes = context.database.diff_schema(&step.sdl, None).await?;
                 let breaking = changes.into_iter().filter(|change| change.safety == Safety::Breaking);
                 let accept = breaking.map(|change| change.coordinate).collect();
                 // Another session may add a row after `check_step`.

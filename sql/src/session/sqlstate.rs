@@ -38,6 +38,15 @@ pub(crate) fn of_failure(failure: ApiError) -> Error {
         Code::NotFound if has("inputPath") => SqlState::FOREIGN_KEY_VIOLATION,
         Code::NotFound => SqlState::INVALID_CATALOG_NAME,
         Code::CheckViolation => SqlState::CHECK_VIOLATION,
+        Code::Rejected => {
+            let reason =
+                failure.extra.iter().find(|(name, _)| *name == "reason").and_then(|(_, reason)| reason.as_str());
+            return Error {
+                detail: reason.map(str::to_owned),
+                ..Error::new(SqlState::RAISE_EXCEPTION, &failure.message)
+            };
+        }
+        Code::FunctionFailed => SqlState::EXTERNAL_ROUTINE_EXCEPTION,
         // The writer has one code for all bad input, and uses this wording only for a missing value.
         Code::BadUserInput if failure.message.contains(" is required") => SqlState::NOT_NULL_VIOLATION,
         Code::BadUserInput => SqlState::INVALID_TEXT_REPRESENTATION,
