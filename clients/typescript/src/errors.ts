@@ -10,6 +10,7 @@ export type ErrorCode =
   | 'DEADLINE_EXCEEDED'
   | 'DISK_FULL'
   | 'FORBIDDEN'
+  | 'FUNCTION_FAILED'
   | 'GRAPHQL_PARSE_FAILED'
   | 'GRAPHQL_VALIDATION_FAILED'
   | 'INTERNAL_SERVER_ERROR'
@@ -24,6 +25,7 @@ export type ErrorCode =
   | 'QUERY_TOO_COMPLEX'
   | 'RATE_LIMITED'
   | 'REFERENCE_VIOLATION'
+  | 'REJECTED'
   | 'TRANSACTION_CONFLICT'
   | 'UNAUTHENTICATED'
   | 'UNAVAILABLE'
@@ -42,6 +44,8 @@ export interface ResponseError {
     fields?: string[];
     /** The path of the invalid value, starting at the argument. */
     inputPath?: (string | number)[];
+    /** With `REJECTED`: the first argument of the function's `tx.fail`. */
+    reason?: string;
     retryAfterMs?: number;
     [member: string]: unknown;
   };

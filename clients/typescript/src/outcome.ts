@@ -8,8 +8,10 @@ import { type ErrorCode, NetworkError, type ResponseError } from './errors.js';
 const TRANSACTION_CODES: ErrorCode[] = [
   'AFFECTED_LIMIT_EXCEEDED',
   'CHECK_VIOLATION',
+  'FUNCTION_FAILED',
   'PRECONDITION_FAILED',
   'REFERENCE_VIOLATION',
+  'REJECTED',
   'UNIQUE_VIOLATION',
 ];
 

@@ -102,6 +102,19 @@ class CheckViolationError(ResponseError):
     """A `@check` failed."""
 
 
+class RejectedError(ResponseError):
+    """A function or a trigger called `tx.fail`."""
+
+    @property
+    def reason(self) -> str:
+        """The first argument of `tx.fail`."""
+        return str(self.details.get("reason", ""))
+
+
+class FunctionFailedError(ResponseError):
+    """A function or a trigger threw an error. The server's log has it under `request_id`."""
+
+
 class PreconditionFailedError(ResponseError):
     """The record or entry is not at the version that the write expects."""
 
@@ -146,6 +159,7 @@ BY_CODE: Mapping[str, type[ResponseError]] = {
     "DEADLINE_EXCEEDED": DeadlineExceededError,
     "DISK_FULL": DiskFullError,
     "FORBIDDEN": ForbiddenError,
+    "FUNCTION_FAILED": FunctionFailedError,
     "GRAPHQL_PARSE_FAILED": InvalidOperationError,
     "GRAPHQL_VALIDATION_FAILED": InvalidOperationError,
     "INTERNAL_SERVER_ERROR": InternalServerError,
@@ -160,6 +174,7 @@ BY_CODE: Mapping[str, type[ResponseError]] = {
     "QUERY_TOO_COMPLEX": QueryTooComplexError,
     "RATE_LIMITED": RateLimitedError,
     "REFERENCE_VIOLATION": ReferenceViolationError,
+    "REJECTED": RejectedError,
     "TRANSACTION_CONFLICT": TransactionConflictError,
     "UNAUTHENTICATED": UnauthenticatedError,
     "UNAVAILABLE": UnavailableError,
