@@ -84,6 +84,32 @@ groups:
           summary: "Expired data of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for its deletion"
           runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumexpirylagging
 
+      - alert: VivariumJobsLagging
+        expr: |
+          max by (job, database) (vivarium_jobs_lag_seconds) > 300
+          unless max by (job, database) (vivarium_jobs_paused) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A job of the database {{ $labels.database }} has been due for {{ $value | humanizeDuration }}"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumjobslagging
+
+      - alert: VivariumJobsGivenUp
+        expr: max by (job, database) (vivarium_jobs_failed) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database {{ $labels.database }} has given up {{ $value }} jobs or deliveries"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumjobsgivenup
+
+      - alert: VivariumJobsPaused
+        expr: max by (job, database) (vivarium_jobs_paused) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database {{ $labels.database }} runs no jobs and sends no requests"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumjobspaused
+
       - alert: VivariumBackupOld
         expr: |
           time() - max by (job) (max_over_time(vivarium_backup_last_success_timestamp_seconds[2d])) > 26 * 3600

@@ -11,6 +11,7 @@ mod import;
 mod ip_family;
 mod local_servers;
 mod logging;
+mod module_file;
 mod resources;
 mod schema_file;
 mod serve;

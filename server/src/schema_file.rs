@@ -1,25 +1,39 @@
-//! A schema that is applied when the server starts, and again when its file changes.
+//! A schema that is applied when the server starts, with its module, and again when their files change.
 
+use crate::module_file::ModuleFile;
+use crate::terminal::diagnostic::Source;
 use crate::terminal::{CliError, Exit, changes, diagnostic, output, sentence};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
+use vivarium_admin::SetupWarnings;
 use vivarium_consensus::Error as NodeError;
+use vivarium_http::config::Settings;
 use vivarium_schema::Database;
-use vivarium_schema::database::{self, ApplyOptions, Change, Safety};
+use vivarium_schema::database::{self, ApplyOptions, Change, MAIN_NAME, Safety};
 
 /// The polling interval of `--dev`. A change takes two polls to apply.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A schema to apply before serving: a file's or one that is built in.
+#[derive(Clone, PartialEq)]
 pub struct SchemaFile {
     /// Its name, for messages.
     pub name: String,
     /// Its text.
     pub sdl: String,
+    /// The module of its functions. Without one, the applied module stays.
+    pub module: Option<ModuleFile>,
     /// Applied only to a database without a schema, so that the user's later changes are kept.
     pub only_first: bool,
     /// Schema coordinates at which it may break clients or lose data.
     pub accept: Vec<String>,
+}
+
+/// Where the settings say that the schema is.
+pub struct SchemaPaths {
+    schema: PathBuf,
+    module: Option<PathBuf>,
+    accept: Vec<String>,
 }
 
 /// Why startup cannot continue.
@@ -56,16 +70,33 @@ impl StartError {
     }
 }
 
-impl SchemaFile {
-    /// Reads a file.
-    ///
-    /// # Errors
-    /// When the file is unreadable.
-    pub fn read(path: &Path, accept: &[String]) -> Result<SchemaFile, CliError> {
-        let sdl = std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))?;
-        Ok(SchemaFile { name: path.display().to_string(), sdl, only_first: false, accept: accept.to_vec() })
+impl SchemaPaths {
+    /// `None` without a schema file.
+    pub fn of(settings: &Settings) -> Option<SchemaPaths> {
+        Some(SchemaPaths {
+            schema: settings.schema.clone()?,
+            module: settings.module.clone(),
+            accept: settings.accept.clone(),
+        })
     }
 
+    /// Reads the files.
+    ///
+    /// # Errors
+    /// When one is unreadable.
+    pub fn read(&self) -> Result<SchemaFile, CliError> {
+        let path = &self.schema;
+        let sdl = std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))?;
+        let module = self.module.as_deref().map(ModuleFile::read).transpose()?;
+        Ok(SchemaFile { name: path.display().to_string(), sdl, module, only_first: false, accept: self.accept.clone() })
+    }
+
+    fn exist(&self) -> bool {
+        self.module.iter().chain([&self.schema]).all(|path| path.exists())
+    }
+}
+
+impl SchemaFile {
     /// Applies the schema at startup, unless it is a superseded earlier version: restarting with an old file must not
     /// undo newer changes. `--accept` overrides that.
     ///
@@ -102,7 +133,8 @@ impl SchemaFile {
     }
 
     async fn try_apply(&self, database: &Database, only_newer: bool) -> Result<(), database::Error> {
-        let options = ApplyOptions { accept: self.accept.clone(), only_newer, ..ApplyOptions::default() };
+        let functions = self.module.as_ref().map(ModuleFile::module);
+        let options = ApplyOptions { accept: self.accept.clone(), only_newer, functions, ..ApplyOptions::default() };
         let applied = database.apply_schema(&self.sdl, options).await?;
         // The first schema's changes are not listed: everything is new.
         let listed =
@@ -127,7 +159,8 @@ impl SchemaFile {
         let message = match error {
             database::Error::Schema(errors) => {
                 let diagnostics: Vec<_> = errors.iter().map(diagnostic::Diagnostic::from).collect();
-                diagnostic::render(&self.name, &self.sdl, &diagnostics)
+                let schema = Source { file: &self.name, text: &self.sdl };
+                diagnostic::render_both(schema, self.module.as_ref().map(ModuleFile::source), &diagnostics)
             }
             database::Error::Breaking(breaking) => {
                 let breaking: Vec<_> = breaking.iter().map(changes::Change::from).collect();
@@ -143,18 +176,18 @@ impl SchemaFile {
     }
 }
 
-/// Reapplies the file whenever it differs from `seen`, the last applied text. Errors are reported and the old schema
+/// Reapplies the files whenever they differ from `seen`, the last applied ones. Errors are reported and the old schema
 /// stays.
-pub async fn watch(path: PathBuf, accept: Vec<String>, mut seen: String, database: Database) {
-    // The previous poll's text: a file must be stable for two polls, in case it is still being written.
+pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database, warnings: SetupWarnings) {
+    // The previous poll's texts: a file must be stable for two polls, in case it is still being written.
     let mut found = None;
     let mut listed = None;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let schema = match SchemaFile::read(&path, &accept) {
+        let schema = match paths.read() {
             Ok(schema) => schema,
             // Some editors delete the file before they write the new one.
-            Err(_) if !path.exists() => continue,
+            Err(_) if !paths.exist() => continue,
             Err(failure) => {
                 if listed.as_ref() != Some(&failure.message) {
                     output::print_info(&failure.message);
@@ -164,8 +197,8 @@ pub async fn watch(path: PathBuf, accept: Vec<String>, mut seen: String, databas
             }
         };
         listed = None;
-        if schema.sdl == seen || found.as_ref() != Some(&schema.sdl) {
-            found = Some(schema.sdl);
+        if schema == seen || found.as_ref() != Some(&schema) {
+            found = Some(schema);
             continue;
         }
         match schema.apply(&database).await {
@@ -175,8 +208,8 @@ pub async fn watch(path: PathBuf, accept: Vec<String>, mut seen: String, databas
                 continue;
             }
             Err(StartError::Fatal(failure)) => output::print_info(&failure.message),
-            Ok(()) => {}
+            Ok(()) => warnings.log_database(MAIN_NAME, &database).await,
         }
-        seen = schema.sdl;
+        seen = schema;
     }
 }

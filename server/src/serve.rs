@@ -7,7 +7,7 @@ use crate::disk_stall;
 use crate::import::upload::upload;
 use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
-use crate::schema_file::{self, SchemaFile, StartError};
+use crate::schema_file::{self, SchemaFile, SchemaPaths, StartError};
 use crate::shutdown::ShutdownSignal;
 use crate::sql_port::SqlListener;
 use crate::startup_keys;
@@ -19,7 +19,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use vivarium_admin::MailWarning;
+use vivarium_admin::SetupWarnings;
 use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
 use vivarium_http::config::Settings;
 use vivarium_http::master_keys::{KeyLoader, KeySource};
@@ -102,7 +102,7 @@ async fn serve(
     after_start: Option<AfterStart>,
 ) -> Result<(), CliError> {
     let tls = Tls::load(&settings.http.tls, settings.http.arrival_max())?;
-    let mut providers = Providers::load(&settings.auth.providers)?;
+    let mut providers = Providers::load(&settings)?;
     if settings.auth.dev {
         providers.mailer.print_tokens();
     }
@@ -137,6 +137,8 @@ async fn serve(
     }
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data, keys);
+    // Before the first request, whose function may name a destination or a secret.
+    state.databases().main().start_jobs(providers.functions.endpoints());
     let metrics = listener.metrics();
     // Both go on while the node closes, on threads that no read can block.
     let (threads, stall_max) =
@@ -148,7 +150,7 @@ async fn serve(
     let exit = disk_stall::exit_when_stalled(node.clone(), settings.data.clone(), stall_max, stop_serving);
     let _stall = threads.spawn("stall", exit);
     let handlers = Handlers {
-        admin: vivarium_admin::handler(state.clone(), &metrics, MailWarning::new(&providers)),
+        admin: vivarium_admin::handler(state.clone(), &metrics, &providers),
         upload: |file| Box::pin(upload(file)),
     };
     let service = HttpService::new(state, handlers, metrics, providers, ServiceOptions::of(&settings));
@@ -174,10 +176,11 @@ async fn serve_node(
     (signals, stop): (ShutdownSignal, watch::Sender<Option<StopReason>>),
 ) -> Result<(), CliError> {
     let address = listener.address();
-    let (state, mail_warning) = (service.state().clone(), MailWarning::new(service.providers()));
+    let (state, warnings) = (service.state().clone(), SetupWarnings::new(service.providers()));
     let stopping = stop.subscribe();
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());
+    tasks.spawn(vivarium_http::functions::deliver(service.clone()));
     tasks.spawn(supervise(state.node().clone(), settings.data.clone(), signals, stop.clone()));
     tasks.spawn(service.metrics().shards.watch(state.clone()));
     tasks.spawn(state.keys().clone().watch(state.databases().clone()));
@@ -192,7 +195,7 @@ async fn serve_node(
         announce(address, settings)?;
     }
     let mut stopped = stopping.clone();
-    let text = schema.as_ref().map(|schema| schema.sdl.clone());
+    let watched = SchemaPaths::of(settings).filter(|_| settings.dev).zip(schema.clone());
     let started = tokio::select! {
         started = start(settings, schema, after_start, address, &state) => started,
         _ = stopped.wait_for(Option::is_some) => Ok(()),
@@ -206,9 +209,9 @@ async fn serve_node(
     let started = if stopping.borrow().is_some() { Ok(()) } else { started };
     match (&started, state.database()) {
         (Ok(()), Some(database)) => {
-            tasks.spawn(mail_warning.log(state.clone()));
-            if let (true, Some(path), Some(text)) = (settings.dev, settings.schema.clone(), text) {
-                tasks.spawn(schema_file::watch(path, settings.accept.clone(), text, database.clone()));
+            tasks.spawn(warnings.clone().log(state.clone()));
+            if let Some((paths, applied)) = watched {
+                tasks.spawn(schema_file::watch(paths, applied, database.clone(), warnings));
             }
             if settings.cluster.is_none() {
                 announce(address, settings)?;

@@ -1,14 +1,13 @@
 //! The schema as a handler of the HTTP server, which does not depend on async-graphql.
 
-use crate::MailWarning;
 use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
-use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics};
+use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics, Providers};
 use vivarium_schema::OperationKind;
 
 /// Builds the admin API over a server's state and query statistics.
-pub fn handler(state: AppState, metrics: &Metrics, mail_warning: MailWarning) -> AdminHandler {
-    let schema = root::schema(state, metrics, mail_warning);
+pub fn handler(state: AppState, metrics: &Metrics, providers: &Providers) -> AdminHandler {
+    let schema = root::schema(state, metrics, providers);
     Box::new(move |content_type, body| match decode(content_type, body) {
         Ok(request) => Ok(operation(schema.clone(), request)),
         Err(error) => Err(error.to_string()),

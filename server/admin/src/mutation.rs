@@ -7,7 +7,8 @@ use super::cluster::{self, RemoveMemberResult, TransferLeadershipResult};
 use super::collections::Size;
 use super::context::database_of;
 use super::error::unexpected;
-use super::mail_warning::MailWarning;
+use super::module::ModuleInput;
+use super::setup_warnings::SetupWarnings;
 use async_graphql::{Context, Enum, Object, SimpleObject, Union};
 use vivarium_http::{Caller, sentence};
 use vivarium_schema::database::{self, ApplyOptions};
@@ -31,13 +32,18 @@ impl CoreMutation {
         )]
         accept: Vec<String>,
         #[graphql(desc = "Refuse when the schema is at another version.")] expected_version: Option<u32>,
+        #[graphql(desc = "The module of its functions. Without it the applied one stays.")] functions: Option<
+            ModuleInput,
+        >,
     ) -> async_graphql::Result<ApplySchemaResult> {
         let database = database_of(context)?;
         let actor = context.data::<Caller>()?.principal.name.clone();
-        let options = ApplyOptions { dry_run, force, accept, expected_version, actor, ..ApplyOptions::default() };
+        let functions = functions.map(|module| module.admit(context)).transpose()?;
+        let options =
+            ApplyOptions { dry_run, force, accept, expected_version, actor, functions, ..ApplyOptions::default() };
         match database.apply_schema(&sdl, options).await {
             Ok(mut applied) => {
-                MailWarning::extend(context, &sdl, &mut applied.changes)?;
+                SetupWarnings::extend(context, &sdl, &mut applied.changes)?;
                 Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied)))
             }
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),
@@ -188,7 +194,7 @@ pub struct SchemaError {
     line: u32,
     /// The column in characters, from 1.
     column: u32,
-    /// Which rule was broken.
+    /// Which rule was broken. With `module`, the line and the column are in the module.
     rule: &'static str,
 }
 

@@ -28,6 +28,8 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
             Privilege::Admin
         }
         ("Query", "dropped" | "unfinishedRestore") | ("Mutation", "undrop" | "cancelRestore") => Privilege::Admin,
+        ("Query", "jobStatus" | "jobs" | "functionLog")
+        | ("Mutation", "retryJobs" | "dropJobs" | "pauseJobs" | "resumeJobs") => Privilege::Admin,
         ("Query", "databases" | "encryption")
         | ("Mutation", "rotateEncryption")
         | ("Mutation", "compact")

@@ -6,10 +6,11 @@ use super::collections::{Collection, Index};
 use super::context::{database_of, session_of};
 use super::cost::OperationCost;
 use super::error::{refused, unexpected};
-use super::mail_warning::MailWarning;
+use super::module::{Module, ModuleInput};
 use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
+use super::setup_warnings::SetupWarnings;
 use super::status::{Status, Verification};
-use async_graphql::{Context, Json, Object, SimpleObject, Union};
+use async_graphql::{ComplexObject, Context, Json, Object, SimpleObject, Union};
 use serde::Deserialize;
 use std::sync::Arc;
 use vivarium_http::{AppState, QueryStats};
@@ -44,10 +45,18 @@ impl CoreQuery {
     }
 
     /// What applying a schema would change.
-    async fn diff_schema(&self, context: &Context<'_>, sdl: String) -> async_graphql::Result<DiffSchemaResult> {
-        match database_of(context)?.diff_schema(&sdl).await {
+    async fn diff_schema(
+        &self,
+        context: &Context<'_>,
+        sdl: String,
+        #[graphql(desc = "The module of its functions. Without it the applied one stays.")] functions: Option<
+            ModuleInput,
+        >,
+    ) -> async_graphql::Result<DiffSchemaResult> {
+        let functions = functions.map(|module| module.admit(context)).transpose()?;
+        match database_of(context)?.diff_schema(&sdl, functions.as_ref()).await {
             Ok(mut changes) => {
-                MailWarning::extend(context, &sdl, &mut changes)?;
+                SetupWarnings::extend(context, &sdl, &mut changes)?;
                 let changes = changes.into_iter().map(Change::from).collect();
                 Ok(DiffSchemaResult::Diff(SchemaDiff { changes }))
             }
@@ -140,11 +149,20 @@ impl CoreQuery {
 
 /// A schema and its version.
 #[derive(SimpleObject)]
+#[graphql(complex)]
 pub struct DeclaredSchema {
     /// The SDL; empty before the first.
     sdl: String,
     /// Counts schema changes from 1; 0 before the first.
     version: u32,
+}
+
+#[ComplexObject]
+impl DeclaredSchema {
+    /// The module of its functions; null without one.
+    async fn functions(&self, context: &Context<'_>) -> async_graphql::Result<Option<Module>> {
+        Ok(database_of(context)?.module().await.map_err(|error| unexpected(&error))?.map(Module::from))
+    }
 }
 
 /// A schema that was applied once.

@@ -3,11 +3,12 @@
 use crate::running::{RunningMutation, RunningQuery};
 use crate::sql_sessions::{SqlSessionMutation, SqlSessionQuery};
 use crate::{
-    MailWarning, audit, databases, encryption, expiry, grants, keys, mutation, privileges, query, shards, undrop, users,
+    SetupWarnings, audit, databases, encryption, expiry, grants, keys, mutation, privileges, query, shards, undrop,
+    users,
 };
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
-use vivarium_http::{AppState, Metrics};
+use vivarium_http::{AppState, Metrics, Providers};
 
 /// The introspection query of graphql-js is 15 deep; nothing else that this schema can be asked comes near it.
 const DEPTH_MAX: usize = 20;
@@ -32,6 +33,8 @@ pub struct Query(
     crate::erasure::ErasureQuery,
     shards::ShardQuery,
     encryption::EncryptionQuery,
+    crate::jobs::JobQuery,
+    crate::module::ModuleQuery,
 );
 
 /// Changes the database and its cluster.
@@ -48,20 +51,22 @@ pub struct Mutation(
     shards::ShardMutation,
     encryption::EncryptionMutation,
     crate::compaction::CompactionMutation,
+    crate::jobs::JobMutation,
 );
 
 /// The executable control plane.
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
 
 /// Builds the control plane over a server's state and query statistics.
-pub fn schema(state: AppState, metrics: &Metrics, mail_warning: MailWarning) -> AdminSchema {
+pub fn schema(state: AppState, metrics: &Metrics, providers: &Providers) -> AdminSchema {
     Schema::build(Query::default(), Mutation::default(), EmptySubscription)
         .extension(privileges::PrivilegeCheck)
         .data(state)
         .data(Arc::clone(&metrics.operations))
         .data(Arc::clone(&metrics.running))
         .data(Arc::clone(&metrics.sessions))
-        .data(mail_warning)
+        .data(SetupWarnings::new(providers))
+        .data(Arc::clone(&providers.functions))
         .limit_depth(DEPTH_MAX)
         .limit_complexity(COMPLEXITY_MAX)
         .limit_directives(DIRECTIVES_MAX)

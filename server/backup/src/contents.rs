@@ -1,6 +1,7 @@
 //! Summarizes a backup by reading all of it.
 
 use crate::{DecodeError, Decoder, Decryption, Error, Header};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -38,6 +39,9 @@ pub struct Contents {
     pub keys: Vec<KeySummary>,
     /// The fingerprints of the master keys that its encrypted data needs.
     pub master_keys: BTreeSet<String>,
+    /// The databases whose schema has a module. A restore pauses their jobs.
+    #[serde(skip)]
+    pub with_functions: Vec<String>,
     /// Record counts, sorted by database and collection name.
     pub collections: Vec<CollectionCount>,
     /// All records.
@@ -86,6 +90,8 @@ pub struct ContentsBuilder {
 #[derive(Deserialize)]
 struct CatalogNames {
     collections: Vec<NamedCollection>,
+    /// Present only with a module.
+    logic: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -224,7 +230,10 @@ impl ContentsBuilder {
         let mut keys: Vec<KeySummary> = self.keys.iter().map(summary).collect();
         keys.sort_by(|one, other| (&one.database, &one.name).cmp(&(&other.database, &other.name)));
         let database_id = self.head.get("database").parse().ok();
+        let is_live = |id: &DatabaseId| self.databases.get(id).is_none_or(|info| info.dropped_at.is_none());
+        let with_functions = self.catalogs.iter().filter(|(id, catalog)| catalog.logic.is_some() && is_live(id));
         Ok(Contents {
+            with_functions: with_functions.map(|(id, _)| self.database_name(*id)).collect(),
             database_id,
             position,
             database: database_id.map(|id| self.database_name(DatabaseId(id))),

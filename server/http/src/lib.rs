@@ -7,6 +7,7 @@ mod auth;
 pub mod backup;
 pub mod certificate;
 pub mod config;
+pub mod functions;
 mod http;
 pub mod https;
 pub mod import_preview;

@@ -74,6 +74,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Show whether expired data is being deleted", "expiry status"),
         ("Resume deletion after a clock jump", "expiry confirm-clock"),
     ]),
+    ("jobs", [
+        ("Show whether jobs run, and how many wait", "jobs"),
+        ("List the jobs and deliveries that were given up", "jobs list --failed"),
+    ]),
     ("import", [
         ("Import a CSV file, and update the records that exist", "import products.csv --collection Product --on-conflict update"),
         ("Copy the schema and rows of a PostgreSQL database", "import --from postgres://ada@localhost/shop"),

@@ -19,6 +19,7 @@ mod export;
 mod export_csv;
 mod import;
 mod infer;
+mod jobs;
 mod key;
 mod manual;
 mod operation;
@@ -30,6 +31,7 @@ mod restore_collections;
 mod restore_erasures;
 mod schema;
 mod schema_progress;
+mod schema_types;
 mod serve;
 mod server_args;
 mod session;
@@ -102,6 +104,8 @@ enum Command {
     /// Inspect and resume the deletion of expired data
     #[command(subcommand)]
     Expiry(expiry::Expiry),
+    /// Inspect, pause and retry the jobs and deliveries of functions
+    Jobs(jobs::Jobs),
     /// Import CSV and JSON files, or a PostgreSQL database
     Import(import::Import),
     /// Export records as JSON lines or CSV, in a format that `import` reads
@@ -169,6 +173,7 @@ pub fn run() -> ExitCode {
         Command::Query(query) => query.run(),
         Command::Watch(watch) => watch.run(),
         Command::Expiry(expiry) => expiry.run(),
+        Command::Jobs(jobs) => jobs.run(),
         Command::Import(import) => import.run(),
         Command::Export(export) => export.run(),
         Command::Backup(backup) => backup.run(),

@@ -14,6 +14,7 @@ use vivarium_backup::archive::LogReader;
 use vivarium_backup::{Contents, Error as BackupError, Header, recovery_point, restore_archive, restore_file};
 use vivarium_consensus::{Error, Node};
 use vivarium_schema::counted;
+use vivarium_schema::database::MAIN_NAME;
 
 /// Restore a backup into a new data folder, or chosen collections into a running database.
 #[derive(Args)]
@@ -54,6 +55,7 @@ impl Restore {
              vivarium cluster init --data {dir}",
             contents.summary()
         ));
+        describe_jobs(&contents);
         describe_access(&contents, &self.data);
         Ok(())
     }
@@ -144,6 +146,21 @@ fn suggest_folder(path: &Path) {
             "{} is part of a continuous backup. To get the snapshot and the commits after it, specify the folder {}.",
             path.display(),
             dir.display()
+        ));
+    }
+}
+
+/// Explains that the restored databases run no jobs yet.
+fn describe_jobs(contents: &Contents) {
+    let command = |name: &String| match name.as_str() {
+        MAIN_NAME => "\n    vivarium jobs resume".to_owned(),
+        name => format!("\n    vivarium jobs resume --database {name}"),
+    };
+    if !contents.with_functions.is_empty() {
+        output::print_info(&format!(
+            "\nJobs, deliveries and the mail function are paused, so that a copy sends nothing. If this replaces the \
+             original,\nresume them once it is served:\n{}",
+            String::from_iter(contents.with_functions.iter().map(command))
         ));
     }
 }

@@ -1,14 +1,15 @@
-//! `vivarium schema`: print, diff, apply, history, indexes, infer and convert.
+//! `vivarium schema`: print, diff, apply, history, indexes, types, infer and convert.
 
 use super::schema_progress;
 use super::server_args::ServerArgs;
 use crate::client::Client;
+use crate::module_file::ModuleFile;
 use crate::terminal::changes::{self, Change, table};
-use crate::terminal::diagnostic::{self, Diagnostic};
+use crate::terminal::diagnostic::{self, Diagnostic, Source};
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use vivarium_schema::counted;
@@ -26,6 +27,8 @@ pub enum Schema {
     History(History),
     /// List all indexes
     Indexes(Indexes),
+    /// Print TypeScript declarations for the module of a schema file
+    Types(super::schema_types::Types),
     /// Infer a schema from CSV and JSON files
     Infer(super::infer::Infer),
     /// Convert a GraphQL schema of Fauna, Dgraph or Amplify
@@ -42,6 +45,9 @@ pub struct Print {
     /// Print the SQL tables, as PostgreSQL DDL
     #[arg(long, conflicts_with = "api")]
     sql: bool,
+    /// Print the JavaScript module of its functions
+    #[arg(long, conflicts_with_all = ["api", "sql"])]
+    functions: bool,
 }
 
 #[derive(Args)]
@@ -50,6 +56,9 @@ pub struct Diff {
     server: ServerArgs,
     /// The schema file; `-` for standard input
     file: PathBuf,
+    /// The JavaScript module of the schema's functions; an empty file removes it [default: the applied module stays]
+    #[arg(long, value_name = "FILE")]
+    functions: Option<PathBuf>,
     /// Exit with 1 when there are differences
     #[arg(long)]
     exit_code: bool,
@@ -64,6 +73,9 @@ pub struct Apply {
     server: ServerArgs,
     /// The schema file; `-` for standard input
     file: PathBuf,
+    /// The JavaScript module of the schema's functions; an empty file removes it [default: the applied module stays]
+    #[arg(long, value_name = "FILE")]
+    functions: Option<PathBuf>,
     /// Validate the change without applying it
     #[arg(long)]
     dry_run: bool,
@@ -114,6 +126,7 @@ impl Schema {
             Schema::Apply(apply) => apply.run(),
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
+            Schema::Types(types) => types.run(),
             Schema::Infer(infer) => infer.run(),
             Schema::Convert(convert) => convert.run(),
         }
@@ -135,10 +148,24 @@ impl Print {
         if self.sql {
             return self.print_sql();
         }
+        if self.functions {
+            return self.print_module();
+        }
         let field = if self.api { "api" } else { "schema" };
         let declared: SchemaResponse =
             self.server.client()?.admin(&format!("{{ schema: {field} {{ sdl }} }}"), &json!({}))?;
         output::data(&declared.schema.sdl)
+    }
+
+    fn print_module(&self) -> Result<(), CliError> {
+        let schema: Value = self.server.client()?.admin_field("{ schema { functions { text } } }", &json!({}))?;
+        match schema["functions"]["text"].as_str() {
+            Some(text) => output::data(text),
+            None => {
+                output::print_info("The schema has no module.");
+                Ok(())
+            }
+        }
     }
 
     fn print_sql(&self) -> Result<(), CliError> {
@@ -185,13 +212,42 @@ const APPLY: &str = "mutation ($sdl: String!, $dryRun: Boolean!, $force: Boolean
 const LOST_RESPONSE_ADVICE: &str = "The change may continue without this command. Apply the same file again, to any node of the cluster: this waits \
                        for the change and reports its outcome.";
 
+/// The files of a schema change.
+struct Files {
+    name: String,
+    sdl: String,
+    module: Option<ModuleFile>,
+}
+
+impl Files {
+    fn read(schema: &Path, module: Option<&Path>) -> Result<Files, CliError> {
+        Ok(Files {
+            name: schema.display().to_string(),
+            sdl: read(schema)?,
+            module: module.map(ModuleFile::read).transpose()?,
+        })
+    }
+
+    /// Adds the files to an operation. It names `functions` only for a module, because earlier releases lack that.
+    fn request(&self, operation: &str, mut variables: Value) -> (String, Value) {
+        variables["sdl"] = self.sdl.as_str().into();
+        let Some(module) = self.module.as_ref().map(ModuleFile::module) else {
+            return (operation.to_owned(), variables);
+        };
+        variables["functions"] = json!({ "name": module.name, "text": module.text });
+        let operation = operation.replace("($sdl:", "($functions: ModuleInput, $sdl:");
+        (operation.replace("(sdl:", "(functions: $functions, sdl:"), variables)
+    }
+}
+
 impl Diff {
     fn run(self) -> Result<(), CliError> {
-        let sdl = read(&self.file)?;
-        let diffed: DiffResponse = self.server.client()?.admin(DIFF, &json!({ "sdl": sdl }))?;
+        let files = Files::read(&self.file, self.functions.as_deref())?;
+        let (operation, variables) = files.request(DIFF, json!({}));
+        let diffed: DiffResponse = self.server.client()?.admin(&operation, &variables)?;
         let changes = match diffed.result {
             ChangeResult::SchemaDiff { changes } => changes,
-            other => return Err(refusal(other, &self.file, &sdl)),
+            other => return Err(refusal(other, &files)),
         };
         if self.json {
             output::json(&changes)?;
@@ -209,20 +265,20 @@ impl Diff {
 
 impl Apply {
     fn run(self) -> Result<(), CliError> {
-        let sdl = read(&self.file)?;
+        let files = Files::read(&self.file, self.functions.as_deref())?;
         let variables = json!({
-            "sdl": sdl,
             "dryRun": self.dry_run,
             "force": self.force,
             "accept": self.accept,
             "expectedVersion": self.expected_version,
         });
+        let (operation, variables) = files.request(APPLY, variables);
         let client = self.server.client()?;
-        let ask = move |client: &Client| client.change::<ApplyResponse>(APPLY, &variables, LOST_RESPONSE_ADVICE);
+        let ask = move |client: &Client| client.change::<ApplyResponse>(&operation, &variables, LOST_RESPONSE_ADVICE);
         let applied = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
         let (version, changes, backfilled) = match applied.result {
             ChangeResult::AppliedSchema { version, changes, backfilled } => (version, changes, backfilled),
-            other => return Err(refusal(other, &self.file, &sdl)),
+            other => return Err(refusal(other, &files)),
         };
         if self.json {
             return output::json(&json!({
@@ -249,10 +305,11 @@ impl Apply {
     }
 }
 
-fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> CliError {
-    let name = file.display().to_string();
+fn refusal(result: ChangeResult, files: &Files) -> CliError {
+    let (schema, module) =
+        (Source { file: &files.name, text: &files.sdl }, files.module.as_ref().map(ModuleFile::source));
     let message = match result {
-        ChangeResult::InvalidSchema { errors } => diagnostic::render(&name, sdl, &errors),
+        ChangeResult::InvalidSchema { errors } => diagnostic::render_both(schema, module, &errors),
         ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
         ChangeResult::RefusedChange { changes, .. } => {
             format!("{}\nTo accept all changes: --force", changes::refusal(&changes))

@@ -1,6 +1,6 @@
 //! `vivarium serve`.
 
-use crate::schema_file::SchemaFile;
+use crate::schema_file::SchemaPaths;
 use crate::serve;
 use crate::terminal::CliError;
 use clap::Args;
@@ -23,7 +23,7 @@ impl Serve {
     /// Invalid settings, and the errors of [`serve::run`].
     pub fn run(self) -> Result<(), CliError> {
         let settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
-        let schema = settings.schema.as_deref().map(|path| SchemaFile::read(path, &settings.accept)).transpose()?;
+        let schema = SchemaPaths::of(&settings).map(|paths| paths.read()).transpose()?;
         serve::run(settings, schema, None)
     }
 }

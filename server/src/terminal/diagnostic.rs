@@ -5,6 +5,18 @@ use std::fmt::Write;
 use vivarium_schema::counted;
 use vivarium_schema::sdl::SchemaError;
 
+/// A bundled module may be one line. Of a longer one, this much is shown around the location.
+const LINE_CHARS_MAX: usize = 400;
+
+/// A text that errors refer to.
+#[derive(Clone, Copy)]
+pub struct Source<'a> {
+    /// Its name, for messages.
+    pub file: &'a str,
+    /// Its content.
+    pub text: &'a str,
+}
+
 /// An error at a location in a source text.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Diagnostic {
@@ -29,6 +41,14 @@ impl From<&SchemaError> for Diagnostic {
     }
 }
 
+/// The errors of a schema and of its module, each against its own text. `module` is `None` if the applied one stays.
+pub fn render_both(schema: Source<'_>, module: Option<Source<'_>>, diagnostics: &[Diagnostic]) -> String {
+    let (of_module, of_schema): (Vec<_>, Vec<_>) = diagnostics.iter().cloned().partition(|each| each.rule == "module");
+    let module = module.unwrap_or(Source { file: "the applied module", text: "" });
+    let failed = [(schema, of_schema), (module, of_module)].into_iter().filter(|(_, errors)| !errors.is_empty());
+    Vec::from_iter(failed.map(|(source, errors)| render(source.file, source.text, &errors))).join("\n\n")
+}
+
 /// All errors of a text, each with its line.
 pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
     let mut out = String::new();
@@ -41,9 +61,10 @@ pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
         let _ = writeln!(out, "{}", diagnostic.message);
         let _ = writeln!(out, "{margin}--> {file}:{}:{}", diagnostic.line, diagnostic.column);
         if let Some(line) = text.lines().nth(diagnostic.line.saturating_sub(1) as usize) {
+            let (line, column) = excerpt(line, diagnostic.column);
             let _ = writeln!(out, "{margin} |");
             let _ = writeln!(out, "{number} | {line}");
-            let _ = writeln!(out, "{margin} | {}", underline(line, diagnostic.column));
+            let _ = writeln!(out, "{margin} | {}", underline(&line, column));
         }
         let _ = writeln!(out, "{margin} = rule: {}", diagnostic.rule);
         out.push('\n');
@@ -51,6 +72,13 @@ pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
     let errors = counted(diagnostics.len(), "error");
     let _ = write!(out, "{file} has {errors}; nothing was changed.");
     out
+}
+
+/// The part of a line that is shown, and the column in that part.
+fn excerpt(line: &str, column: u32) -> (String, u32) {
+    let is_long = line.chars().nth(LINE_CHARS_MAX).is_some();
+    let skipped = if is_long { column.saturating_sub(LINE_CHARS_MAX as u32 / 2) } else { 0 };
+    (line.chars().skip(skipped as usize).take(LINE_CHARS_MAX).collect(), column - skipped)
 }
 
 /// Carets under the word at `column`; the line's tabs are kept for alignment.

@@ -7,5 +7,5 @@ pub mod output;
 mod table;
 
 pub use exit::{CliError, Exit};
-pub use table::{or_dash, table};
+pub use table::{or_dash, printable, table};
 pub use vivarium_http::sentence;

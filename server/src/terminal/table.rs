@@ -19,7 +19,8 @@ pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-fn printable(text: &str) -> String {
+/// A text with its control characters escaped.
+pub fn printable(text: &str) -> String {
     text.chars().map(|each| if each.is_control() { each.escape_default().to_string() } else { each.into() }).collect()
 }
 

@@ -17,6 +17,7 @@ mod encryption;
 mod folders;
 mod founding;
 mod full_disks;
+mod functions;
 mod http;
 mod import;
 mod instance;

@@ -1,57 +1,59 @@
-//! Hands mailed tokens to the application's hook, which sends the mail.
+//! Hands mailed tokens to the schema's mail function or to the application's hook, which have the mail sent.
 //!
 //! Invariant: delivery runs in the background, so neither a response nor its timing shows whether a mail was sent.
 
+use crate::functions::{Call, Destination, FunctionServices, read_signing_key};
 use crate::https;
-use ring::hmac;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use ureq::http::Uri;
-use vivarium_schema::TransactionError;
+use ureq::http::HeaderMap;
 use vivarium_schema::auth::{Mail, MailKind};
+use vivarium_schema::database::Outgoing;
+use vivarium_schema::{Database, TransactionError};
 
-/// Pending deliveries per hook; more are dropped.
+/// Pending deliveries per database; more are dropped.
 const PENDING_MAX: usize = 64;
-/// The timeout of one hook call.
-const CALL_MAX: Duration = Duration::from_secs(10);
 /// The pause before each attempt.
 const BACKOFF: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(10)];
-/// 128 bits in hexadecimal.
-const SECRET_BYTES_MIN: usize = 32;
+const NO_HOOK: &str = "no auth.mail_hook is configured, and the schema has no @account(mail:)";
 
-/// The mail hooks, by database name.
+/// The ways in which the databases send mail.
 pub struct Mailer {
-    hooks: BTreeMap<String, Arc<MailHook>>,
-    /// The queue for printing tokens; `None` outside development.
-    printing: Option<Arc<Semaphore>>,
+    /// By database name.
+    hooks: BTreeMap<String, Arc<Destination>>,
+    functions: Arc<FunctionServices>,
+    /// The queues of the databases with pending deliveries.
+    queues: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    prints: bool,
 }
 
-/// A URL that receives signed requests.
-pub(super) struct MailHook {
-    url: Uri,
-    key: hmac::Key,
-    agent: ureq::Agent,
-    pending: Arc<Semaphore>,
+/// The delivery of one mail.
+struct Errand {
+    database_name: String,
+    database: Database,
+    hook: Option<Arc<Destination>>,
+    functions: Arc<FunctionServices>,
+    prints: bool,
 }
 
 impl Mailer {
-    pub(super) fn new(hooks: BTreeMap<String, Arc<MailHook>>) -> Mailer {
-        Mailer { hooks, printing: None }
+    pub(super) fn new(hooks: BTreeMap<String, Arc<Destination>>, functions: Arc<FunctionServices>) -> Mailer {
+        Mailer { hooks, functions, queues: Mutex::default(), prints: false }
     }
 
     /// Also prints every token on standard error, for development.
     pub fn print_tokens(&mut self) {
-        self.printing = Some(Arc::new(Semaphore::new(PENDING_MAX)));
+        self.prints = true;
     }
 
-    /// The databases whose tokens reach somebody; `None` for all.
+    /// The databases whose tokens reach somebody without a function; `None` for all.
     pub fn served_databases(&self) -> Option<Vec<String>> {
-        self.printing.is_none().then(|| self.hooks.keys().cloned().collect())
+        (!self.prints).then(|| self.hooks.keys().cloned().collect())
     }
 
     /// Awaits `mail` in the background and delivers it, if there is one. Failures are logged.
@@ -60,88 +62,107 @@ impl Mailer {
     /// The reason why delivery was not started.
     pub fn send(
         &self,
-        database: &str,
+        name: &str,
+        database: &Database,
         mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static,
     ) -> Result<(), &'static str> {
-        let hook = self.hooks.get(database).cloned();
-        let queue = hook.as_ref().map(|hook| &hook.pending).or(self.printing.as_ref());
-        let queue = Arc::clone(queue.ok_or("no auth.mail_hook is configured")?);
-        let slot = queue.try_acquire_owned().map_err(|_| "too many deliveries are in progress")?;
-        let (database, prints) = (database.to_owned(), self.printing.is_some());
+        let hook = self.hooks.get(name).cloned();
+        if hook.is_none() && !self.prints && !self.functions.has_destinations(name) {
+            return Err(if database.has_mail_function() { "no destination is configured" } else { NO_HOOK });
+        }
+        let slot = self.queue(name).try_acquire_owned().map_err(|_| "too many deliveries are in progress")?;
+        let (functions, prints) = (Arc::clone(&self.functions), self.prints);
+        let errand = Errand { database_name: name.to_owned(), database: database.clone(), hook, functions, prints };
         tokio::spawn(async move {
-            let _slot = slot;
-            let Mail { to, kind, token } = match mail.await {
-                Ok(Some(mail)) => mail,
-                Ok(None) => return,
+            let (_slot, database) = (slot, &errand.database_name);
+            match mail.await {
+                Ok(Some(mail)) => errand.run(&mail).await,
+                Ok(None) => {}
                 Err(abort) => {
-                    return tracing::warn!(database, reason = abort.into_failure().message, "cannot prepare the mail");
+                    tracing::warn!(database, reason = abort.into_failure().message, "cannot prepare the mail")
                 }
-            };
-            let (kind, route) = match kind {
-                MailKind::Verify => ("VERIFY", "verify"),
-                MailKind::Reset => ("RESET", "password"),
-            };
-            if prints {
-                // Not logged, because the log redacts tokens. Standard error may be closed.
-                let _ = writeln!(
-                    io::stderr(),
-                    "{kind} mail to {to:?}, for /db/{database}/auth/{route}: {}",
-                    token.expose()
-                );
-            }
-            let body = json!({ "database": database, "to": to, "kind": kind, "token": token.expose() });
-            if let Some(hook) = hook
-                && let Err(reason) = hook.deliver(body.to_string()).await
-            {
-                tracing::error!(database, reason, "the mail hook failed: a mail was not sent");
             }
         });
         Ok(())
     }
+
+    fn queue(&self, database: &str) -> Arc<Semaphore> {
+        let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
+        queues.retain(|_, queue| Arc::strong_count(queue) > 1);
+        Arc::clone(queues.entry(database.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(PENDING_MAX))))
+    }
 }
 
-impl MailHook {
-    pub(super) fn new(url: &str, secret_file: &Path) -> Result<Arc<MailHook>, String> {
-        let url = url
-            .parse()
-            .ok()
-            .filter(https::is_confidential)
-            .ok_or("mail_hook must be an https URL, or an http URL of localhost")?;
-        let secret =
-            std::fs::read(secret_file).map_err(|error| format!("cannot read {}: {error}", secret_file.display()))?;
-        let secret = secret.trim_ascii();
-        if secret.len() < SECRET_BYTES_MIN {
-            let file = secret_file.display();
-            return Err(format!(
-                "{file} has fewer than {SECRET_BYTES_MIN} bytes; `openssl rand -hex 32` generates a secret"
-            ));
-        }
-        // A redirect or a proxy from the environment would take tokens to a host that the configuration does not name.
-        let config = ureq::Agent::config_builder().max_redirects(0).proxy(None).timeout_global(Some(CALL_MAX));
-        let agent = config.http_status_as_error(false).tls_config(https::client_config(None)?).build().into();
-        let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
-        Ok(Arc::new(MailHook { url, key, agent, pending: Arc::new(Semaphore::new(PENDING_MAX)) }))
-    }
+/// The client of `auth.mail_hook`. The error is a message fragment.
+pub(super) fn hook(url: &str, secret_file: &Path) -> Result<Arc<Destination>, String> {
+    let url = (url.parse().ok())
+        .filter(https::is_confidential)
+        .ok_or("mail_hook must be an https URL, or an http URL of localhost")?;
+    Destination::new(url, HeaderMap::new(), Some(read_signing_key(secret_file)?), None).map(Arc::new)
+}
 
-    async fn deliver(self: Arc<MailHook>, body: String) -> Result<(), String> {
-        let mut outcome = Ok(());
-        for pause in BACKOFF {
-            tokio::time::sleep(pause).await;
-            let (hook, body) = (Arc::clone(&self), body.clone());
-            outcome = tokio::task::spawn_blocking(move || hook.call(&body)).await.map_err(|error| error.to_string())?;
-            if outcome.is_ok() {
-                break;
+impl Errand {
+    async fn run(&self, mail: &Mail) {
+        let (database, to, token) = (&self.database_name, &mail.to, mail.token.expose());
+        let (kind, route) = match mail.kind {
+            MailKind::Verify => ("VERIFY", "verify"),
+            MailKind::Reset => ("RESET", "password"),
+        };
+        if self.prints {
+            // Not logged, because the log redacts tokens. Standard error may be closed.
+            let _ = writeln!(io::stderr(), "{kind} mail to {to:?}, for /db/{database}/auth/{route}: {token}");
+        }
+        match (self.database.compose_mail(mail).await, &self.hook) {
+            (Ok(Some(requests)), _) => self.send_composed(requests).await,
+            (Ok(None), Some(hook)) => {
+                let request = Outgoing {
+                    destination: String::new(),
+                    method: "POST".to_owned(),
+                    path: String::new(),
+                    headers: vec![("content-type".to_owned(), "application/json".to_owned())],
+                    body: Some(json!({ "database": database, "to": to, "kind": kind, "token": token }).to_string()),
+                };
+                if let Err(reason) = self.deliver(hook, request).await {
+                    tracing::error!(database, reason, "the mail hook failed: a mail was not sent");
+                }
+            }
+            (Ok(None), None) if self.prints => {}
+            (Ok(None), None) => tracing::warn!(database, reason = NO_HOOK, "a mail was not sent"),
+            (Err(abort), _) => {
+                let reason = abort.into_failure().message;
+                tracing::error!(database, reason, "the mail function failed: a mail was not sent");
             }
         }
-        outcome
     }
 
-    fn call(&self, body: &str) -> Result<(), String> {
-        let seconds = jiff::Timestamp::now().as_second();
-        let tag = hmac::sign(&self.key, format!("{seconds}.{body}").as_bytes());
-        let tag: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-        let request = self.agent.post(&self.url).header("vivarium-signature", format!("t={seconds},v1={tag}"));
-        let status = request.content_type("application/json").send(body).map_err(|error| error.to_string())?.status();
-        if status.is_success() { Ok(()) } else { Err(format!("status {status}")) }
+    /// One request after another, so that a mail holds at most one thread.
+    async fn send_composed(&self, requests: Vec<Outgoing>) {
+        let database = &self.database_name;
+        for request in requests {
+            let destination = request.destination.clone();
+            let delivered = match self.functions.destination(database, &destination) {
+                Ok(client) => self.deliver(&client, request).await,
+                Err(reason) => Err(reason),
+            };
+            if let Err(reason) = delivered {
+                tracing::error!(database, destination, reason, "the destination failed: a mail was not sent");
+            }
+        }
+    }
+
+    async fn deliver(&self, destination: &Arc<Destination>, request: Outgoing) -> Result<(), String> {
+        let runtime = self.database.node().runtime();
+        let idempotency_key = format!("{:016x}{:016x}", runtime.random(), runtime.random());
+        let call = Call { request: Arc::new(request), idempotency_key, wants_body: false };
+        let mut failure = String::new();
+        for pause in BACKOFF {
+            tokio::time::sleep(pause).await;
+            failure = match Arc::clone(destination).send(call.clone()).await {
+                Ok(reply) if (200..300).contains(&reply.status) => return Ok(()),
+                Ok(reply) => format!("status {}", reply.status),
+                Err(reason) => reason,
+            };
+        }
+        Err(failure)
     }
 }

@@ -1,11 +1,13 @@
-//! The external services of each database: its JWT issuers and its mail hook.
+//! The external services of each database: its JWT issuers, its mail hook, and what its functions may reach.
 
 use super::jwt::{IssuerSettings, Issuers};
-use super::mail::{MailHook, Mailer};
-use crate::config::SettingsError;
+use super::mail::{self, Mailer};
+use crate::config::{Settings, SettingsError};
+use crate::functions::FunctionServices;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// The settings of one database.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -27,6 +29,8 @@ pub struct Providers {
     pub issuers: BTreeMap<String, Issuers>,
     /// Delivers mailed tokens.
     pub mailer: Mailer,
+    /// The destinations and secrets of functions.
+    pub functions: Arc<FunctionServices>,
 }
 
 impl Providers {
@@ -34,9 +38,9 @@ impl Providers {
     ///
     /// # Errors
     /// A usage error that names the database.
-    pub fn load(settings: &BTreeMap<String, ProviderSettings>) -> Result<Providers, SettingsError> {
+    pub fn load(settings: &Settings) -> Result<Providers, SettingsError> {
         let (mut issuers, mut hooks) = (BTreeMap::new(), BTreeMap::new());
-        for (name, settings) in settings {
+        for (name, settings) in &settings.auth.providers {
             let invalid = |reason: String| {
                 SettingsError::invalid(format!("The [auth] settings of the database {name} are invalid: {reason}."))
             };
@@ -46,12 +50,13 @@ impl Providers {
             }
             match (&settings.mail_hook, &settings.mail_hook_secret_file) {
                 (Some(url), Some(secret)) => {
-                    drop(hooks.insert(name.clone(), MailHook::new(url, secret).map_err(invalid)?))
+                    drop(hooks.insert(name.clone(), mail::hook(url, secret).map_err(invalid)?))
                 }
                 (None, None) => {}
                 _ => return Err(invalid("set both mail_hook and mail_hook_secret_file, or neither".to_owned())),
             }
         }
-        Ok(Providers { issuers, mailer: Mailer::new(hooks) })
+        let functions = Arc::new(FunctionServices::load(&settings.functions)?);
+        Ok(Providers { issuers, mailer: Mailer::new(hooks, Arc::clone(&functions)), functions })
     }
 }

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use toml::{Table, Value};
 
 /// The tables of the file that hold such settings.
-const SECTIONS: [&str; 6] = ["auth", "http", "limits", "rate_limits", "sql", "storage"];
+const SECTIONS: [&str; 7] = ["auth", "functions", "http", "limits", "rate_limits", "sql", "storage"];
 
 /// Applies the variables to `file`. Returns the names that have a setting's prefix but match no setting: other programs
 /// share the environment, so these are not errors.

@@ -2,6 +2,7 @@
 
 use super::auth::AuthFile;
 use super::environment;
+use super::functions::FunctionsFile;
 use super::memory::ExplicitMemory;
 use super::{
     EncryptionFlags, HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError, SqlSettings,
@@ -25,6 +26,7 @@ pub(super) struct ConfigFile {
     pub http: HttpSettings,
     pub sql: SqlSettings,
     pub auth: AuthFile,
+    pub functions: FunctionsFile,
     pub encryption: EncryptionFlags,
     pub rate_limits: RateLimitSettings,
     pub limits: LimitsFile,
@@ -102,6 +104,11 @@ pub(super) struct LimitsFile {
     live_answer_bytes_max: Option<usize>,
     subscription_memory_bytes_max: Option<usize>,
     node_memory_bytes_max: Option<usize>,
+    function_interrupts_max: Option<u32>,
+    function_time_ms: Option<u64>,
+    function_heap_bytes_max: Option<usize>,
+    function_operations_max: Option<usize>,
+    engines_max: Option<usize>,
 }
 
 impl LimitsFile {
@@ -133,6 +140,11 @@ impl LimitsFile {
         set(&mut limits.live_answer_bytes_max, self.live_answer_bytes_max);
         set(&mut limits.subscription_memory_bytes_max, self.subscription_memory_bytes_max);
         set(&mut limits.node_memory_bytes_max, self.node_memory_bytes_max);
+        set(&mut limits.function_interrupts_max, self.function_interrupts_max);
+        set(&mut limits.function_time_ms, self.function_time_ms);
+        set(&mut limits.function_heap_bytes_max, self.function_heap_bytes_max);
+        set(&mut limits.function_operations_max, self.function_operations_max);
+        set(&mut limits.engines_max, self.engines_max);
         limits
     }
 }

@@ -22,11 +22,14 @@ pub struct ServeFlags {
     /// A schema file to apply at startup; breaking changes and data loss are refused
     #[arg(long, env = "VIVARIUM_SCHEMA", value_name = "FILE", help_heading = "Schema")]
     pub schema: Option<PathBuf>,
+    /// The JavaScript module of the schema's functions, applied with it [default: the applied module stays]
+    #[arg(long, env = "VIVARIUM_FUNCTIONS", value_name = "FILE", help_heading = "Schema")]
+    pub functions: Option<PathBuf>,
     /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated
     #[arg(long, value_name = "COORDINATE", help_heading = "Schema")]
     pub accept: Vec<String>,
-    /// Development mode: apply the schema file whenever it changes, allow localhost origins, and require no key from
-    /// local clients
+    /// Development mode: apply the schema file and the module whenever they change, allow localhost origins, and require
+    /// no key from local clients
     #[arg(long, env = "VIVARIUM_DEV", value_parser = clap::builder::BoolishValueParser::new(), help_heading = "Schema")]
     pub dev: bool,
     /// Grant the access of --dev without a schema file; used by the nodes of a demo

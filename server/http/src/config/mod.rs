@@ -10,6 +10,7 @@ mod error;
 mod exposure;
 mod file;
 mod flags;
+mod functions;
 mod memory;
 pub(crate) mod patterns;
 mod sql;
@@ -25,11 +26,13 @@ pub use flags::ServeFlags;
 pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
 pub use sql::SqlSettings;
 
+use crate::functions::FunctionSettings;
 use crate::master_keys::KeySource;
 use crate::redact;
 use cluster::{join_token, with_rate_limit, with_seeds, with_voters, with_zone};
 use file::ConfigFile;
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -210,10 +213,12 @@ pub struct Settings {
     pub join_token: Option<Token>,
     /// A schema to apply before serving.
     pub schema: Option<PathBuf>,
+    /// The module to apply with it.
+    pub module: Option<PathBuf>,
     /// Schema coordinates at which the schema may break clients or lose data. Not in the configuration file, where a
     /// leftover entry would let later changes through.
     pub accept: Vec<String>,
-    /// Apply the schema file again whenever it changes.
+    /// Apply the schema file and the module again whenever they change.
     pub dev: bool,
     /// A demo that requires a key. It may serve plain HTTP beyond loopback, as it must to leave a container.
     pub is_keyed_demo: bool,
@@ -227,6 +232,8 @@ pub struct Settings {
     pub sql: SqlSettings,
     /// Authentication.
     pub auth: AuthSettings,
+    /// What functions may reach, by database name.
+    pub functions: BTreeMap<String, FunctionSettings>,
     /// Where the master keys come from.
     pub key_source: Option<KeySource>,
     /// Limits of callers other than admins.
@@ -277,6 +284,8 @@ impl Settings {
             join_token: join_token(cluster.as_ref(), &token)?,
             cluster,
             schema: flags.schema.or(file.schema).map(expand_home).transpose()?,
+            module: flags.functions.or(file.functions.module.clone()).map(expand_home).transpose()?,
+            functions: file.functions.by_database().map_err(SettingsError::invalid)?,
             accept: flags.accept,
             dev,
             is_keyed_demo: flags.is_keyed_demo,
@@ -323,6 +332,10 @@ impl Settings {
             ("limits.page_max", self.limits.page_max),
             ("limits.page_default", self.limits.page_default),
             ("limits.plans_max", self.limits.plans_max),
+            ("limits.function_interrupts_max", usize::from(self.limits.function_interrupts_max > 0)),
+            ("limits.function_time_ms", usize::from(self.limits.function_time_ms > 0)),
+            ("limits.function_heap_bytes_max", self.limits.function_heap_bytes_max),
+            ("limits.engines_max", self.limits.engines_max),
             ("sql.connections_max", self.sql.connections_max),
             ("limits.node_memory_bytes_max", self.limits.node_memory_bytes_max),
             ("sql.memory_percent", self.sql.memory_percent.into()),
@@ -350,6 +363,10 @@ impl Settings {
         }
         if !self.accept.is_empty() && self.schema.is_none() {
             let message = "--accept requires a schema file: specify it with --schema FILE.";
+            return Err(SettingsError::invalid(message));
+        }
+        if self.module.is_some() && self.schema.is_none() {
+            let message = "--functions (functions.module) requires a schema file: specify it with --schema FILE.";
             return Err(SettingsError::invalid(message));
         }
         if self.dev && self.schema.is_none() {
@@ -396,7 +413,7 @@ fn key_path(path: PathBuf) -> Result<PathBuf, SettingsError> {
 }
 
 /// Expands a leading `~/`: shells do so, configuration files and service managers do not.
-fn expand_home(path: PathBuf) -> Result<PathBuf, SettingsError> {
+pub(crate) fn expand_home(path: PathBuf) -> Result<PathBuf, SettingsError> {
     let Ok(below) = path.strip_prefix("~") else { return Ok(path) };
     match std::env::home_dir() {
         Some(home) => Ok(home.join(below)),

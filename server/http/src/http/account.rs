@@ -259,7 +259,8 @@ impl Accounts<'_> {
     }
 
     fn send(&self, mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static) -> Response {
-        if let Err(reason) = self.context.service.providers().mailer.send(&self.caller.database_name, mail) {
+        let mailer = &self.context.service.providers().mailer;
+        if let Err(reason) = mailer.send(&self.caller.database_name, self.database, mail) {
             self.context.audit("mail.dropped", reason);
         }
         self.empty(StatusCode::ACCEPTED)

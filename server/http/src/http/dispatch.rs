@@ -9,7 +9,7 @@ use super::response::{self, HttpError};
 use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
-    access, account, admin, backup, bulk, cors, graphql, guard, health, host, kv, path_prefix, playground,
+    access, account, admin, backup, bulk, cors, graphql, guard, health, hook, host, kv, path_prefix, playground,
     response_memory, rest, schema, simulation, sql, stream, websocket,
 };
 use crate::auth::Caller;
@@ -103,7 +103,9 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
     let status = response.status();
     let headers = response.headers_mut();
     if status == StatusCode::UNAUTHORIZED {
-        let challenge = if has_credential {
+        let challenge = if route.handler == Handler::Hook {
+            r#"Signature realm="vivarium""#
+        } else if has_credential {
             r#"Bearer realm="vivarium", error="invalid_token""#
         } else {
             r#"Bearer realm="vivarium""#
@@ -137,6 +139,7 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
     let (service, request_id) = (context.service, context.request_id);
     match context.route.handler {
         Handler::Graphql | Handler::Kv => unreachable!("`respond` runs operations"),
+        Handler::Hook => hook::handle(context, &caller, request).await,
         Handler::Rest(resource) => rest::handle(context, caller, resource, request).await,
         Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
         Handler::Session => account::session(context, &caller).await,
@@ -156,7 +159,7 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Export => bulk::export(service.database(&caller)?, &caller.session, &request, request_id).await,
         Handler::Backup => backup::snapshot(service, &caller, &request, request_id).await,
         Handler::BackupLog => backup::log(service, &caller, &request, request_id).await,
-        Handler::Metrics => Ok(health::metrics(service, &request)),
+        Handler::Metrics => Ok(health::metrics(service, &request).await),
     }
 }
 

@@ -30,7 +30,10 @@ static KEYLESS_ADMIN: LazyLock<Arc<Principal>> =
 /// # Errors
 /// 400, 401, 403, 404 or 429; 503 when the decision needs a leader and there is none.
 pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Caller, HttpError> {
-    let credential = credential::read(request).inspect_err(|refusal| context.audit("refused", &refusal.message))?;
+    // The credential in a request to a hook is the provider's, and means nothing here.
+    let is_hook = context.route.handler == Handler::Hook;
+    let credential = if is_hook { Ok(Credential::Absent) } else { credential::read(request) };
+    let credential = credential.inspect_err(|refusal| context.audit("refused", &refusal.message))?;
     let Some(database) = select(context).await? else {
         return Err(Box::pin(unknown_database(context, credential)).await);
     };
@@ -38,6 +41,8 @@ pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Ca
     session.diagnostics = context.is_development();
     let (principal, cluster_wide) = if is_keyless_operation(context, &session) {
         (Arc::clone(&KEYLESS_ADMIN), true)
+    } else if is_hook {
+        (Arc::default(), false)
     } else {
         let identity = identify(context, &database, &session).await?;
         (identity.principal, identity.cluster_wide)

@@ -38,13 +38,13 @@ pub fn advise_client(service: &HttpService, headers: &mut HeaderMap) {
 }
 
 /// Serves metrics as OpenMetrics if `Accept` names it, otherwise in Prometheus text format 0.0.4.
-pub fn metrics(service: &HttpService, request: &Request) -> Response {
+pub async fn metrics(service: &HttpService, request: &Request) -> Response {
     service.metrics().live.sample(&service.state().databases().main().live_metrics());
     service.metrics().sample_memory(service.state().databases().main().memory());
     let expiry_lag = service.state().databases().expiry_lag();
     service.metrics().expiry_lag_seconds.set(expiry_lag.as_secs().try_into().unwrap_or(i64::MAX));
     let metrics = service.metrics().encode(service.state().node());
-    let metrics = crate::metrics::encode_transient(service.state().databases()) + &metrics;
+    let metrics = crate::metrics::encode_transient(service.state().databases()).await + &metrics;
     let mut accepted = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let (kind, body) = if accepted.any(|kinds| kinds.contains("application/openmetrics-text")) {
         ("application/openmetrics-text; version=1.0.0; charset=utf-8", metrics)

@@ -22,6 +22,7 @@ mod graphql;
 mod guard;
 pub mod handlers;
 mod health;
+mod hook;
 mod host;
 mod kv;
 mod listener;

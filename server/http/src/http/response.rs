@@ -45,7 +45,8 @@ impl HttpError {
     pub fn of(code: Code, message: impl Into<Cow<'static, str>>) -> HttpError {
         let status = match (code, status_of(code, ResponseMediaType::GraphqlResponse)) {
             (Code::NotFound, _) => StatusCode::NOT_FOUND,
-            (Code::CheckViolation, _) => StatusCode::BAD_REQUEST,
+            (Code::CheckViolation | Code::Rejected, _) => StatusCode::BAD_REQUEST,
+            (Code::FunctionFailed, _) => StatusCode::INTERNAL_SERVER_ERROR,
             (_, StatusCode::OK) => StatusCode::CONFLICT,
             (_, status) => status,
         };
@@ -175,6 +176,8 @@ pub fn status_of(code: Code, media: ResponseMediaType) -> StatusCode {
         | Code::UniqueViolation
         | Code::ReferenceViolation
         | Code::CheckViolation
+        | Code::Rejected
+        | Code::FunctionFailed
         | Code::PreconditionFailed
         | Code::AffectedLimitExceeded
         | Code::TransactionConflict => StatusCode::OK,

@@ -7,13 +7,16 @@ use vivarium_schema::database::MAIN_NAME;
 use vivarium_storage::runtime::mutant;
 
 const KV: &str = "/kv";
+const HOOKS: &str = "/hooks";
 const DATABASES: &str = "/db";
 /// The routes with paths below them.
-const PREFIXES: [&str; 4] = [KV, "/rest", "/collections", DATABASES];
+const PREFIXES: [&str; 5] = [KV, HOOKS, "/rest", "/collections", DATABASES];
 
 const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/graphql", Privilege::Any, Handler::Graphql),
     (KV, Privilege::Any, Handler::Kv),
+    // The function checks the signature of the request.
+    (HOOKS, Privilege::Any, Handler::Hook),
     ("/schema.graphql", Privilege::Any, Handler::Schema),
     ("/rest", Privilege::Any, Handler::Rest(Resource::Records)),
     ("/openapi.json", Privilege::Any, Handler::Rest(Resource::OpenApi)),
@@ -60,6 +63,7 @@ pub struct Route {
 pub enum Handler {
     Graphql,
     Kv,
+    Hook,
     Rest(Resource),
     Schema,
     Session,

@@ -1,7 +1,7 @@
 //! `/admin/simulation`: runs `vivarium-sim` on the database's schema for the playground, and relays its events.
 //!
 //! Invariant: at most one simulator runs, only for an admin of a development server on this machine, and only while
-//! that client listens. It gets the schema and the posted text, never a record.
+//! that client listens. It gets the schema, its module and the posted text, never a record.
 
 use super::accept::{ResponseMediaType, StreamFormat};
 use super::admin;
@@ -71,11 +71,15 @@ pub async fn run(context: &RequestContext<'_>, caller: Caller, mut request: Requ
     let run: Run = serde_json::from_slice(&body)
         .map_err(|error| HttpError::bad_request(format!("The body must be an object with \"workload\": {error}.")))?;
     let arguments = run.arguments()?;
-    let schema = context.service.database(&caller)?.catalog().await?.sdl.clone();
-    let input = json!({
+    let catalog = context.service.database(&caller)?.catalog().await?;
+    let schema = &catalog.sdl;
+    let mut input = json!({
         "files": [{ "name": "schema.graphql", "text": schema }, { "name": "workload.graphql", "text": run.workload }],
         "migrate": run.migrate.map(|text| json!({ "name": "migrate.graphql", "text": text })),
     });
+    if let Some(module) = &catalog.logic.module {
+        input["functions"] = json!({ "name": module.name, "text": &*module.text });
+    }
     let job = Job::start(context.service, path, &arguments, input.to_string()).await?;
     let (sender, receiver) = mpsc::channel(1);
     tokio::spawn(job.relay(sender));

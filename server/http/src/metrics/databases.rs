@@ -13,7 +13,7 @@ const OTHERS: &str = "(others)";
 
 type Labels = [(&'static str, String); 1];
 /// A metric's name, its help text, its counter, and how many of the counter's units make one of the metric's.
-type Sampled = (&'static str, &'static str, fn(&Counters) -> &AtomicU64, f64);
+pub(super) type Sampled = (&'static str, &'static str, fn(&Counters) -> &AtomicU64, f64);
 
 const COUNTERS: [Sampled; 5] = [
     ("operations", "Operations and SQL statements that have ended", |all| &all.operations, 1.0),
@@ -25,13 +25,20 @@ const COUNTERS: [Sampled; 5] = [
 
 /// Adds the metrics with the prefix `vivarium_database`. The first databases get a label of their own.
 pub fn register(registry: &mut Registry, databases: &[(&str, &Counters)]) {
-    let registry = registry.sub_registry_with_prefix("database");
-    for (name, help, counter, unit) in COUNTERS {
+    register_sampled(registry.sub_registry_with_prefix("database"), &COUNTERS, databases);
+}
+
+/// The label of the database at a position.
+pub(super) fn label(position: usize, database: &str) -> (&'static str, String) {
+    ("database", if position < LABELS_MAX { database } else { OTHERS }.to_owned())
+}
+
+pub(super) fn register_sampled(registry: &mut Registry, metrics: &[Sampled], databases: &[(&str, &Counters)]) {
+    for &(name, help, counter, unit) in metrics {
         let family = Family::<Labels, Counter<f64, AtomicU64>>::default();
         for (position, (database, counters)) in databases.iter().enumerate() {
-            let label = if position < LABELS_MAX { *database } else { OTHERS };
             let value = counter(counters).load(Relaxed) as f64 / unit;
-            family.get_or_create(&[("database", label.to_owned())]).inc_by(value);
+            family.get_or_create(&[label(position, database)]).inc_by(value);
         }
         registry.register(name, help, family);
     }

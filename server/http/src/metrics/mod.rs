@@ -4,6 +4,7 @@
 mod backups;
 mod databases;
 mod disk;
+mod functions;
 mod live;
 mod process;
 mod shards;
@@ -266,10 +267,16 @@ impl Counters {
 }
 
 /// Encodes the metrics whose series come and go, to be put before those of [`Metrics::encode`].
-pub fn encode_transient(all: &Databases) -> String {
+pub async fn encode_transient(all: &Databases) -> String {
     let (mut registry, opened) = (Registry::with_prefix("vivarium"), all.opened());
+    let mut queues = Vec::new();
+    for (name, database) in &opened {
+        queues.push((name.as_str(), database.job_status().await.ok()));
+    }
     let counters = Vec::from_iter(opened.iter().map(|(name, database)| (name.as_str(), database.counters())));
     databases::register(&mut registry, &counters);
+    functions::register_counters(&mut registry, &counters);
+    functions::register_queues(&mut registry, &queues);
     process::register(&mut registry);
     let mut text = String::new();
     encode_registry(&mut text, &registry).expect("a string takes everything");

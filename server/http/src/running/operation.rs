@@ -41,6 +41,8 @@ pub enum Work {
     Rest(String, Arc<Request>),
     /// The method and the bucket.
     Kv(String),
+    /// The method and the path.
+    Hook(String),
     Sql(Arc<RunningStatement>),
 }
 
@@ -58,7 +60,7 @@ pub enum Failure {
 pub enum Protocol {
     /// At `/graphql`, over any transport.
     Graphql,
-    /// At `/rest` or `/kv`.
+    /// At `/rest`, `/kv` or `/hooks`.
     Rest,
     /// At the SQL port or `/admin/sql`.
     Sql,
@@ -158,7 +160,7 @@ impl Operation {
         match &self.work {
             Work::Graphql(request) | Work::Rest(_, request) => request.cancellation.cancel(),
             Work::Sql(statement) => statement.cancel(),
-            Work::Kv(_) => unreachable!("calls of buckets are not listed"),
+            Work::Kv(_) | Work::Hook(_) => unreachable!("calls of buckets and hooks are not listed"),
         }
         let (admin, caller) = (name_of(&admin.principal), name_of(&self.principal));
         let (database, request_id) = (&*self.database_name, self.request_id.as_str());
@@ -173,7 +175,7 @@ impl Operation {
                 (Protocol::Graphql, given.unwrap_or_else(|| declared_name(&text)).to_owned(), text)
             }
             Work::Rest(route, request) => (Protocol::Rest, route.clone(), document(request)),
-            Work::Kv(route) => (Protocol::Rest, route.clone(), String::new()),
+            Work::Kv(route) | Work::Hook(route) => (Protocol::Rest, route.clone(), String::new()),
             Work::Sql(statement) => {
                 let text = statement.without_literals();
                 (Protocol::Sql, first_word(text.trim_start_matches(['(', ' '])).to_ascii_uppercase(), text)
@@ -195,7 +197,7 @@ impl Operation {
     fn request(&self) -> Option<&Request> {
         match &self.work {
             Work::Graphql(request) | Work::Rest(_, request) => Some(request),
-            Work::Kv(_) | Work::Sql(_) => None,
+            Work::Kv(_) | Work::Hook(_) | Work::Sql(_) => None,
         }
     }
 }

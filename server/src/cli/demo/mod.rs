@@ -82,6 +82,7 @@ impl Demo {
         let schema = SchemaFile {
             name: "the shop's schema".to_owned(),
             sdl: SCHEMA.to_owned(),
+            module: None,
             only_first: true,
             accept: Vec::new(),
         };

@@ -18,6 +18,12 @@ const SCHEMA: &str = r#"
 type Counter @collection { id: ID! name: String! @unique n: Int! }
 type Event @collection @ttl(field: "at", after: "PT10S") { id: ID! at: DateTime! @default(now: true) }
 "#;
+const JOBS: &str = r#"type Mutation { queue(name: String!, count: Int!): Int @function(role: "admin") }"#;
+const MODULE: &str = r#"
+export function queue({ name, count }, tx) { for (let n = 0; n < count; n++) tx.later(name, null); return count; }
+export function refuse(_, tx) { tx.fail("NEVER", "This job cannot succeed."); }
+export function spin() { for (;;); }
+"#;
 const CONFIG: &str = "[storage]\nsegment_bytes = 1048576\nreserve_bytes = 33554432\nstall_ms_max = 600000\n";
 const INCREMENT: &str = r#"mutation { updateCounter(by: { name: "a" }, increment: { n: 1 }) { __typename } }"#;
 const COUNT: &str = "{ events { totalCount } }";
@@ -71,6 +77,7 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     with_bad_disks(&cluster, &prometheus);
     with_missing_nodes(&cluster, &prometheus);
     with_a_stopped_backup(&cluster, &prometheus);
+    with_troubled_jobs(&cluster, &prometheus);
 
     assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(alerts()));
     prometheus.assert_dashboard_has_data();
@@ -158,6 +165,27 @@ fn with_a_stopped_backup(cluster: &Cluster, prometheus: &Prometheus) {
     prometheus.expect("ContinuousBackupBehind");
     let _follower = follow();
     prometheus.expect("");
+}
+
+fn with_troubled_jobs(cluster: &Cluster, prometheus: &Prometheus) {
+    let (dir, url) = (&cluster.deployment.test_dir, cluster.url(1));
+    let (schema, module) = (dir.write("jobs.graphql", &format!("{SCHEMA}{JOBS}")), dir.write("jobs.js", MODULE));
+    succeed(&["schema", "apply", &schema, "--functions", &module, "--url", &url]);
+    let jobs = |arguments: &[&str]| succeed(&[&["jobs"], arguments, &["--url", &url]].concat());
+    let queue = |arguments: &str| {
+        cluster.with(1, |server| server.data(&format!("mutation {{ queue({arguments}) }}"), Value::Null));
+    };
+    queue(r#"name: "refuse", count: 1"#);
+    prometheus.expect("JobsGivenUp");
+    jobs(&["drop", "--all"]);
+    jobs(&["pause"]);
+    prometheus.expect("JobsPaused");
+    // Each runs until a limit ends it, so the queue falls behind.
+    (0..3).for_each(|_| queue(r#"name: "spin", count: 500"#));
+    jobs(&["resume"]);
+    prometheus.expect("JobsLagging");
+    jobs(&["pause"]);
+    prometheus.expect("JobsPaused");
 }
 
 /// Clients send an operation to the first node while `act` runs. It may fail: the faults are meant to cause that.

@@ -46,7 +46,7 @@ impl Problem {
             Code::NotFound if problem.is_at(&["by"]) || problem.errors[0].input_path().is_empty() => {
                 StatusCode::NOT_FOUND
             }
-            Code::NotFound | Code::CheckViolation => StatusCode::UNPROCESSABLE_ENTITY,
+            Code::NotFound | Code::CheckViolation | Code::Rejected => StatusCode::UNPROCESSABLE_ENTITY,
             Code::PreconditionFailed if problem.is_at(&["ifVersion"]) => StatusCode::PRECONDITION_FAILED,
             code => HttpError::of(code, "").status,
         };

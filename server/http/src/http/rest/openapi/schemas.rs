@@ -372,6 +372,7 @@ fn shared() -> BTreeMap<String, Value> {
         "properties": {
             "type": text, "title": text, "status": { "type": "integer" }, "detail": text, "code": text,
             "retryable": flag, "requestId": text, "pointer": text, "parameter": text, "errors": list(error),
+            "reason": text,
         },
         "required": ["type", "title", "status", "detail", "code", "retryable", "requestId"],
         "additionalProperties": true,

@@ -1,0 +1,163 @@
+//! The queue of jobs and deliveries: its state, its rows, and the commands that pause it, retry and drop.
+
+use super::context::{PAGE_MAX, database_of, session_of};
+use super::error::refused;
+use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
+use vivarium_schema::database::{self, JobInfo, JobState};
+
+/// The state of a database's jobs and deliveries.
+#[derive(SimpleObject)]
+pub struct JobStatus {
+    /// Why none runs; null while they do.
+    paused: Option<JobPause>,
+    /// How many are queued, due or not. The count stops at 100,000.
+    waiting: u32,
+    /// How many were given up. The count stops at 100,000.
+    failed: u32,
+    /// For how long the oldest that is due has been waiting.
+    lag_seconds: u32,
+}
+
+/// Why jobs and deliveries wait.
+#[derive(Clone, Copy, PartialEq, Eq, Enum)]
+pub enum JobPause {
+    /// Until `resumeJobs`.
+    ByAdmin,
+    /// The database was restored from a backup. Until `resumeJobs`.
+    Restored,
+    /// The clock jumped. Until it is corrected, or until `confirmClock`.
+    ClockJump,
+}
+
+/// A call or a request that is still to be made, or was given up.
+#[derive(SimpleObject)]
+pub struct Job {
+    /// A delivery sends it as `Idempotency-Key`.
+    id: ID,
+    /// Where it comes from.
+    kind: JobKind,
+    /// The export that it calls, or the destination of its request.
+    name: String,
+    /// The argument of the call, or the method, path and body of the request.
+    detail: String,
+    /// How often it was tried.
+    attempts: u32,
+    /// When it was queued, in RFC 3339.
+    created_at: String,
+    /// When it is tried next, or when it was given up.
+    due_at: String,
+    /// Why its last attempt failed.
+    error: Option<String>,
+}
+
+/// Where a job comes from.
+#[derive(Clone, Copy, PartialEq, Eq, Enum)]
+pub enum JobKind {
+    /// From `tx.later`.
+    Call,
+    /// From `@schedule`.
+    Schedule,
+    /// From `tx.send`.
+    Delivery,
+}
+
+#[derive(Default)]
+pub struct JobQuery;
+
+#[Object]
+impl JobQuery {
+    /// The state of this database's jobs and deliveries, as this node has it.
+    async fn job_status(&self, context: &Context<'_>) -> Result<JobStatus> {
+        database_of(context)?.job_status().await.map(JobStatus::from).map_err(refused)
+    }
+
+    /// The jobs and deliveries that wait, by due time, or those that were given up last; at most 500.
+    async fn jobs(
+        &self,
+        context: &Context<'_>,
+        #[graphql(default)] failed: bool,
+        #[graphql(default = 100)] first: usize,
+    ) -> Result<Vec<Job>> {
+        let state = if failed { JobState::Failed } else { JobState::Waiting };
+        let jobs = database_of(context)?.jobs(session_of(context)?, state, first.min(PAGE_MAX)).await;
+        Ok(jobs.map_err(refused)?.into_iter().map(Job::from).collect())
+    }
+}
+
+#[derive(Default)]
+pub struct JobMutation;
+
+#[Object]
+impl JobMutation {
+    /// Makes jobs due now; without `ids`, all that were given up. Returns their number.
+    async fn retry_jobs(&self, context: &Context<'_>, ids: Option<Vec<ID>>) -> Result<u32> {
+        let (database, ids) = (database_of(context)?, texts(ids));
+        database.retry_jobs(session_of(context)?, ids.as_deref()).await.map(count).map_err(refused)
+    }
+
+    /// Deletes jobs; without `ids`, all that were given up. Returns their number.
+    async fn drop_jobs(&self, context: &Context<'_>, ids: Option<Vec<ID>>) -> Result<u32> {
+        let (database, ids) = (database_of(context)?, texts(ids));
+        database.drop_jobs(session_of(context)?, ids.as_deref()).await.map(count).map_err(refused)
+    }
+
+    /// Stops running jobs and sending requests. New ones are still queued. False if they were paused already.
+    async fn pause_jobs(&self, context: &Context<'_>) -> Result<bool> {
+        database_of(context)?.pause_jobs(session_of(context)?).await.map_err(refused)
+    }
+
+    /// Ends the pause of `pauseJobs` or of a restore. False if there was none.
+    async fn resume_jobs(&self, context: &Context<'_>) -> Result<bool> {
+        database_of(context)?.resume_jobs(session_of(context)?).await.map_err(refused)
+    }
+}
+
+impl From<database::JobStatus> for JobStatus {
+    fn from(status: database::JobStatus) -> JobStatus {
+        JobStatus {
+            paused: status.pause.map(|pause| match pause {
+                database::Pause::ByAdmin => JobPause::ByAdmin,
+                database::Pause::Restored => JobPause::Restored,
+                database::Pause::ClockJump => JobPause::ClockJump,
+            }),
+            waiting: count(status.waiting),
+            failed: count(status.failed),
+            lag_seconds: count(status.lag.as_secs()),
+        }
+    }
+}
+
+impl From<JobInfo> for Job {
+    fn from(info: JobInfo) -> Job {
+        let JobInfo { id, kind, name, detail, attempts, created_micros, due_micros, error } = info;
+        let kind = match kind {
+            database::JobKind::Call => JobKind::Call,
+            database::JobKind::Schedule => JobKind::Schedule,
+            database::JobKind::Delivery => JobKind::Delivery,
+        };
+        Job {
+            id: ID(id),
+            kind,
+            name,
+            detail,
+            attempts,
+            created_at: time(created_micros),
+            due_at: time(due_micros),
+            error,
+        }
+    }
+}
+
+/// Microseconds since 1970 in RFC 3339, to the millisecond.
+pub fn time(micros: i64) -> String {
+    format!("{:.3}", jiff::Timestamp::from_microsecond(micros).unwrap_or(jiff::Timestamp::MAX))
+}
+
+/// An `Int` of GraphQL has 31 bits.
+fn count(number: u64) -> u32 {
+    i32::try_from(number).unwrap_or(i32::MAX).cast_unsigned()
+}
+
+fn texts(ids: Option<Vec<ID>>) -> Option<Vec<String>> {
+    Some(ids?.into_iter().map(|ID(text)| text).collect())
+}

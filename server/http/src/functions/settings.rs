@@ -1,0 +1,175 @@
+//! The `[functions]` settings of one database, and the files that they name.
+//!
+//! Invariant: no error quotes a URL or the content of a file. Either may be a secret.
+
+use super::destination::{Destination, is_reserved};
+use crate::config::expand_home;
+use crate::{https, text_file};
+use ring::hmac;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use ureq::http::{HeaderMap, HeaderName, HeaderValue, Uri};
+
+/// 128 bits in hexadecimal.
+const SIGNING_KEY_BYTES_MIN: usize = 32;
+/// Providers choose the secrets of hooks, and some are shorter than our own. Fewer bytes could be guessed.
+const HOOK_SECRET_BYTES_MIN: usize = 16;
+/// More than servers accept in a header.
+const FILE_BYTES_MAX: u64 = 16 << 10;
+
+/// The settings of one database.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct FunctionSettings {
+    /// Where `tx.send` may send, by name.
+    pub destinations: BTreeMap<String, DestinationSettings>,
+    /// The files with the secrets that `@hook(secret:)` names.
+    pub secret_files: BTreeMap<String, PathBuf>,
+    /// Whether the database's own admins may apply a module.
+    pub allow_modules: bool,
+}
+
+/// A service that functions may call.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DestinationSettings {
+    /// The base URL of its requests.
+    pub url: String,
+    /// The files with the values of headers, by header name.
+    #[serde(default)]
+    pub header_files: BTreeMap<String, PathBuf>,
+    /// The file with the key of `Vivarium-Signature`.
+    pub signing_key_file: Option<PathBuf>,
+    /// The certificate authorities to trust instead of the system's.
+    pub ca_file: Option<PathBuf>,
+}
+
+impl DestinationSettings {
+    /// Reads the files. The error is a message fragment.
+    pub(super) fn load(&self) -> Result<Destination, String> {
+        let url: Uri = (self.url.parse().ok())
+            .filter(https::is_confidential)
+            .ok_or("url must be an https URL, or an http URL of localhost")?;
+        if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
+            return Err("url must not have a user or a password; put them into a file of header_files".to_owned());
+        }
+        let mut headers = HeaderMap::new();
+        for (name, path) in &self.header_files {
+            if headers.insert(header_name(name)?, read_header(path)?).is_some() {
+                return Err(format!("header_files has {name} twice"));
+            }
+        }
+        let key = self.signing_key_file.as_deref().map(read_signing_key).transpose()?;
+        Destination::new(url, headers, key, self.ca_file.as_deref().map(expanded).transpose()?.as_deref())
+    }
+}
+
+/// Reads the key with which this node signs its requests.
+pub(crate) fn read_signing_key(path: &Path) -> Result<hmac::Key, String> {
+    let key = read_secret(path)?;
+    if key.len() < SIGNING_KEY_BYTES_MIN {
+        let file = path.display();
+        return Err(format!(
+            "{file} has fewer than {SIGNING_KEY_BYTES_MIN} bytes; `openssl rand -hex 32` generates a secret"
+        ));
+    }
+    Ok(hmac::Key::new(hmac::HMAC_SHA256, &key))
+}
+
+/// Reads the secret with which a provider signs its requests.
+pub(super) fn read_hook_secret(path: &Path) -> Result<Vec<u8>, String> {
+    let secret = read_secret(path)?;
+    if secret.len() < HOOK_SECRET_BYTES_MIN {
+        return Err(format!("{} has fewer than {HOOK_SECRET_BYTES_MIN} bytes", path.display()));
+    }
+    Ok(secret)
+}
+
+fn header_name(name: &str) -> Result<HeaderName, String> {
+    match HeaderName::try_from(name) {
+        Ok(name) if is_reserved(&name) => Err(format!("the server sets the header {name} itself")),
+        Ok(name) => Ok(name),
+        // A whole header, with its value, may have been written here.
+        Err(_) => Err("a key of header_files is not the name of a header".to_owned()),
+    }
+}
+
+fn read_header(path: &Path) -> Result<HeaderValue, String> {
+    let (content, file) = (read_secret(path)?, path.display());
+    if content.is_empty() {
+        return Err(format!("{file} is empty"));
+    }
+    let mut value = HeaderValue::from_bytes(&content)
+        .map_err(|_| format!("{file} has a line break or a control character; a header's value is one line"))?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+/// The trimmed content of a file. It is decoded if it has a byte order mark, and otherwise may be any bytes.
+fn read_secret(path: &Path) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read = File::open(expanded(path)?).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    match read {
+        // What is no path may be the secret itself.
+        Err(error) if path.components().count() == 1 && path.extension().is_none() => {
+            return Err(format!("cannot read its file: {error}; the setting takes a path, not a secret"));
+        }
+        Err(error) => return Err(format!("cannot read {}: {error}", path.display())),
+        Ok(length) if length as u64 > FILE_BYTES_MAX => {
+            return Err(format!("{} is larger than {FILE_BYTES_MAX} bytes", path.display()));
+        }
+        Ok(_) => {}
+    }
+    if encoding_rs::Encoding::for_bom(&bytes).is_some() {
+        bytes = text_file::decode(&bytes).into_bytes();
+    }
+    Ok(bytes.trim_ascii().to_vec())
+}
+
+fn expanded(path: &Path) -> Result<PathBuf, String> {
+    expand_home(path.to_owned()).map_err(|_| format!("cannot expand {} because HOME is not set", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(url: &str, header: &str, content: &str) -> Option<String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, content).unwrap();
+        let header_files = [(header.to_owned(), file.path().to_owned())].into();
+        DestinationSettings { url: url.into(), header_files, signing_key_file: None, ca_file: None }.load().err()
+    }
+
+    #[test]
+    fn bad_settings_are_refused_without_their_secrets() {
+        assert_eq!(refusal("http://localhost:1/v1", "Authorization", "Bearer hush\r\n"), None);
+        for (url, header, content, reason) in [
+            ("http://example.test/hush", "A", "a", "must be an https URL"),
+            ("hush", "A", "a", "must be an https URL"),
+            ("https://ada:hush@example.test", "A", "a", "must not have a user"),
+            ("https://example.test", "A: hush", "a", "not the name of a header"),
+            ("https://example.test", "Host", "hush", "sets the header host itself"),
+            ("https://example.test", "A", "hush\nB: b", "has a line break"),
+            ("https://example.test", "A", " \n", "is empty"),
+        ] {
+            let message = refusal(url, header, content).unwrap();
+            assert!(message.contains(reason) && !message.contains("hush"), "{message}");
+        }
+        assert!(!read_hook_secret(Path::new("whsec_hush")).unwrap_err().contains("hush"));
+    }
+
+    #[test]
+    fn a_secret_is_read_as_editors_save_it() {
+        let utf16 = Vec::from_iter("\u{feff}0123456789abcdef\r\n".encode_utf16().flat_map(u16::to_le_bytes));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for content in [&b"0123456789abcdef\n"[..], b"\xef\xbb\xbf0123456789abcdef\r\n", &utf16] {
+            std::fs::write(&file, content).unwrap();
+            assert_eq!(read_hook_secret(file.path()).unwrap(), b"0123456789abcdef");
+        }
+        assert!(read_signing_key(file.path()).unwrap_err().contains("fewer than 32 bytes"));
+    }
+}

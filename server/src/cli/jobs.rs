@@ -1,0 +1,233 @@
+//! `vivarium jobs`: the queue of a database's jobs and deliveries, and the log of its functions.
+
+use super::server_args::ServerArgs;
+use crate::terminal::{CliError, or_dash, output, printable, table};
+use clap::{Args, Subcommand};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use vivarium_schema::counted;
+
+const STATUS: &str = "{ jobStatus { paused waiting failed lagSeconds } }";
+const LIST: &str = "query ($failed: Boolean!, $first: Int!) { jobs(failed: $failed, first: $first) { \
+                    id kind name detail attempts createdAt dueAt error } }";
+const LOG: &str = "query ($first: Int!) { functionLog(first: $first) { time function level text stack requestId } }";
+const RETRY: &str = "mutation ($ids: [ID!]) { retryJobs(ids: $ids) }";
+const DROP: &str = "mutation ($ids: [ID!]) { dropJobs(ids: $ids) }";
+/// The table shows this much of each text, and `--json` all of it.
+const TEXT_CHARS_MAX: usize = 60;
+/// The server's counts stop here.
+const COUNT_MAX: u32 = 100_000;
+
+/// Inspect, pause and retry the jobs and deliveries of functions.
+#[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Jobs {
+    #[command(subcommand)]
+    action: Option<Action>,
+    #[command(flatten)]
+    status: Report,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Show whether jobs run, and how many wait or were given up; the default
+    Status(Report),
+    /// List the jobs and deliveries that wait, by due time
+    List {
+        #[command(flatten)]
+        report: Report,
+        /// List those that were given up instead
+        #[arg(long)]
+        failed: bool,
+        /// The maximum number of jobs
+        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=500))]
+        limit: u16,
+    },
+    /// Run jobs now, also after they were given up
+    Retry(Selection),
+    /// Delete jobs without running them
+    Drop(Selection),
+    /// Stop running jobs and sending requests; new ones are still queued
+    Pause(ServerArgs),
+    /// End a pause, such as that of a restored database
+    Resume(ServerArgs),
+    /// Show what functions have printed on this node, and how they failed, oldest first
+    Log {
+        #[command(flatten)]
+        report: Report,
+        /// The maximum number of lines
+        #[arg(long, default_value_t = 200)]
+        limit: u16,
+    },
+}
+
+#[derive(Args)]
+struct Report {
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Args)]
+struct Selection {
+    /// The ids that `list` shows
+    #[arg(value_name = "ID", required_unless_present = "all", conflicts_with = "all")]
+    ids: Vec<String>,
+    /// All jobs that were given up
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    paused: Option<String>,
+    waiting: u32,
+    failed: u32,
+    lag_seconds: u32,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Job {
+    id: String,
+    kind: String,
+    name: String,
+    detail: String,
+    attempts: u32,
+    created_at: String,
+    due_at: String,
+    error: Option<String>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct LogLine {
+    time: String,
+    function: String,
+    level: String,
+    text: String,
+    stack: Vec<String>,
+    request_id: String,
+}
+
+impl Jobs {
+    /// Runs the subcommand.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses, or has no such job.
+    pub fn run(self) -> Result<(), CliError> {
+        match self.action.unwrap_or(Action::Status(self.status)) {
+            Action::Status(Report { server, json }) => {
+                let status = Status::fetch(&server)?;
+                if json { output::json(&status) } else { output::data(&status.describe()) }
+            }
+            Action::List { report, failed, limit } => {
+                let variables = json!({ "failed": failed, "first": limit });
+                let jobs: Vec<Job> = report.server.client()?.admin_field(LIST, &variables)?;
+                if report.json {
+                    return output::json(&jobs);
+                }
+                let header =
+                    ["id", "kind", "name", "attempts", if failed { "given up" } else { "due" }, "detail", "error"];
+                output::data(&table(header, jobs.into_iter().map(Job::row)))
+            }
+            Action::Retry(selection) => {
+                output::print_info(&format!("Queued {} to run now.", counted(selection.send(RETRY)?, "job")));
+                Status::fetch(&selection.server).map(Status::mention_pause)
+            }
+            Action::Drop(selection) => {
+                output::print_info(&format!("Dropped {}.", counted(selection.send(DROP)?, "job")));
+                Ok(())
+            }
+            Action::Pause(server) => {
+                output::print_info(match server.client()?.admin_field("mutation { pauseJobs }", &json!({}))? {
+                    true => "Paused jobs and deliveries. `vivarium jobs resume` ends the pause.",
+                    false => "Jobs and deliveries are paused already.",
+                });
+                Ok(())
+            }
+            Action::Resume(server) => {
+                output::print_info(match server.client()?.admin_field("mutation { resumeJobs }", &json!({}))? {
+                    true => "Resumed jobs and deliveries.",
+                    false => "There is no pause to end.",
+                });
+                Status::fetch(&server).map(Status::mention_pause)
+            }
+            Action::Log { report, limit } => {
+                let mut lines: Vec<LogLine> = report.server.client()?.admin_field(LOG, &json!({ "first": limit }))?;
+                lines.reverse();
+                if report.json {
+                    output::json(&lines)
+                } else {
+                    output::data(&String::from_iter(lines.iter().map(LogLine::describe)))
+                }
+            }
+        }
+    }
+}
+
+impl Selection {
+    fn send(&self, mutation: &str) -> Result<u32, CliError> {
+        self.server.client()?.admin_field(mutation, &json!({ "ids": (!self.all).then_some(&self.ids) }))
+    }
+}
+
+impl Status {
+    fn fetch(server: &ServerArgs) -> Result<Status, CliError> {
+        server.client()?.admin_field(STATUS, &json!({}))
+    }
+
+    fn mention_pause(self) {
+        if self.paused.is_some() {
+            output::print_info(self.state());
+        }
+    }
+
+    fn state(&self) -> &'static str {
+        match self.paused.as_deref() {
+            None => "Jobs and deliveries are running.",
+            Some("RESTORED") => {
+                "Jobs and deliveries are paused, because this database was restored from a backup.\nIf it replaces the \
+                 original, run `vivarium jobs resume`. A copy should stay paused."
+            }
+            Some("CLOCK_JUMP") => {
+                "Jobs and deliveries are paused, because the clock jumped.\nIf the new time is right, run `vivarium \
+                 expiry confirm-clock`. Otherwise correct the clock."
+            }
+            Some(_) => "Jobs and deliveries are paused. `vivarium jobs resume` ends the pause.",
+        }
+    }
+
+    fn describe(&self) -> String {
+        let count = |number| if number >= COUNT_MAX { format!("{number} or more") } else { format!("{number}") };
+        let advice = if self.failed > 0 { " (see `vivarium jobs list --failed`)" } else { "" };
+        let (waiting, failed) = (count(self.waiting), count(self.failed));
+        format!("{}\nWaiting: {waiting}\nGiven up: {failed}{advice}\nLag: {} s", self.state(), self.lag_seconds)
+    }
+}
+
+impl Job {
+    fn row(self) -> [String; 7] {
+        let shortened = |text: String| match text.char_indices().nth(TEXT_CHARS_MAX) {
+            Some((end, _)) => format!("{}...", &text[..end]),
+            None => text,
+        };
+        let Job { id, kind, name, detail, attempts, due_at, error, .. } = self;
+        [id, kind.to_lowercase(), name, attempts.to_string(), due_at, shortened(detail), or_dash(error)]
+    }
+}
+
+impl LogLine {
+    /// Control characters are escaped, because a function may print text from an app's users.
+    fn describe(&self) -> String {
+        let LogLine { time, function, level, text, stack, request_id } = self;
+        let first = format!("{time} {level:<5} {function} [{request_id}] {text}");
+        let lines = std::iter::once(first).chain(stack.iter().map(|frame| format!("    {frame}")));
+        lines.map(|line| printable(&line) + "\n").collect()
+    }
+}

@@ -1,0 +1,36 @@
+//! `vivarium schema types`: TypeScript declarations for the module of a schema. It needs no server.
+
+use crate::module_file::ModuleFile;
+use crate::terminal::diagnostic::{self, Diagnostic, Source};
+use crate::terminal::{CliError, Exit, output};
+use clap::Args;
+use std::path::PathBuf;
+use vivarium_schema::{api, sdl};
+
+#[derive(Args)]
+pub struct Types {
+    /// The schema file; `-` for standard input
+    file: PathBuf,
+    /// Also check and type the operations that this module passes to tx.run and tx.admin
+    #[arg(long, value_name = "FILE")]
+    functions: Option<PathBuf>,
+}
+
+impl Types {
+    /// Prints the declarations.
+    ///
+    /// # Errors
+    /// When a file is unreadable, or the schema or an operation of the module is invalid.
+    pub fn run(self) -> Result<(), CliError> {
+        let text = super::schema::read(&self.file)?;
+        let module = self.functions.as_deref().map(ModuleFile::read).transpose()?;
+        let module = module.as_ref().map(ModuleFile::source);
+        let typed = sdl::declare(&text, None).and_then(|catalog| api::typescript(&catalog, module.map(|it| it.text)));
+        let declarations = typed.map_err(|errors| {
+            let schema = Source { file: &self.file.display().to_string(), text: &text };
+            let diagnostics = Vec::from_iter(errors.iter().map(Diagnostic::from));
+            CliError::new(Exit::Refused, diagnostic::render_both(schema, module, &diagnostics))
+        })?;
+        output::data(&declarations)
+    }
+}

@@ -1,0 +1,9 @@
+//! Functions, triggers, hooks and jobs, with real servers and a destination on loopback.
+
+mod commands;
+mod deliveries;
+mod fixture;
+mod hooks;
+mod limits;
+mod provider;
+mod triggers;
