@@ -123,6 +123,7 @@ describe('functions', () => {
       const [errors, lines] = ['Errors', 'Console'].map(name => page.getByRole('list', { name }));
       await run('[{ sku: "a", quantity: 2 }]');
       await shows(page, 'Result', '"total": 2');
+      await lines.getByText(`checking out 1 ${MARKUP}`).waitFor();
       await run('[]');
       await errors.getByText('EMPTY').waitFor();
       await lines.getByText(`checking out 0 ${MARKUP}`).waitFor();

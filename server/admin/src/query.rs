@@ -174,12 +174,17 @@ pub struct PastSchema {
     applied_micros: BigInt,
     /// The SDL.
     sdl: String,
+    /// Whether it had a module.
+    has_functions: bool,
+    /// Its module, for the last ten versions.
+    functions: Option<Module>,
 }
 
 impl From<SchemaVersion> for PastSchema {
     fn from(past: SchemaVersion) -> PastSchema {
         let applied_micros = BigInt(u64::try_from(past.applied_micros).unwrap_or_default());
-        PastSchema { version: past.version, applied_micros, sdl: past.sdl }
+        let (has_functions, functions) = (past.module.is_some(), past.functions.map(Module::from));
+        PastSchema { version: past.version, applied_micros, sdl: past.sdl, has_functions, functions }
     }
 }
 

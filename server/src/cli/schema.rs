@@ -48,6 +48,9 @@ pub struct Print {
     /// Print the JavaScript module of its functions
     #[arg(long, conflicts_with_all = ["api", "sql"])]
     functions: bool,
+    /// Print the schema or the module of an earlier version, as `history` lists it
+    #[arg(long, value_name = "VERSION", conflicts_with_all = ["api", "sql"])]
+    schema_version: Option<u32>,
 }
 
 #[derive(Args)]
@@ -148,8 +151,11 @@ impl Print {
         if self.sql {
             return self.print_sql();
         }
+        if let Some(version) = self.schema_version {
+            return self.print_earlier(version);
+        }
         if self.functions {
-            return self.print_module();
+            return print_module(&self.server.client()?.admin_field("{ schema { functions { text } } }", &json!({}))?);
         }
         let field = if self.api { "api" } else { "schema" };
         let declared: SchemaResponse =
@@ -157,19 +163,33 @@ impl Print {
         output::data(&declared.schema.sdl)
     }
 
-    fn print_module(&self) -> Result<(), CliError> {
-        let schema: Value = self.server.client()?.admin_field("{ schema { functions { text } } }", &json!({}))?;
-        match schema["functions"]["text"].as_str() {
-            Some(text) => output::data(text),
-            None => {
-                output::print_info("The schema has no module.");
-                Ok(())
+    fn print_earlier(&self, version: u32) -> Result<(), CliError> {
+        let fields = if self.functions { "hasFunctions functions { text }" } else { "sdl" };
+        let query = format!("{{ schemaHistory(limit: 100) {{ version {fields} }} }}");
+        let history: Vec<Value> = self.server.client()?.admin_field(&query, &json!({}))?;
+        let refuse = |message| Err(CliError::new(Exit::Refused, message));
+        match history.iter().find(|past| past["version"] == version) {
+            None => refuse(format!("The schema's last 100 versions have no version {version}.")),
+            Some(past) if !self.functions => output::data(past["sdl"].as_str().unwrap_or_default()),
+            Some(past) if past["hasFunctions"] == true && past["functions"].is_null() => {
+                refuse(format!("The module of version {version} is gone: only those of the last ten are kept."))
             }
+            Some(past) => print_module(past),
         }
     }
 
     fn print_sql(&self) -> Result<(), CliError> {
         output::data(&vivarium_sql::ddl::print(&super::import::fetch_catalog(&self.server.client()?)?))
+    }
+}
+
+fn print_module(schema: &Value) -> Result<(), CliError> {
+    match schema["functions"]["text"].as_str() {
+        Some(text) => output::data(text),
+        None => {
+            output::print_info("The schema has no module.");
+            Ok(())
+        }
     }
 }
 

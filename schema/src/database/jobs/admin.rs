@@ -14,6 +14,8 @@ use vivarium_storage::runtime::BoxFuture;
 
 /// Counting reads every key.
 const COUNTED_MAX: usize = 100_000;
+/// The rows of each lane that are opened to find one that is being retried.
+const OPENED_MAX: usize = 100;
 /// The rows and the bytes that one commit moves.
 const BATCH: usize = 500;
 const BATCH_BYTES: usize = 1 << 20;
@@ -27,7 +29,7 @@ pub struct JobStatus {
     pub waiting: u64,
     /// Those that were given up, up to 100,000.
     pub failed: u64,
-    /// For how long the oldest has been due.
+    /// For how long the oldest has been due, with the time of its retries.
     pub lag: Duration,
 }
 
@@ -81,7 +83,13 @@ impl Database {
             let now = i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX);
             let waiting = row::places(&mut snapshot, JobState::Waiting.range(self.id()), COUNTED_MAX).await?;
             let failed = row::places(&mut snapshot, JobState::Failed.range(self.id()), COUNTED_MAX).await?;
-            let oldest = waiting.iter().map(|place| place.time_micros).fold(now, i64::min);
+            let mut oldest = waiting.iter().map(|place| place.time_micros).fold(now, i64::min);
+            for lane in waiting.chunk_by(|one, next| one.lane == next.lane) {
+                // A row whose key is missing counts with its next attempt.
+                let jobs =
+                    lane.iter().take(OPENED_MAX).filter_map(|place| place.read(&mut snapshot, self.id()).ok()?);
+                oldest = jobs.map(|job| job.since_micros).fold(oldest, i64::min);
+            }
             // The clock also jumps for data that expires.
             let has_jobs = !waiting.is_empty() || !failed.is_empty();
             let pause = pause(self, &mut snapshot, now)?.filter(|pause| *pause != Pause::ClockJump || has_jobs);

@@ -160,16 +160,6 @@ impl Database {
         Box::pin(async move { Ok(applied(self.node(), self.id()).await?.logic.module) })
     }
 
-    /// Whether the applied schema has `@account(verified:)`, so that users need a mail before they can sign in.
-    ///
-    /// # Errors
-    /// Node errors.
-    pub fn verifies_logins(&self) -> BoxFuture<'_, Result<bool, Error>> {
-        Box::pin(async move {
-            Ok(applied(self.node(), self.id()).await?.account.is_some_and(|account| account.verified.is_some()))
-        })
-    }
-
     /// What applying `sdl` and a module would change. Without `functions` the applied module stays.
     ///
     /// # Errors

@@ -65,7 +65,8 @@ fn a_job_that_throws_is_retried_for_three_days_and_kept_for_two_weeks() {
         db.expire().await.unwrap();
         host.travel_to(3 * DAY + HOUR);
         until("the jump is noticed", async || db.expiry_status().await.unwrap().clock_jump.is_some()).await;
-        assert_eq!(db.job_status().await.unwrap().pause, Some(Pause::ClockJump));
+        let status = db.job_status().await.unwrap();
+        assert!(status.pause == Some(Pause::ClockJump) && status.lag >= 3 * DAY + HOUR, "{status:?}");
         assert_eq!(jobs(db, JobState::Waiting).await, std::slice::from_ref(&first));
         assert!(db.confirm_clock(admin).await.unwrap());
         assert_eq!(await_error(db, JobState::Failed, "TypeError").await.id, first.id);

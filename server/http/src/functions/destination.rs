@@ -76,10 +76,13 @@ impl Destination {
         };
         let response = response.map_err(describe)?;
         let (status, mut body) = (response.status().as_u16(), Vec::new());
+        // The extra byte shows the database that the reply is too long.
+        let mut reader = response.into_body().into_reader().take(PAYLOAD_BYTES_MAX as u64 + 1);
         if call.wants_body {
-            // The extra byte shows the database that the reply is too long.
-            let mut reader = response.into_body().into_reader().take(PAYLOAD_BYTES_MAX as u64 + 1);
             reader.read_to_end(&mut body).map_err(|error| describe(error.into()))?;
+        } else if status >= 300 {
+            // It only explains the status, so any part will do.
+            let _ = reader.read_to_end(&mut body);
         }
         Ok(Reply { status, body })
     }

@@ -41,6 +41,10 @@ fn a_module_is_applied_kept_and_removed_with_the_schema() {
     instance.dir.write("plain.graphql", "type Entry @collection { id: ID! text: String! }");
     instance.cli("schema apply plain.graphql --functions empty --force").succeed();
     assert_eq!(instance.cli("schema print --functions").exit(0), (String::new(), "The schema has no module.".into()));
+    assert!(instance.cli("schema print --schema-version 1").succeed().contains("@function"));
+    let earlier = instance.cli("schema print --schema-version 1 --functions").succeed();
+    assert_eq!(earlier, MODULE.trim().replace('\n', "\r\n"));
+    instance.cli("schema print --schema-version 9").fail(4, "no version 9");
 }
 
 #[test]

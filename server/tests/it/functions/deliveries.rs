@@ -20,12 +20,12 @@ fn a_request_is_signed_and_repeated_under_one_key_until_its_reply_is_committed()
     let (time, tag) = first.headers["vivarium-signature"].strip_prefix("t=").unwrap().split_once(",v1=").unwrap();
     assert_eq!(tag, sign(SIGNING_KEY, &format!("{time}.{}", first.body)));
     let id = first.headers["idempotency-key"].clone();
-    first.answer("503 Busy", "");
+    first.answer("503 Busy", "come back");
 
     let failed =
         || Some(app.administer("{ jobs { id error } }")["jobs"][0].take()).filter(|job| !job["error"].is_null());
     let job = until("the attempt has failed", failed);
-    assert!(job["id"] == id && job["error"].as_str().unwrap().contains("503"), "{job}");
+    assert!(job["id"] == id && job["error"].as_str().unwrap().contains("503: come back"), "{job}");
     app.cli(&format!("jobs retry {id}")).succeed();
     let second = app.provider.receive();
     assert_eq!(second.headers["idempotency-key"], id);

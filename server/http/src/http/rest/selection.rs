@@ -3,7 +3,7 @@
 //! Invariant: the text contains only names from the catalog, in catalog order, so equal requests share one cached plan.
 
 use super::parameters::{invalid, steps};
-use super::shape::{Shape, is_usual};
+use super::shape::Shape;
 use crate::http::response::HttpError;
 use std::collections::BTreeMap;
 use vivarium_schema::catalog::{Collection, Field};
@@ -98,7 +98,7 @@ impl Writer<'_> {
 
     fn fields(&mut self, fields: &[Field], paths: &Paths<'_>, with_usual: bool) -> Result<(), HttpError> {
         for field in fields.iter().filter(|field| !field.hidden) {
-            let (named, as_usual) = (paths.below.get(field.name.as_str()), with_usual && is_usual(field));
+            let (named, as_usual) = (paths.below.get(field.name.as_str()), with_usual && field.is_shown_by_default());
             if named.is_none() && !as_usual {
                 continue;
             }

@@ -70,11 +70,6 @@ pub fn listed_relations<'a>(
         .filter_map(|field| Some((field, catalog.collection(field.relation()?.0)?)))
 }
 
-/// Whether the field is returned by default, without `fields`.
-pub fn is_usual(field: &Field) -> bool {
-    !field.hidden && (field.relation().is_none() || matches!(field.kind, FieldKind::ToOne { .. }))
-}
-
 /// Whether the caller reads the field and the server may set it, so that `PUT` ignores it where it cannot be written.
 pub fn is_server_set(field: &Field) -> bool {
     !field.hidden && (field.read_only || !field.is_written() || field.auto_increment.is_some())
