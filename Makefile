@@ -176,8 +176,9 @@ bench-large: ## The same for growth to ten million records, and for data ten tim
 instructions: binary ## Count the instructions of six requests, and fail if they have risen. RECORD=1 accepts them
 	PYTHONPATH=server/benches python3 -B -m suite.instructions $(VIVARIUM_BINARY) $(if $(RECORD),--record)
 
-bench-micro: ## What keys, documents, commits, folds and reads cost in process; reads need CHINOOK=folder
+bench-micro: ## What keys, documents, engines, commits, folds and reads cost in process; reads need CHINOOK=folder
 	cargo test --release -p vivarium-storage --lib -- --ignored --nocapture costs
+	cargo test --release -p vivarium-script --lib -- --ignored --nocapture costs
 	cargo test --release -p vivarium-consensus --lib --test nodes -- --ignored --nocapture cost
 	cargo run --release -p vivarium-schema --example aggregate_rates
 ifdef CHINOOK

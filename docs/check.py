@@ -10,10 +10,12 @@ Each page has its own working folder. Its requests go to the server that it star
                   Or a schema, which is applied to a new, empty server. One that begins with `extend` adds to the last.
     graphql from FILE
                   a quotation of that file of the repository, which is not run.
-    sh            commands that must succeed. `cargo run -- ...` starts a server.
+    LANGUAGE file FILE, LANGUAGE append FILE
+                  text that the reader saves as that file, or adds to it.
+    sh            commands that must succeed. `cargo run -- ...` starts a server, in place of the last one that it started.
     sh stream     a command that keeps printing, as a subscription does.
     sh ignore     commands that are not run, because they need more than the binary.
-    graphql ignore  a workload file of the simulator, which a server would refuse.
+    graphql ignore  a fragment, or a workload file of the simulator, which a server would refuse.
     json, text    directly after one of these: its response. Whitespace is ignored.
     json stream   the next message of the last subscription.
 
@@ -49,6 +51,7 @@ PAGES_WITH_EXAMPLES = [
 ]
 FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 PLACEHOLDER = re.compile(r"<([a-z][a-z-]*)>")
+SAVED = re.compile(r"\w+ (file|append) (\S+)")
 SCHEMA = re.compile(r"^(type|interface|enum|union|extend) ", re.MULTILINE)
 # Ends a process that hangs, and with it the wait for its output.
 PROCESS_SECONDS_MAX = 120
@@ -105,6 +108,7 @@ class Reader:
         (self.folder / "examples").symlink_to(ROOT / "examples")
         self.environment = {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(self.folder)}
         self.url = ""
+        self.server: subprocess.Popen[str] | None = None
         self.sdl = ""
         self.values: dict[str, str] = {}
         self.stream: Iterator[str] = iter(())
@@ -115,7 +119,13 @@ class Reader:
             case kind if kind.startswith("graphql from "):
                 if text not in (ROOT / kind.split()[2]).read_text():
                     raise CheckError("the file has no such text")
+            case kind if saved := SAVED.fullmatch(kind):
+                with (self.folder / saved[2]).open("w" if saved[1] == "file" else "a") as file:
+                    file.write(text)
             case "sh" if text.startswith("cargo run -- "):
+                if self.server:
+                    self.server.terminate()
+                    self.server.communicate()
                 self.compare(block.response, self.serve(text.replace("cargo run --", "vivarium")))
             case "graphql" if SCHEMA.search(text):
                 self.declare(text, f"data-{block.line}")
@@ -138,8 +148,8 @@ class Reader:
                 raise CheckError(f"unknown kind of block: {block.kind!r}")
 
     def serve(self, command: str) -> str:
-        process = self.start(f"VIVARIUM_LISTEN=127.0.0.1:0 {command}", stderr=subprocess.DEVNULL)
-        line = next(lines(process), "")
+        self.server = self.start(f"VIVARIUM_LISTEN=127.0.0.1:0 {command}", stderr=subprocess.DEVNULL)
+        line = next(lines(self.server), "")
         if "listening on" not in line:
             raise CheckError(f"the server did not start: {command}")
         self.url = line.split()[-1]
@@ -208,7 +218,8 @@ def lines(process: "subprocess.Popen[str]") -> Iterator[str]:
 def is_example(block: Block) -> bool:
     """A block without a language counts, and fails, so that no example is skipped by accident."""
     language = block.kind.partition(" ")[0]
-    return not block.kind.endswith(" ignore") and (language in ("", "graphql", "sh") or block.kind == "json stream")
+    is_run = language in ("", "graphql", "sh") or block.kind == "json stream" or bool(SAVED.fullmatch(block.kind))
+    return is_run and not block.kind.endswith(" ignore")
 
 
 def check_operators(reader: Reader) -> None:
