@@ -22,7 +22,7 @@ marks() { # marks SEEDS OPTIONS...
 
 "$sim" regress simtests/regress
 "$sim" determinism --from $commit --seeds $((3 * scale)) --time 10s --images 2
-for profile in mix shards backups; do
+for profile in mix shards backups functions; do
   "$sim" determinism --from $commit --seeds "$scale" --time 10s --images 0 --profile $profile
 done
 "$sim" determinism --from $commit --seeds "$scale" --time 10s --images 0 --workload live
@@ -32,7 +32,7 @@ done
 "$sim" run --reports --from $commit --seeds $((12 * scale)) --images 10
 fresh 8 --profile mix
 for profile in cluster-calm cluster-crash cluster-disk rot machine partition membership recover cluster found shards \
-  procedures databases backups upgrades encryption erasure; do
+  procedures databases backups upgrades encryption erasure functions; do
   fresh 2 --profile $profile
 done
 for workloads in append,bank,register set,index,pagination unique,relation,counter schema,import access live,stream \

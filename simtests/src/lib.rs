@@ -15,6 +15,8 @@ pub mod client_policy;
 #[cfg(madsim)]
 pub mod cluster;
 mod defaults;
+#[cfg(madsim)]
+pub mod destinations;
 pub mod driver;
 #[cfg(madsim)]
 pub mod founding;

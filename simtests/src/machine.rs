@@ -498,6 +498,7 @@ impl Machine {
         let queues = queues.map_err(|error| Violation::new("recovery", "unreadable", error))?;
         let tasks = self.simulator.metrics().num_tasks_by_node();
         let tasks = tasks.get(&format!("node-{}", self.config.number)).copied().unwrap_or(0);
+        let tasks = tasks.saturating_sub(crate::destinations::tasks());
         let (files, nameless_files, handles) = self.drive.map_or((0, 0, 0), Drive::open_files);
         let resources = ResourceCount { tasks, files, nameless_files, handles, snapshots, queues };
         trace::event(&self.name(), &format!("at rest: {resources:?}"), &[]);

@@ -30,6 +30,7 @@ pub mod rows;
 pub mod schema_model;
 #[cfg(madsim)]
 pub mod shards;
+pub mod shop;
 #[cfg(madsim)]
 pub mod status;
 pub mod task_model;
@@ -39,7 +40,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 34] = [
+pub const CHECKERS: [&str; 35] = [
     "access",
     "backup",
     "bank",
@@ -69,6 +70,7 @@ pub const CHECKERS: [&str; 34] = [
     "resources",
     "set",
     "shards",
+    "shop",
     "snapshot",
     "state",
     "stream",

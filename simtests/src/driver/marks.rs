@@ -25,6 +25,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Upgrades => &["upgrades"],
         Profile::Encryption => &["encryption"],
         Profile::Erasure => &["erasure"],
+        Profile::Functions => &["functions"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

@@ -12,12 +12,15 @@ mod ledger;
 mod notes;
 mod schema_edit;
 mod shards;
+mod shop;
 
 pub use encryption::{MASTER_KEYS, master_keys};
 pub use handle::{AdminResult, NodeHandle};
 pub use notes::Pull;
+pub use shop::relabel_lines;
 
 use crate::check::replica::Dump;
+use crate::destinations;
 use crate::plan::Knobs;
 use crate::releases;
 use crate::simfs::Drive;
@@ -325,6 +328,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
         *noted.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason);
     });
     let databases = Databases::new(node.clone(), Limits::default());
+    destinations::connect(databases.main(), start_options.drive);
     let Start::Alone { declares } = start_options.start else {
         madsim::task::spawn(releases::watch(node.clone()));
         madsim::task::spawn(publish_status(node.clone(), Arc::clone(&start_options.status)));

@@ -36,7 +36,7 @@ pub(super) async fn edit(
         let (sdl, force) = (marked(&edited(&unmarked(&sdl))), breaking == Breaking::Forced);
         let mut options = ApplyOptions { force, expected_version: Some(version), ..ApplyOptions::default() };
         if breaking == Breaking::Accepted {
-            let changes = database.diff_schema(&sdl).await?;
+            let changes = database.diff_schema(&sdl, None).await?;
             options.accept = changes.into_iter().map(|change| change.coordinate).collect();
         }
         match database.apply_schema(&sdl, options).await {

@@ -81,10 +81,20 @@ impl Backups {
 
     /// Saves a backup, restores it, and compares. False if the node gave none, or broke it off.
     async fn make(&self, handle: &NodeHandle, acknowledged: u64) -> Result<bool, Violation> {
+        let Some((folder, point)) = self.restore(handle, acknowledged).await? else { return Ok(false) };
+        compare(folder, &point, None).await.map(|()| true)
+    }
+
+    /// Saves a backup that must have the version `acknowledged`, and restores it into a new folder.
+    pub async fn restore(
+        &self,
+        handle: &NodeHandle,
+        acknowledged: u64,
+    ) -> Result<Option<(NodeOptions, RecoveryPoint)>, Violation> {
         let made = handle.back_up().await;
         let Ok((bytes, point)) = made.inspect_err(|reason| note(&format!("no backup of n{}: {reason}", handle.number)))
         else {
-            return Ok(false);
+            return Ok(None);
         };
         let path = self.new_path()?;
         let mut writer = BackupWriter::to_file(&path, &Plain).map_err(unusable)?;
@@ -93,7 +103,7 @@ impl Backups {
             fault => Error::unusable(&path, &fault),
         });
         let contents = match copied {
-            Err(Error { kind: ErrorKind::Unreachable, .. }) => return Ok(false),
+            Err(Error { kind: ErrorKind::Unreachable, .. }) => return Ok(None),
             copied => copied.map_err(unusable)?,
         };
         note(&writer.end(&contents).map_err(unusable)?);
@@ -105,7 +115,7 @@ impl Backups {
         let folder = self.new_folder()?;
         restore_file(&folder, &path, &Plain).await.map_err(unusable)?;
         sometimes("a backup file is restored");
-        compare(folder, &point, None).await.map(|()| true)
+        Ok(Some((folder, point)))
     }
 }
 

@@ -7,13 +7,17 @@ use crate::releases;
 use madsim::time::sleep;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::database::{ApplyOptions, Databases, Error, MAIN_NAME, Quotas};
+use vivarium_schema::database::{ApplyOptions, Databases, Error, MAIN_NAME, ModuleSource, Quotas};
 use vivarium_schema::{Code, Session, TransactionError};
 use vivarium_storage::runtime::{now, sometimes};
 
 /// The database of [`Feature::Expiry`], and its schema.
 const EXPIRING: &str = "expiring";
 const EXPIRING_SCHEMA: &str = "type Lease @collection @ttl(field: \"expiresAt\") { id: ID! expiresAt: DateTime! }";
+/// The same for [`Feature::Functions`].
+const SCRIPTED: &str = "scripted";
+const SCRIPTED_SCHEMA: &str = "type Note @collection @trigger(run: \"changed\") { id: ID! text: String }";
+const SCRIPTED_MODULE: &str = "export function changed() {}";
 /// A quota that restricts nothing.
 const AMPLE: u32 = 1_000_000;
 /// How long a node may take to apply a commit that it has acknowledged.
@@ -43,10 +47,12 @@ pub(super) async fn try_to_use(nodes: &Nodes, feature: Feature) -> Result<bool, 
     Ok(false)
 }
 
-/// Returns once the newest feature is granted, as it must be when all members have this release.
+/// Returns once the newest features are granted, as they must be when all members have this release.
 pub(super) async fn use_newest(nodes: &Nodes) -> Result<(), Violation> {
-    while !try_to_use(nodes, Feature::SessionQuota).await? {
-        sleep(RETRY_DELAY).await;
+    for feature in [Feature::SessionQuota, Feature::Functions] {
+        while !try_to_use(nodes, feature).await? {
+            sleep(RETRY_DELAY).await;
+        }
     }
     Ok(())
 }
@@ -60,7 +66,11 @@ async fn ask(databases: &Databases, feature: Feature) -> Answer {
     let quotas = match feature {
         Feature::Quota => Quotas { requests_per_second: Some(AMPLE), ..Quotas::default() },
         Feature::SessionQuota => Quotas { sessions: Some(AMPLE), ..Quotas::default() },
-        Feature::Expiry => return declare_expiry(databases).await,
+        Feature::Expiry => return declare(databases, feature, (EXPIRING, EXPIRING_SCHEMA), None).await,
+        Feature::Functions => {
+            let module = ModuleSource { name: "app.js".to_owned(), text: SCRIPTED_MODULE.to_owned() };
+            return declare(databases, feature, (SCRIPTED, SCRIPTED_SCHEMA), Some(module)).await;
+        }
     };
     match databases.set_quotas(&admin, MAIN_NAME, move |_| quotas).await {
         Ok(_) => granted(databases, feature).await,
@@ -69,12 +79,18 @@ async fn ask(databases: &Databases, feature: Feature) -> Answer {
     }
 }
 
-async fn declare_expiry(databases: &Databases) -> Answer {
+/// Applies a schema in a database of its own.
+async fn declare(
+    databases: &Databases,
+    feature: Feature,
+    (name, sdl): (&str, &str),
+    functions: Option<ModuleSource>,
+) -> Answer {
     // It may exist already; any other failure shows below.
-    let _ = databases.create(&Session::admin(), EXPIRING, Quotas::default()).await;
-    let Ok(Some(database)) = databases.get(EXPIRING).await else { return Answer::Unknown };
-    match database.apply_schema(EXPIRING_SCHEMA, ApplyOptions::default()).await {
-        Ok(_) => granted(databases, Feature::Expiry).await,
+    let _ = databases.create(&Session::admin(), name, Quotas::default()).await;
+    let Ok(Some(database)) = databases.get(name).await else { return Answer::Unknown };
+    match database.apply_schema(sdl, ApplyOptions { functions, ..ApplyOptions::default() }).await {
+        Ok(_) => granted(databases, feature).await,
         Err(Error::Refused(_)) => Answer::Refused,
         Err(_) => Answer::Unknown,
     }

@@ -7,6 +7,7 @@ mod databases;
 mod erasure;
 mod features;
 mod follower;
+mod shop;
 mod vault;
 
 use crate::check::{Violation, canary, muted_checkers};
@@ -20,6 +21,7 @@ use databases::Tenants;
 use follower::ContinuousBackup;
 use madsim::task::{JoinHandle, spawn_local};
 use madsim::time::{Instant, sleep, sleep_until, timeout};
+use shop::Shop;
 use std::cell::RefCell;
 use std::path::Path;
 use std::rc::Rc;
@@ -37,6 +39,7 @@ pub struct Operators {
     tenants: Tenants,
     backups: Backups,
     follower: ContinuousBackup,
+    shop: Option<Shop>,
     has_releases: bool,
     tasks: Rc<RefCell<Vec<JoinHandle<()>>>>,
 }
@@ -58,6 +61,7 @@ impl Operators {
         Operators {
             tenants: Tenants::new(nodes.clone()),
             follower: ContinuousBackup::new(nodes.clone(), backups.clone(), plan.seed),
+            shop: Shop::new(nodes.clone(), backups.clone(), plan),
             backups,
             nodes,
             has_releases: plan.operations.iter().any(|it| matches!(it.operation, Operation::OlderRelease { .. })),
@@ -81,6 +85,9 @@ impl Operators {
                     operators.perform(operation).await
                 }),
             }
+        }
+        if let Some(shop) = self.shop.clone() {
+            self.spawn(shop.open());
         }
         if !steps.is_empty() {
             self.spawn(vault::run(self.nodes.clone(), steps));
@@ -120,6 +127,9 @@ impl Operators {
             if self.has_releases {
                 features::use_newest(&self.nodes).await?;
             }
+            if let Some(shop) = &self.shop {
+                muted_checkers::unless_muted(shop.close().await)?;
+            }
             self.tenants.finish().await?;
             self.follower.finish().await
         })
@@ -156,6 +166,7 @@ impl Operators {
                 Ok(())
             }
             Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
+            Operation::Shop { step } => self.shop.as_ref().expect("the plan has its steps").take(step).await,
             // Each kind of ordered steps has its own task, and the cluster starts its machines.
             Operation::Database { .. }
             | Operation::Vault { .. }

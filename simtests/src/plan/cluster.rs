@@ -171,7 +171,8 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         | Profile::Backups
         | Profile::Upgrades
         | Profile::Encryption
-        | Profile::Erasure => {
+        | Profile::Erasure
+        | Profile::Functions => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, clocks) = (on(), on(), on(), on());
             let enabled = FaultKinds {

@@ -12,7 +12,7 @@ mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
-pub use operations::{DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, VaultStep};
+pub use operations::{DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, ShopStep, VaultStep};
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
@@ -95,6 +95,8 @@ pub enum Profile {
     Encryption,
     /// Records are erased, and their values are sought in the past, in backups and in compacted folders.
     Erasure,
+    /// A shop runs functions, triggers, jobs, an outbox and a hook.
+    Functions,
 }
 
 impl Profile {
@@ -120,6 +122,7 @@ impl Profile {
             | Profile::Upgrades
             | Profile::Encryption
             | Profile::Erasure
+            | Profile::Functions
             | Profile::Cluster => true,
         }
     }
@@ -268,7 +271,8 @@ impl Plan {
     /// Older releases encrypt nothing, and the model of the workload `schema` counts every rewrite of a record.
     fn draw_encrypted(&self, profile: Profile) -> u64 {
         let mut rng = Rng::stream(self.seed, "encrypted fields");
-        let is_wanted = profile == Profile::Encryption || profile == Profile::Swarm && rng.chance(1, ENCRYPTED_ONE_IN);
+        let is_drawn = matches!(profile, Profile::Swarm | Profile::Functions);
+        let is_wanted = profile == Profile::Encryption || is_drawn && rng.chance(1, ENCRYPTED_ONE_IN);
         let is_possible = self.older_level().is_none() && self.knobs.workload.iter().all(|it| it != Workload::Schema);
         if is_wanted && is_possible { rng.between(1, 1 << 20) } else { 0 }
     }

@@ -1,4 +1,4 @@
-//! What operators do beside the workload: keep further databases, take backups, rotate keys, and upgrade the nodes.
+//! What operators do beside the workload: keep further databases, take backups, rotate keys, upgrade the nodes, and run a shop.
 //!
 //! Each kind has its own random stream, and an operation that does not apply at its time does nothing.
 
@@ -100,6 +100,11 @@ pub enum Operation {
         /// Which.
         step: ErasureStep,
     },
+    /// A step in the database whose logic is in functions. These steps overlap.
+    Shop {
+        /// Which.
+        step: ShopStep,
+    },
     /// A spare machine joins with the release that it has, if there is one.
     Join,
     /// Asks once for a feature that raises the level, which is refused while a member lacks it.
@@ -155,6 +160,30 @@ pub enum ErasureStep {
     BackUp,
 }
 
+/// What happens in the database whose logic is in functions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ShopStep {
+    /// A customer orders, which queues a job and a request.
+    Checkout,
+    /// The same, but the function fails at its end.
+    Regret,
+    /// A function changes the lines of an order twice.
+    Amend,
+    /// An interactive transaction and a plain mutation change lines.
+    Relabel,
+    /// A function deletes an order, which cascades to its lines.
+    Cancel,
+    /// The provider calls the hook, twice at once.
+    Pay,
+    /// The hook is called with a wrong signature, or with none.
+    Forge,
+    /// A customer asks functions for what is not theirs.
+    Pry,
+    /// A backup is restored and opened.
+    Restore,
+}
+
 /// A feature that needs a level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -165,6 +194,8 @@ pub enum Feature {
     Expiry,
     /// A quota of sessions.
     SessionQuota,
+    /// A schema with a module, in a database of its own.
+    Functions,
 }
 
 impl Feature {
@@ -174,6 +205,7 @@ impl Feature {
             Feature::Quota => 2,
             Feature::Expiry => 3,
             Feature::SessionQuota => 5,
+            Feature::Functions => 7,
         }
     }
 }
@@ -195,7 +227,9 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
         Profile::Backups => &[Profile::Crash, Profile::Cluster, Profile::Partition, Profile::Shards, Profile::Shards],
         Profile::Upgrades => &[Profile::Cluster, Profile::Membership, Profile::Membership],
         Profile::Encryption => &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards],
-        Profile::Erasure => &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards],
+        Profile::Erasure | Profile::Functions => {
+            &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards]
+        }
         other => return other,
     };
     *Rng::stream(seed, "faults of operations").pick(choices)
@@ -224,11 +258,12 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     }
     add(Profile::Encryption, "vault", draw_vault);
     add(Profile::Erasure, "erasures", draw_erasures);
+    add(Profile::Functions, "shop", draw_shop);
     if cluster.is_some() {
         add(Profile::Upgrades, "upgrades", draw_upgrades);
     }
     if all.iter().any(|scheduled| matches!(scheduled.operation, Operation::OlderRelease { .. })) {
-        all.retain(|scheduled| !matches!(scheduled.operation, Operation::Vault { .. }));
+        all.retain(|scheduled| !matches!(scheduled.operation, Operation::Vault { .. } | Operation::Shop { .. }));
     }
     all.sort_by_key(|scheduled| scheduled.at_ms);
     all
@@ -331,10 +366,29 @@ fn draw_erasures(draft: &mut Draft) {
     }
 }
 
+fn draw_shop(draft: &mut Draft) {
+    use ShopStep::{Amend, Cancel, Checkout, Forge, Pay, Pry, Regret, Relabel, Restore};
+    // Checkouts of one moment conflict.
+    for _ in 0..2 {
+        let at_ms = draft.moment_ms();
+        for _ in 0..draft.rng.between(2, 3) {
+            draft.add(at_ms, Operation::Shop { step: Checkout });
+        }
+    }
+    for step in [Regret, Amend, Relabel, Cancel, Pay, Pay, Forge, Pry] {
+        if draft.rng.chance(3, 4) {
+            draft.scatter(Operation::Shop { step });
+        }
+    }
+    if draft.rng.chance(1, 3) {
+        draft.scatter(Operation::Shop { step: Restore });
+    }
+}
+
 fn draw_upgrades(draft: &mut Draft) {
     let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
     draft.add(0, Operation::OlderRelease { level });
-    let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::SessionQuota];
+    let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::Functions];
     let mut upgraded_ms = 0;
     for node in 1..=draft.machines {
         // Healing upgrades the machines that are left.
@@ -387,6 +441,7 @@ mod tests {
         check(Profile::Upgrades, |operation| matches!(operation, Operation::OlderRelease { .. }));
         check(Profile::Encryption, |operation| matches!(operation, Operation::Vault { .. }));
         check(Profile::Erasure, |operation| matches!(operation, Operation::Erasure { .. }));
+        check(Profile::Functions, |operation| matches!(operation, Operation::Shop { .. }));
         assert!(plans(Profile::Cluster).iter().all(|plan| plan.operations.is_empty()));
     }
 }

@@ -84,6 +84,6 @@ impl Run {
 }
 
 async fn apply(database: &Database, sdl: &str) -> Result<(), Error> {
-    let accept = database.diff_schema(sdl).await?.into_iter().map(|change| change.coordinate).collect();
+    let accept = database.diff_schema(sdl, None).await?.into_iter().map(|change| change.coordinate).collect();
     database.apply_schema(sdl, ApplyOptions { accept, ..ApplyOptions::default() }).await.map(drop)
 }
