@@ -28,6 +28,7 @@ print(*(case.get("name") for case in x.parse("sim.xml").findall(".//testcase[fai
 example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many seeds, and its mend passes
   local next=() fixed_next=()
   [ ! -d "$1/next" ] || { next=(--migrate "$1/next/schema.graphql"); fixed_next=(--migrate "$1/fixed/next/schema.graphql"); }
+  [ ! -f "$1/app.js" ] || { next+=(--functions "$1/app.js"); fixed_next+=(--functions "$1/fixed/app.js"); }
   exits 1 run "$1"/*.graphql "${next[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
   cat out
   says 'minimised to [0-2] flows? and (no fault|1 kind of fault)' "${@:4}"
@@ -47,6 +48,7 @@ example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'B
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
+example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
 example phone 3 migration '^FAIL migration:'
 
@@ -123,6 +125,16 @@ echo 'mutation Take @step(as: "clerk") { createSlot(data: { n: 5 }) { commit { v
 exits 1 run open.graphql take.graphql --migrate shut.graphql "${few[@]}" --junit sim.xml
 says '^FAIL migration:Take .*FORBIDDEN'
 junit migration
+
+# A module is needed, is checked, and what a run leaves of its jobs is told.
+exits 2 run booking/*.graphql
+says 'give its module with --functions'
+printf 'export function book() {}\nexport function cancel( {' > broken.js
+exits 2 run booking/*.graphql --functions broken.js
+says '^broken.js:2:'
+sed s/PT2S/PT30M/ booking/app.js > patient.js
+exits 0 run booking/*.graphql --functions patient.js "${calm[@]}"
+says 'a job of release was left in 1 seed: it was not due' '^note: jobs may commit between the steps'
 
 exits 0 init payment/schema.graphql
 says '^mutation '

@@ -21,6 +21,7 @@ struct Entry {
     name: &'static str,
     /// With only a schema, the operations are generated.
     files: &'static [File],
+    functions: Option<File>,
     migration: Option<File>,
     /// How often the swarm draws it, relative to the others.
     weight: usize,
@@ -29,7 +30,10 @@ struct Entry {
 const ROOMS: &[File] =
     &[embedded!("simtests/workloads/rooms/schema.graphql"), embedded!("simtests/workloads/rooms/workload.graphql")];
 
-const ALL: [Entry; 10] = [
+const BOOKING: &[File] =
+    &[embedded!("examples/sim/booking/fixed/schema.graphql"), embedded!("examples/sim/booking/fixed/workload.graphql")];
+
+const ALL: [Entry; 12] = [
     Entry { weight: 3, ..entry("rooms", ROOMS) },
     Entry {
         weight: 3,
@@ -38,6 +42,11 @@ const ALL: [Entry; 10] = [
     },
     entry("safe", &[embedded!("simtests/workloads/safe.graphql")]),
     entry("wallets", &[embedded!("simtests/workloads/wallets.graphql")]),
+    Entry {
+        functions: Some(embedded!("simtests/workloads/tickets/app.js")),
+        ..entry("tickets", &[embedded!("simtests/workloads/tickets/workload.graphql")])
+    },
+    Entry { functions: Some(embedded!("examples/sim/booking/fixed/app.js")), ..entry("booking", BOOKING) },
     entry("blog", &[embedded!("simtests/workloads/schemas/blog.graphql")]),
     entry("checkout", &[embedded!("simtests/workloads/schemas/checkout.graphql")]),
     entry("tracker", &[embedded!("simtests/workloads/schemas/tracker.graphql")]),
@@ -55,7 +64,10 @@ pub fn load(name: &str) -> Option<&'static Loaded> {
     Some(LOADED[at].get_or_init(|| {
         let source = |(name, text): &File| Source { name: (*name).to_owned(), text: (*text).to_owned() };
         let (files, migration) = (ALL[at].files.iter().map(source).collect(), ALL[at].migration.as_ref().map(source));
-        Application { files, migration, ..Application::default() }.load().expect("a built-in application is valid")
+        let functions = ALL[at].functions.as_ref().map(source);
+        Application { files, functions, migration, ..Application::default() }
+            .load()
+            .expect("a built-in application is valid")
     }))
 }
 
@@ -75,7 +87,7 @@ pub fn adopt(plan: Plan, rng: &mut Rng) -> Plan {
 }
 
 const fn entry(name: &'static str, files: &'static [File]) -> Entry {
-    Entry { name, files, migration: None, weight: 1 }
+    Entry { name, files, functions: None, migration: None, weight: 1 }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub mod built_in;
 mod check;
 pub mod file;
 pub mod init;
+mod module;
 mod plan;
 mod planner;
 pub mod record;

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 pub const TIME_S: u64 = 30;
 /// The longest one.
 pub const TIME_S_MAX: u64 = 300;
-/// At its end, a run with invariants waits for the expiry of a `@ttl` of up to this many seconds.
+/// At its end, a run with invariants waits for the expiry of a `@ttl` of up to this many seconds, and any run for
+/// the jobs that are due by then.
 pub const AWAITED_TTL_S_MAX: u64 = 60;
 
 /// What the clients of an application do.
@@ -25,6 +26,9 @@ pub struct ApplicationPlan {
     pub flows: Vec<PlannedFlow>,
     /// The schema and the workload.
     pub files: Vec<Source>,
+    /// The module of `--functions`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub functions: Option<Source>,
     /// A schema change during the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<Migration>,

@@ -1,6 +1,7 @@
 //! Draws the plans of an application: which flows run, on which clients, and when.
 
 use super::file::{self, Source};
+use super::module::Module;
 use super::plan::{ApplicationPlan, Migration, PlannedFlow, TIME_S};
 use super::record::APPLICATION_CHECKERS;
 use crate::plan::{Calls, Cluster, Images, Plan, Profile, RunOptions};
@@ -30,6 +31,8 @@ const SKEWS_MICROS: [i64; 5] = [-1_000_000, -10_000, 0, 10_000, 1_000_000];
 pub struct Application {
     /// The schema and the workload.
     pub files: Vec<Source>,
+    /// `--functions`.
+    pub functions: Option<Source>,
     /// `--migrate`.
     pub migration: Option<Source>,
     /// `--nodes`.
@@ -55,6 +58,9 @@ impl Application {
         if let Some(next) = &self.migration {
             workload.migration(next).map_err(|errors| errors.to_string())?;
         }
+        if let Some(export) = workload.catalog.logic.named_exports().next().filter(|_| self.functions.is_none()) {
+            return Err(format!("The schema names the function {export}: give its module with --functions."));
+        }
         if self.nodes.is_some_and(|nodes| !(1..=NODES_MAX).contains(&nodes)) {
             return Err(format!("--nodes is a number from 1 to {NODES_MAX}."));
         }
@@ -67,6 +73,12 @@ impl Loaded {
     /// The parsed files.
     pub fn workload(&self) -> &file::Application {
         &self.workload
+    }
+
+    /// What a run cannot tell about the module, in lines for the user.
+    pub fn module_notes(&self) -> Vec<String> {
+        let module = self.given.functions.as_ref().map(|source| Module::new(source, &self.workload.catalog));
+        module.map(|module| module.notes(&self.workload)).unwrap_or_default()
     }
 
     /// The plan of a seed. Where the profile draws no cluster for clients, that of `application` stands in.
@@ -105,7 +117,13 @@ impl Loaded {
         let (allow, files) = (self.given.allow.clone(), self.workload.sources.clone());
         plan.knobs.workload = Default::default();
         Plan {
-            application: Some(ApplicationPlan { allow, flows, files, migration }),
+            application: Some(ApplicationPlan {
+                allow,
+                flows,
+                files,
+                functions: self.given.functions.clone(),
+                migration,
+            }),
             clients: Vec::new(),
             operations: Vec::new(),
             images: Images::default(),
@@ -143,6 +161,7 @@ impl Loaded {
     pub fn replace_files(&self, mut plan: Plan) -> Result<Plan, String> {
         let application = plan.application.as_mut().ok_or("This plan runs no application, so it takes no files.")?;
         application.files = self.workload.sources.clone();
+        application.functions.clone_from(&self.given.functions);
         application.allow.extend(self.given.allow.iter().cloned());
         if let Some(schema) = self.given.migration.clone() {
             let at_ms = application.migration.as_ref().map_or(0, |migration| migration.at_ms);
@@ -249,7 +268,8 @@ query Again @step(flow: "two") { items { nodes { n } } }
     fn a_plan_has_its_steps_and_survives_being_kept_as_text() {
         let schema =
             Source { name: "next.graphql".into(), text: "# '''\r\ntype Item @collection { id: ID! n: Int }".into() };
-        let loaded = Application { migration: Some(schema), ..application(FILE) }.load().unwrap();
+        let functions = Some(Source { name: "app.js".into(), text: "export const a = `\\n`;\n".into() });
+        let loaded = Application { migration: Some(schema), functions, ..application(FILE) }.load().unwrap();
         for (seed, profile) in (0..60).zip([Profile::Application, Profile::Swarm, Profile::Shards].iter().cycle()) {
             let plan = loaded.draw(seed, &options(*profile));
             assert_eq!(Plan::parse(&plan.print()).unwrap(), plan, "seed {seed}");

@@ -30,6 +30,9 @@ pub struct Record {
     pub changed_data: bool,
     /// The schema change of `--migrate`, once it has begun.
     pub migration: Option<MigrationRecord>,
+    /// The jobs that were not done in the end, by their function or destination, each with the reason of one.
+    #[serde(default)]
+    pub unfinished_jobs: BTreeMap<String, String>,
     /// The first finding of each checker and subject, the gravest first. The first that is not allowed is the verdict.
     pub findings: Vec<Finding>,
 }
@@ -187,6 +190,8 @@ pub enum Cause {
     Expiry(Vec<String>),
     /// The schema change of `--migrate`.
     Migration,
+    /// A job, which wrote these collections.
+    Job(Vec<String>),
 }
 
 /// The schema change of `--migrate`.

@@ -35,7 +35,7 @@ impl Cluster {
         self.poll_during(async {
             run.finish_migration(&shared, machines).await;
             run.await_expiry().await;
-            Ok(())
+            run.finish_jobs(&shared, machines).await
         })
         .await?;
         self.probe_nodes(&self.members.clone()).await?;

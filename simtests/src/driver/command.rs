@@ -247,6 +247,9 @@ pub struct Replay {
     /// Corrected files of the application. Each replaces the saved one with its name.
     #[arg(requires = "plan")]
     pub files: Vec<PathBuf>,
+    /// The corrected module of the application.
+    #[arg(long, value_name = "FILE", requires = "plan")]
+    pub functions: Option<PathBuf>,
     /// The corrected schema of the plan's migration.
     #[arg(long, value_name = "FILE", requires = "plan")]
     pub migrate: Option<PathBuf>,
@@ -264,7 +267,7 @@ impl Replay {
         // A pipe can be read only once.
         let is_rereadable = self.source.plan.as_ref().is_none_or(|path| path.is_file());
         let has_files = || is_rereadable && self.source.plan().is_ok_and(|plan| plan.application.is_some());
-        !self.files.is_empty() || self.migrate.is_some() || has_files()
+        !self.files.is_empty() || self.functions.is_some() || self.migrate.is_some() || has_files()
     }
 }
 

@@ -61,10 +61,13 @@ impl Writer {
         let Ok(Value::Object(mut fields)) = serde_json::to_value(application) else {
             unreachable!("a plan is a struct of plain data")
         };
-        fields.retain(|key, _| key != "files" && key != "migration");
+        fields.retain(|key, _| !["files", "functions", "migration"].contains(&key.as_str()));
         self.section("\n[application]\n", &fields);
         for file in &application.files {
             self.source("\n[[application.files]]\n", file);
+        }
+        if let Some(module) = &application.functions {
+            self.source("\n[application.functions]\n", module);
         }
         if let Some(migration) = &application.migration {
             self.text += &format!("\n[application.migration]\nat_ms = {}\n", migration.at_ms);

@@ -263,6 +263,7 @@ fn stepless_line(verdict: &InvariantVerdict, invariant: &str) -> Option<Line> {
     let (who, what, words) = match &verdict.cause {
         Cause::Step(_) => return None,
         Cause::Expiry(collections) => ("cluster", "expiry", collections.join(", ")),
+        Cause::Job(collections) => ("cluster", "job", format!("writes {}", collections.join(", "))),
         Cause::Migration => ("admin", "migration", "takes effect".to_owned()),
     };
     let (who, what, finding) = (who.to_owned(), what.to_owned(), cut(&format!("breaks {invariant}")));

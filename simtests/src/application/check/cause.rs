@@ -1,4 +1,4 @@
-//! Finds the commit that changed an invariant's verdict between two steps: an expiry, or the migration.
+//! Finds the commit that changed an invariant's verdict between two steps: an expiry, a job, or the migration.
 
 use super::past::{Answer, Past, epoch};
 use crate::application::record::{Cause, MigrationRecord};
@@ -46,12 +46,21 @@ pub(super) async fn of(
     let micros = version.saturating_sub(epoch()).min(latest).max(earliest);
     let is_cause = |migration: &&MigrationRecord| {
         let is_over = migration.ended_micros.is_some_and(|ended| ended + CLOCK_ERROR_MICROS < micros);
-        expired.is_empty() && migration.begun_micros <= latest && (expiring.is_empty() || !is_over)
+        expired.is_empty() && migration.begun_micros <= latest && (expiring.is_empty() && !log.has_jobs() || !is_over)
     };
     Ok(match log.migration.as_ref().filter(is_cause) {
         Some(migration) => {
             let ended = migration.ended_micros.unwrap_or(u64::MAX);
             (Cause::Migration, micros.min(ended).max(earliest).max(migration.begun_micros))
+        }
+        None if expired.is_empty() && past.background.contains(&version) => {
+            let mut written = Vec::new();
+            for collection in &log.workload.catalog.collections {
+                if !past.written(collection, version).await?.is_empty() {
+                    written.push(collection.name.clone());
+                }
+            }
+            (Cause::Job(written), micros)
         }
         None => (Cause::Expiry(expired.into_values().collect()), micros),
     })

@@ -8,13 +8,14 @@ use vivarium_schema::catalog::{Collection, Field, FieldKind};
 use vivarium_schema::{Request, Session};
 use vivarium_storage::{Cell, Document};
 
-/// Notes whether a step changed data, and which invariants with empty answers had records to judge.
+/// Notes whether a step, or a job that one has queued, changed data, and which invariants with empty answers had records to judge.
 pub(super) async fn note(past: &Past<'_>, log: &mut Log) -> Result<(), Violation> {
     for (index, invariant) in log.workload.clone().invariants.iter().enumerate() {
         if !log.invariants[index].saw_data {
             log.invariants[index].saw_data = reads_records(past, log, &invariant.operation).await?;
         }
     }
+    log.changed_data = !past.background.is_empty() && log.workload.catalog.logic.schedules.is_empty();
     for commit in &past.commits {
         let Some(step) = commit.step else { continue };
         let is_assumed = writes_beside_records(log, &log.declared(step).operation, &commit.request);
@@ -36,7 +37,11 @@ fn writes_beside_records(log: &Log, mutation: &Operation, request: &Request) -> 
         mutation.arguments.iter().any(|argument| argument.value.to_string().contains(&key))
             || request.variables.as_ref().is_some_and(|variables| variables.contains(&key))
     };
-    mutation.selected.iter().any(|root| root.field.contains("Kv")) || links.any(|field| is_given(&field.name))
+    let module = log.module.as_ref().filter(|module| module.is_called_by(mutation));
+    let is_written = |name: &str| is_given(name) || module.is_some_and(|module| module.source.text.contains(name));
+    mutation.selected.iter().any(|root| root.field.contains("Kv"))
+        || module.is_some_and(|module| module.uses_buckets)
+        || links.any(|field| is_written(&field.name))
 }
 
 /// Whether each collection at the root of a query has had a record. A filter may be meant to match none of them.

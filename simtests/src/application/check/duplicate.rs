@@ -62,8 +62,8 @@ async fn is_restored(
     (first, second): (u64, u64),
 ) -> Result<bool, Violation> {
     // The first commit need not have written it: an upsert may find nothing to change. Then a later one deleted it.
-    for commit in past.commits.iter().filter(|commit| (first..second).contains(&commit.version)) {
-        for other in past.written(collection, commit.version).await? {
+    for version in Vec::from_iter(past.versions(first..second)) {
+        for other in past.written(collection, version).await? {
             let Some(once) = past.stored(collection, other, first).await? else { continue };
             if (other == id || share_unique_key(collection, &once, created))
                 && past.stored(collection, other, second - 1).await?.is_none()

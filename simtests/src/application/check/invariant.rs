@@ -2,7 +2,7 @@
 
 use super::buckets::reads_bucket;
 use super::cause;
-use super::past::{Answer, Past};
+use super::past::{Answer, Past, epoch};
 use super::replay::is_replayable;
 use crate::application::file::{Invariant, Position, Variables};
 use crate::application::record::{Cause, Finding, INPUT, InvariantRecord, InvariantVerdict};
@@ -41,7 +41,12 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
             return Err(input(operation, "An invariant is read after every commit: leave out @asOf."));
         }
         if reads_bucket(operation) && !is_replayable(log) {
-            let message = "Buckets keep no history, so an invariant can read one only without expiry and --migrate.";
+            let message =
+                "Buckets keep no history, so an invariant can read one only without expiry, jobs and --migrate.";
+            return Err(input(operation, message));
+        }
+        if log.module.as_ref().is_some_and(|module| module.hides_past_of(operation)) {
+            let message = "Buckets keep no history, so an invariant cannot call a function of a module that uses them.";
             return Err(input(operation, message));
         }
         for mut viewer in viewers(log, invariant) {
@@ -70,7 +75,7 @@ pub(super) async fn check(past: &Past<'_>, log: &mut Log) -> Result<Vec<Finding>
     Ok(findings.into_iter().map(|(_, finding)| finding).collect())
 }
 
-/// Each commit of a step. Where a migration or an expiry commits too, also the versions just before those and the last
+/// Each commit of a step or a job. Where a migration, an expiry or a job commits too, also the versions just before those and the last
 /// one, so that no step is blamed for them.
 fn moments(past: &Past<'_>, log: &Log) -> Vec<Moment> {
     let mut moments = vec![(log.first_version, None, log.began_micros)];
@@ -79,6 +84,10 @@ fn moments(past: &Past<'_>, log: &Log) -> Vec<Moment> {
         moments.extend(has_other_commits.then_some((commit.version - 1, None, commit.micros)));
         moments.push((commit.version, Some(step), commit.micros));
     }
+    let (epoch, end) = (epoch(), trace::micros());
+    let of_job = |version: &u64| (*version, None, version.saturating_sub(epoch).clamp(log.began_micros, end));
+    moments.extend(past.background.iter().map(of_job));
+    moments[1..].sort_by_key(|(version, step, _)| (*version, step.is_none()));
     moments.extend(has_other_commits.then(|| (past.last_version, None, trace::micros())));
     moments
 }

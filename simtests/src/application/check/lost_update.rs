@@ -56,7 +56,7 @@ impl Source<'_> {
         let own = self.past.step_commits().filter(|(_, step)| log.steps[*step].record.flow == read.flow);
         let own = own.map(|(own, _)| own.version).filter(|version| *version < commit.version);
         let known_version = own.fold(read_version, u64::max);
-        if !self.past.commits.iter().any(|other| known_version < other.version && other.version < commit.version) {
+        if self.past.versions(known_version + 1..commit.version).next().is_none() {
             return Ok(None);
         }
         let (Some(known), Some(before)) = (self.at(known_version).await?, self.at(commit.version - 1).await?) else {
@@ -76,7 +76,8 @@ impl Source<'_> {
         let earlier: Vec<_> = self.past.step_commits().filter(|(commit, _)| commit.version < version).collect();
         for (commit, step) in earlier.into_iter().rev() {
             if self.at(commit.version - 1).await?.as_ref() != Some(value) {
-                return Ok(Some(step));
+                // Otherwise a job wrote it afterwards.
+                return Ok((self.at(commit.version).await?.as_ref() == Some(value)).then_some(step));
             }
         }
         Ok(None)

@@ -8,7 +8,9 @@ use crate::check::Violation;
 use crate::trace;
 use madsim::time::sleep;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fmt::Debug;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Transaction};
@@ -23,12 +25,18 @@ const BEGIN_TIME_MAX: Duration = Duration::from_secs(30);
 /// Attempts of a read. One fails while its node reopens, which it does when it meets a rotten table.
 const ATTEMPTS_MAX: usize = 20;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// The changes that are read at once.
+const CHANGES_PAGE: usize = 1_000;
 
 /// A database whose clients have finished.
 pub(super) struct Past<'d> {
     pub(super) database: &'d Database,
     /// Those of the setup and of the steps, by version.
     pub(super) commits: Vec<Commit>,
+    /// If jobs run: the versions after the setup at which anything but a step wrote records.
+    pub(super) background: BTreeSet<u64>,
+    /// The queries that have no past, because their functions may read buckets.
+    opaque: BTreeSet<String>,
     /// The newest version that is checked.
     pub(super) last_version: u64,
     pub(super) buckets: BucketReads,
@@ -88,7 +96,34 @@ impl<'d> Past<'d> {
         }
         commits.sort_by_key(|commit| commit.version);
         let entries = Entries::new(log, &commits);
-        Ok(Past { database, commits, last_version, buckets: BucketReads::default(), entries })
+        let operations = log.workload.steps().map(|step| &step.operation);
+        let opaque = operations.filter(|it| log.module.as_ref().is_some_and(|module| module.hides_past_of(it)));
+        let (opaque, buckets) = (opaque.map(|operation| operation.text.clone()).collect(), BucketReads::default());
+        let mut past = Past { database, commits, background: BTreeSet::new(), opaque, last_version, buckets, entries };
+        if log.has_jobs() {
+            past.background = past.background_versions(log).await?;
+        }
+        Ok(past)
+    }
+
+    async fn background_versions(&self, log: &Log) -> Result<BTreeSet<u64>, Violation> {
+        let mut versions = BTreeSet::new();
+        for collection in &log.workload.catalog.collections {
+            let (mut transaction, mut after) = (self.begin(self.last_version).await?, Version(log.first_version));
+            while after.0 < self.last_version {
+                let page = transaction.changes(self.database.id(), collection.id, after, CHANGES_PAGE).await;
+                let page = page.map_err(unreadable)?;
+                versions.extend(page.commits.iter().map(|commit| commit.version.0));
+                after = page.through;
+            }
+        }
+        Ok(&versions - &self.commits.iter().map(|commit| commit.version).collect())
+    }
+
+    /// The versions in a range at which a step or a job committed, in no order.
+    pub(super) fn versions(&self, range: Range<u64>) -> impl Iterator<Item = u64> {
+        let all = self.commits.iter().map(|commit| commit.version).chain(self.background.iter().copied());
+        all.filter(move |version| range.contains(version))
     }
 
     /// The commits of steps, each with its step.
@@ -97,6 +132,9 @@ impl<'d> Past<'d> {
     }
 
     pub(super) async fn answer(&self, version: u64, request: &Request, session: &Session) -> Result<Answer, Violation> {
+        if self.opaque.contains(&request.query) {
+            return Ok(Answer::Unknown);
+        }
         let mut attempts = 0;
         loop {
             let Some(response) = self.database.execute_at(Version(version), request, session).await else {
@@ -121,7 +159,8 @@ impl<'d> Past<'d> {
         let (logged, operation) = (&log.steps[step], &log.declared(step).operation);
         let Some(call) = logged.calls.first() else { return Ok(Answer::Unknown) };
         match self.answer(version, &call.request, &logged.session).await? {
-            Answer::Unknown if reads_bucket(operation) => {
+            // The entries know nothing of what functions write.
+            Answer::Unknown if reads_bucket(operation) && !log.module.as_ref().is_some_and(|it| it.uses_buckets) => {
                 self.entries.answer(self, version, (operation, &call.request, &logged.session)).await
             }
             answer => Ok(answer),

@@ -9,13 +9,14 @@ use crate::application::file::{self, Operation};
 use crate::application::record::Finding;
 use crate::application::run::{Log, location};
 use crate::check::Violation;
+use crate::destinations;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use vivarium_consensus::{Node, NodeOptions};
 use vivarium_schema::database::bulk::BulkReadOptions;
-use vivarium_schema::database::{ApplyOptions, MAIN, Witness};
+use vivarium_schema::database::{ApplyOptions, MAIN, ModuleSource, Witness};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Database, Request};
+use vivarium_schema::{Database, Request, Session};
 use vivarium_storage::runtime::{Runtime, sometimes};
 use vivarium_storage::{StoreOptions, Version, WalOptions};
 
@@ -27,6 +28,7 @@ const SEGMENT_BYTES: u64 = 256 << 10;
 /// What the cluster committed, and what it held in the end.
 struct Replay {
     workload: Arc<file::Application>,
+    functions: Option<ModuleSource>,
     commits: Vec<Commit>,
     /// The lines of all collections.
     export: Vec<String>,
@@ -36,14 +38,14 @@ struct Replay {
 /// The step at which the replay first differs, and how.
 type Difference = (Option<usize>, String);
 
-/// False if a migration or an expiry commits too, which a replay cannot repeat.
+/// False if a migration, an expiry or a job commits too, which a replay cannot repeat.
 pub(super) fn is_replayable(log: &Log) -> bool {
     let file::Application { catalog, setup, .. } = &*log.workload;
     let steps = log.workload.steps().map(|step| &step.operation);
     let has_ttl = |operation: &Operation| operation.arguments.iter().any(|argument| argument.name == "ttl");
     let expires = steps.chain(setup.iter().map(|setup| &setup.operation)).any(has_ttl)
         || catalog.collections.iter().any(|collection| catalog.may_expire(collection.id));
-    !expires && log.plan.migration.is_none()
+    !expires && !log.has_jobs() && log.plan.migration.is_none()
 }
 
 /// Replays on a machine of its own, with its data in `dir`, and gives the past its answers about buckets.
@@ -53,7 +55,9 @@ pub(super) async fn check(past: &mut Past<'_>, log: &Log, dir: &Path) -> Result<
     }
     let export = export(past.database, &log.workload, Some(Version(past.last_version))).await?;
     let (buckets, dir) = (BucketReads::new(log, &past.commits), dir.to_owned());
-    let mut replay = Replay { workload: log.workload.clone(), commits: past.commits.clone(), export, buckets };
+    let functions = log.module.as_ref().map(|module| module.source.clone());
+    let mut replay =
+        Replay { workload: log.workload.clone(), functions, commits: past.commits.clone(), export, buckets };
     let simulator = madsim::runtime::Handle::current();
     let machine = simulator.create_node().name("replay").build();
     let replayed = machine.spawn(async move { (replay.open_and_compare(dir).await, replay.buckets) }).await;
@@ -86,8 +90,13 @@ impl Replay {
         node.set_master_keys(crate::node::master_keys(crate::node::MASTER_KEYS));
         let database =
             Database::open(node, MAIN, Limits::default()).await.map_err(|error| failed(error.to_string()))?;
-        let applied = database.apply_schema(&self.workload.schema, ApplyOptions::default()).await;
-        applied.map_err(|error| failed(error.to_string()))?;
+        let options = ApplyOptions { functions: self.functions.clone(), ..ApplyOptions::default() };
+        database.apply_schema(&self.workload.schema, options).await.map_err(|error| failed(error.to_string()))?;
+        if self.functions.is_some() {
+            // The destinations must exist, but an attempt to reach one would take the version of a commit.
+            database.pause_jobs(&Session::admin()).await.map_err(|error| failed(format!("{error:?}")))?;
+            database.start_jobs(destinations::endpoints());
+        }
         self.compare(&database).await
     }
 

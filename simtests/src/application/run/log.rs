@@ -1,6 +1,7 @@
 //! All that the clients of an application sent and received, and what the checkers make of it.
 
 use crate::application::file::{self, Caller, ME, Operation, Step, Variables};
+use crate::application::module::Module;
 use crate::application::plan::ApplicationPlan;
 use crate::application::record::{
     APPLICATION_CHECKERS, Blame, Finding, InvariantRecord, MigrationRecord, OperationCounts, Outcome, Record,
@@ -17,6 +18,7 @@ use vivarium_schema::{Request, ResumeToken, Session};
 pub struct Log {
     pub plan: Arc<ApplicationPlan>,
     pub workload: Arc<file::Application>,
+    pub module: Option<Arc<Module>>,
     /// The mutations of the setup, including those that create users.
     pub setup: Vec<Arc<Request>>,
     /// The ids of the users of each caller.
@@ -29,6 +31,7 @@ pub struct Log {
     /// A forced recovery took place, so answers may rest on commits that are gone.
     pub has_lost_commits: bool,
     pub changed_data: bool,
+    pub unfinished_jobs: BTreeMap<String, String>,
     pub invariants: Vec<InvariantRecord>,
     pub findings: Vec<Finding>,
 }
@@ -73,6 +76,7 @@ impl Log {
         };
         Log {
             invariants: workload.invariants.iter().map(invariant).collect(),
+            module: plan.functions.as_ref().map(|source| Arc::new(Module::new(source, &workload.catalog))),
             plan,
             workload,
             setup: Vec::new(),
@@ -83,6 +87,7 @@ impl Log {
             migration: None,
             has_lost_commits: false,
             changed_data: false,
+            unfinished_jobs: BTreeMap::new(),
             findings: Vec::new(),
         }
     }
@@ -104,6 +109,11 @@ impl Log {
             }
         };
         vec![Sender { name: caller.to_string(), session, scope: Variables::new() }]
+    }
+
+    /// True if jobs may commit beside the steps.
+    pub fn has_jobs(&self) -> bool {
+        self.module.as_ref().is_some_and(|module| module.has_jobs)
     }
 
     /// The declaration of a logged step.
@@ -156,6 +166,7 @@ impl Log {
             invariants: self.invariants.clone(),
             changed_data: self.changed_data,
             migration: self.migration.clone(),
+            unfinished_jobs: self.unfinished_jobs.clone(),
             findings: self.ranked_findings(),
         }
     }

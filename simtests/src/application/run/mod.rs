@@ -3,6 +3,7 @@
 //! Every mutation is sent under an idempotency key and with a witness, so that its commit can be found afterwards.
 
 mod client;
+mod jobs;
 mod log;
 mod migration;
 mod network;
@@ -20,6 +21,7 @@ use super::values::Values;
 use super::{check, file};
 use crate::check::Violation;
 use crate::client::Shared;
+use crate::destinations;
 use crate::node::NodeHandle;
 use crate::trace;
 use client::Client;
@@ -27,6 +29,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use vivarium_schema::database::MAIN_NAME;
 
 /// A record that is due has expired this much later, even by a clock that is off.
 const EXPIRY_LAG_MICROS: u64 = 3_000_000;
@@ -57,8 +60,11 @@ impl Run {
         vivarium_consensus::KEEPS_ALL_VERSIONS.store(true, Ordering::Relaxed);
         let values = Arc::new(Mutex::new(Values::new(&workload, seed)));
         let plan = Arc::new(plan.clone());
-        let log = Arc::new(Mutex::new(Log::new(plan.clone(), workload.clone())));
-        Ok(Run { plan, workload, next_schema, values, log, seed })
+        let log = Log::new(plan.clone(), workload.clone());
+        if let Some(module) = &log.module {
+            destinations::begin(seed, MAIN_NAME, module.endpoints.clone());
+        }
+        Ok(Run { plan, workload, next_schema, values, log: Arc::new(Mutex::new(log)), seed })
     }
 
     /// Starts the clients of `machines` machines, and the migration.

@@ -9,7 +9,8 @@ use crate::node::NodeHandle;
 use crate::rng::Rng;
 use serde_json::Value;
 use std::sync::Arc;
-use vivarium_schema::database::ApplyOptions;
+use vivarium_schema::database::{self, ApplyOptions};
+use vivarium_schema::sdl::SchemaError;
 use vivarium_schema::{Database, OperationKind, Request, Session};
 
 /// The users that a caller gets if the setup made none.
@@ -29,8 +30,10 @@ impl Run {
     }
 
     async fn prepare(&self, database: &Database) -> Result<(), Violation> {
-        let applied = database.apply_schema(&self.workload.schema, ApplyOptions::default()).await;
-        applied.map_err(|error| Violation::new(INPUT, "schema", format!("The schema is refused: {error}")))?;
+        let functions = self.log().module.as_ref().map(|module| module.source.clone());
+        let applied =
+            database.apply_schema(&self.workload.schema, ApplyOptions { functions, ..ApplyOptions::default() });
+        applied.await.map_err(|error| Violation::new(INPUT, "schema", self.refusal(&error)))?;
         let rng = &mut Rng::stream(self.seed, "setup");
         for setup in &self.workload.setup {
             for _ in 0..setup.times {
@@ -59,6 +62,18 @@ impl Run {
         self.log().first_version = version;
         let log = self.log().clone();
         check::first_state(database, &log).await
+    }
+
+    /// The schema was checked with the files, so its errors now are about the module.
+    fn refusal(&self, error: &database::Error) -> String {
+        let (database::Error::Schema(errors), Some(module)) = (error, &self.plan.functions) else {
+            return format!("The schema is refused: {error}");
+        };
+        let line = |error: &SchemaError| match error.rule {
+            SchemaError::MODULE => format!("{}:{}:{}: {}", module.name, error.line, error.column, error.message),
+            _ => format!("{}:1:1: {}", module.name, error.message),
+        };
+        errors.iter().map(line).collect::<Vec<_>>().join("\n")
     }
 
     /// Runs an operation as an admin, and returns its data.

@@ -19,6 +19,8 @@ pub struct Coverage {
     changed_data: bool,
     /// The number of seeds in which the migration was applied.
     migrated: u64,
+    /// For each function or destination, the number of seeds that left a job of it, and the first reason.
+    unfinished_jobs: BTreeMap<String, (u64, String)>,
 }
 
 impl Coverage {
@@ -32,6 +34,7 @@ impl Coverage {
             allowed: BTreeMap::new(),
             changed_data: false,
             migrated: 0,
+            unfinished_jobs: BTreeMap::new(),
         }
     }
 
@@ -52,6 +55,9 @@ impl Coverage {
         for (sum, invariant) in self.invariants.iter_mut().zip(&record.invariants) {
             sum.commits += invariant.commits;
             sum.saw_data |= invariant.saw_data;
+        }
+        for (name, reason) in &record.unfinished_jobs {
+            self.unfinished_jobs.entry(name.clone()).or_insert_with(|| (0, reason.clone())).0 += 1;
         }
         for finding in record.findings.iter().filter(|finding| finding.is_allowed) {
             *self.allowed.entry(format!("{}:{}", finding.checker, finding.subject)).or_default() += 1;
@@ -86,7 +92,7 @@ impl Coverage {
         gaps
     }
 
-    /// A table of the steps, and a line for each invariant, exhausted variable and allowed finding.
+    /// A table of the steps, and a line for each invariant, exhausted variable, unfinished job and allowed finding.
     pub fn table(&self) -> String {
         let width = self.steps.iter().map(|step| step.name.len()).max().unwrap_or(0).max("step".len());
         let mut rows = vec![format!("  {:width$}  succeeded  refused  commonest refusal", "step")];
@@ -99,6 +105,9 @@ impl Coverage {
         rows.extend(self.invariants.iter().map(checked));
         for step in &self.steps {
             rows.extend(exhaustion(step).map(|words| format!("  {}: {words}, which ended its flow", step.name)));
+        }
+        for (name, (seeds, reason)) in &self.unfinished_jobs {
+            rows.push(format!("  a job of {name} was left in {}: {reason}", count(*seeds, "seed")));
         }
         if self.migrated > 0 {
             rows.push(format!("  the migration was applied in {}", count(self.migrated, "seed")));

@@ -9,8 +9,8 @@ use std::ffi::OsString;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// JSON writes a byte as at most six, and the files come with a migration.
-const STDIN_BYTES_MAX: usize = 16 * BYTES_MAX;
+/// JSON writes a byte as at most six, and the files come with a module and a migration.
+const STDIN_BYTES_MAX: usize = 20 * BYTES_MAX;
 
 /// The options of `run` that are about an application.
 #[derive(Args)]
@@ -20,9 +20,13 @@ pub struct ApplicationOptions {
     /// generated.
     #[arg(group = "input", conflicts_with_all = ["workload", "black_box", "images"])]
     pub files: Vec<PathBuf>,
-    /// Read `{"files": [{"name", "text"}], "migrate": {"name", "text"}}` from standard input, and save no failures.
-    #[arg(long, group = "input", conflicts_with_all = ["workload", "black_box", "images", "migrate"])]
+    /// Read `{"files": [{"name", "text"}], "functions": {"name", "text"}, "migrate": {"name", "text"}}` from standard input,
+    /// and save no failures.
+    #[arg(long, group = "input", conflicts_with_all = ["workload", "black_box", "images", "functions", "migrate"])]
     pub stdin: bool,
+    /// The JavaScript module with the schema's functions.
+    #[arg(long, value_name = "FILE", requires = "input")]
+    pub functions: Option<PathBuf>,
     /// Apply this schema at a drawn moment of each run.
     #[arg(long, value_name = "FILE", requires = "input")]
     pub migrate: Option<PathBuf>,
@@ -53,6 +57,7 @@ pub struct Init {
 #[serde(deny_unknown_fields)]
 pub(super) struct Input {
     pub files: Vec<Source>,
+    pub functions: Option<Source>,
     pub migrate: Option<Source>,
 }
 
@@ -66,6 +71,7 @@ impl ApplicationOptions {
         if !self.stdin {
             return Ok(Input {
                 files: read_defining(&self.files)?,
+                functions: self.functions.as_deref().map(read).transpose()?,
                 migrate: self.migrate.as_deref().map(read).transpose()?,
             });
         }

@@ -47,6 +47,10 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
         }
         let next = plan.application.as_ref().and_then(ApplicationPlan::next_schema);
         coverage::lasting_records(loaded.workload(), next, plan.time_s).iter().for_each(|note| output.say(note));
+        loaded.module_notes().iter().for_each(|note| output.say(note));
+        for (name, reason) in report.application.iter().flat_map(|record| &record.unfinished_jobs) {
+            output.say(&printable(&format!("note: a job of {name} was left: {reason}")));
+        }
         let mut migrated = Migrated::default();
         report.application.iter().for_each(|record| migrated.add(plan.seed, record));
         let allow = plan.application.as_ref().map(|it| it.allow.as_slice()).unwrap_or_default();
@@ -77,7 +81,9 @@ fn corrected(mut plan: Plan, arguments: &Replay, output: &Output) -> Result<(Pla
     }
     let (files, note) = replaced(&planned.files, options::read_defining(&arguments.files)?);
     note.iter().for_each(|note| output.say(&printable(note)));
-    let application = Application { files, migration: planned.next_schema().cloned(), nodes: None, allow: Vec::new() };
+    let functions = arguments.functions.as_deref().map(options::read).transpose()?.or(planned.functions.take());
+    let application =
+        Application { files, functions, migration: planned.next_schema().cloned(), ..Application::default() };
     let loaded = application.load().map_err(Stop::usage)?;
     Ok((loaded.replace_files(plan).map_err(Stop::usage)?, loaded))
 }

@@ -53,10 +53,11 @@ impl<'a> Search<'a> {
     /// Runs the command.
     pub fn run(&mut self) -> Result<Exit, Stop> {
         self.check_options()?;
-        let Input { files, migrate } = self.options.input()?;
+        let Input { files, functions, migrate } = self.options.input()?;
         let (has_migration, file_count) = (migrate.is_some(), files.len());
         let allow = self.options.allow.iter().filter(|allowed| !allowed.starts_with("coverage:")).cloned().collect();
-        let application = Application { files, migration: migrate.clone(), nodes: self.options.nodes, allow };
+        let application =
+            Application { files, functions, migration: migrate.clone(), nodes: self.options.nodes, allow };
         let loaded = application.load().map_err(Stop::usage)?;
         self.output.progress("running @setup and the invariants on a calm node");
         let plan = loaded.calm_plan();
@@ -70,6 +71,7 @@ impl<'a> Search<'a> {
             for note in lasting_records(loaded.workload(), migrate.as_ref(), self.run.scenario.time) {
                 self.output.say(&note);
             }
+            loaded.module_notes().iter().for_each(|note| self.output.say(note));
             let failures = self.run_seeds(&loaded, &mut coverage);
             if failures.is_empty() {
                 results.stopped = self.stopped_steps(&loaded);

@@ -1,0 +1,116 @@
+//! The module of `--functions`, and what its text tells about a run.
+//!
+//! The simulator does not parse JavaScript. It looks for words, and so errs towards "may".
+
+use super::file::{self, Source};
+use super::plan::TIME_S;
+use std::collections::BTreeSet;
+use vivarium_schema::Catalog;
+use vivarium_schema::database::{Endpoints, ModuleSource};
+
+/// The root fields of buckets.
+const BUCKET_FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
+
+const QUOTES: [char; 3] = ['"', '\'', '`'];
+
+/// A module with its schema.
+#[cfg_attr(not(madsim), allow(dead_code, reason = "only runs apply a module"))]
+pub struct Module {
+    /// As it is applied.
+    pub source: ModuleSource,
+    /// The destinations that it names, and a secret for each hook.
+    pub endpoints: Endpoints,
+    /// Functions may commit that no step has called: jobs, schedules and `then`.
+    pub has_jobs: bool,
+    /// Functions may read or write buckets.
+    pub uses_buckets: bool,
+    has_computed_destination: bool,
+    /// The root fields that are functions.
+    roots: BTreeSet<String>,
+}
+
+impl Module {
+    /// Looks at a module, which may be invalid.
+    pub fn new(Source { name, text }: &Source, catalog: &Catalog) -> Module {
+        let logic = &catalog.logic;
+        let words = BTreeSet::from_iter(text.split(|letter: char| !letter.is_ascii_alphanumeric()));
+        let named = Vec::from_iter(text.split(".send(").skip(1).map(|arguments| destination(text, arguments)));
+        let destinations = named.iter().flatten().map(|name| (*name).to_owned()).collect();
+        let secrets = logic.hooks.iter().map(|hook| (hook.secret.clone(), b"unused".to_vec())).collect();
+        Module {
+            source: ModuleSource { name: name.clone(), text: text.clone() },
+            endpoints: Endpoints { destinations, secrets },
+            has_jobs: !logic.schedules.is_empty()
+                || words.contains("later")
+                || words.contains("send") && words.contains("then"),
+            uses_buckets: BUCKET_FIELDS.iter().any(|field| words.contains(field)),
+            has_computed_destination: named.contains(&None),
+            roots: logic.functions.iter().map(|function| function.field.name.clone()).collect(),
+        }
+    }
+
+    /// True if a query cannot be asked again at an earlier version, because its functions may read buckets.
+    #[cfg(madsim)]
+    pub fn hides_past_of(&self, query: &file::Operation) -> bool {
+        self.uses_buckets && self.is_called_by(query)
+    }
+
+    /// True if one of the operation's root fields is a function.
+    #[cfg(madsim)]
+    pub fn is_called_by(&self, operation: &file::Operation) -> bool {
+        operation.selected.iter().any(|root| self.roots.contains(&root.field))
+    }
+
+    /// What runs of this workload leave untested.
+    pub(super) fn notes(&self, workload: &file::Application) -> Vec<String> {
+        let steps = workload.steps().map(|step| &step.operation);
+        let operations = steps.chain(workload.invariants.iter().map(|invariant| &invariant.operation));
+        let called = BTreeSet::from_iter(operations.flat_map(|it| &it.selected).map(|root| root.field.clone()));
+        let mut notes = Vec::from_iter(self.roots.difference(&called).map(|name| format!("no step calls {name}")));
+        let logic = &workload.catalog.logic;
+        notes.extend(logic.hooks.iter().map(|hook| format!("the hook {} is not called", hook.name)));
+        notes.extend(logic.mail.iter().map(|export| format!("{export} is not called, since no account gets mail")));
+        let rare = logic.schedules.iter().filter(|it| it.every_micros.unsigned_abs() > TIME_S * 1_000_000);
+        notes.extend(rare.map(|it| format!("the schedule of {} may not be due within a run", it.run)));
+        if self.has_computed_destination {
+            notes.push("a destination is computed, and exists only if another tx.send names it in quotes".to_owned());
+        }
+        if self.has_jobs {
+            notes.push("jobs may commit between the steps, so the commits are not replayed on a calm node".to_owned());
+        }
+        if self.uses_buckets {
+            let unchecked = "reads of buckets and answers of functions are not compared with the past";
+            notes.push(format!("the module uses buckets, so {unchecked}"));
+        }
+        notes.into_iter().map(|note| format!("note: {note}.")).collect()
+    }
+}
+
+/// The first of these arguments, if it is a text in quotes or the name of a constant with one.
+fn destination<'t>(module: &'t str, arguments: &'t str) -> Option<&'t str> {
+    let quoted = |text: &'t str| {
+        let (inside, _) = text.trim_start().strip_prefix(QUOTES)?.split_once(QUOTES)?;
+        (!inside.is_empty() && !inside.contains('$')).then_some(inside)
+    };
+    let first = arguments.split([',', ')']).next()?.trim();
+    quoted(first).or_else(|| module.split(&format!(" {first} =")).skip(1).find_map(quoted))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn module(text: &str) -> Module {
+        let catalog = vivarium_schema::sdl::declare("type A @collection { id: ID! n: Int }", None).unwrap();
+        Module::new(&Source { name: "app.js".into(), text: text.into() }, &catalog)
+    }
+
+    #[test]
+    fn words_tell_of_jobs_buckets_and_destinations() {
+        let sends = module("const TO = 'mail-2'; tx.send(TO, { json: collateral })");
+        assert!(sends.endpoints.destinations.contains("mail-2") && !sends.has_jobs && !sends.uses_buckets);
+        assert!(!sends.has_computed_destination && module("tx.send(`to-${n}`)").has_computed_destination);
+        assert!(module("const { later } = tx").has_jobs && module("tx.send(`a`, { then: 'b' })").has_jobs);
+        assert!(module("tx.admin(`{kv(bucket: $b, key: $k) { value }}`)").uses_buckets);
+    }
+}
