@@ -35,8 +35,10 @@ impl FeatureLevel {
     pub const PRIVACY: FeatureLevel = FeatureLevel(6);
     /// Adds functions, triggers and the queue of jobs.
     pub const FUNCTIONS: FeatureLevel = FeatureLevel(7);
+    /// Adds indexes of trigrams and words.
+    pub const SEARCH: FeatureLevel = FeatureLevel(8);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::FUNCTIONS;
+    pub const CURRENT: FeatureLevel = FeatureLevel::SEARCH;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub(crate) fn running() -> FeatureLevel {

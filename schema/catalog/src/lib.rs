@@ -21,6 +21,7 @@ pub mod migrate;
 pub mod reinstate;
 pub mod scalar;
 pub mod sdl;
+pub mod search;
 pub mod spelling;
 pub mod suggest;
 

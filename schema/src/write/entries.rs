@@ -2,9 +2,10 @@
 //!
 //! Invariant: entries are a function of the catalog and the document, so that they can be recomputed and compared.
 
-use crate::catalog::{Catalog, Collection, ElementEncoder, Index, IndexElement};
+use crate::catalog::{Catalog, Collection, ElementEncoder, ElementKind, Index, IndexElement};
 use crate::field_path::{collect, value_at};
 use crate::filter::{JSON_CONTAINER, walk};
+use crate::search::trigram;
 use crate::view::link_key;
 use crate::{ApiError, Code, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
@@ -31,7 +32,7 @@ pub fn of_document(
         if element.each {
             let mut values = Vec::new();
             collect(document, &element.path, &mut values);
-            tuples = values.iter().flat_map(|value| tuples.iter().map(|tuple| tuple.with(*value, encoder))).collect();
+            tuples = tuples.iter().flat_map(|tuple| tuple.with_each(element.kind, &values, encoder)).collect();
         } else {
             let value = element_value(document, element);
             tuples.iter_mut().for_each(|tuple| tuple.push(value, encoder));
@@ -79,6 +80,18 @@ impl Tuple {
         let mut tuple = self.clone();
         tuple.push(value, encoder);
         tuple
+    }
+
+    /// One tuple for each of the values, or for each part of their texts.
+    fn with_each(&self, kind: ElementKind, values: &[ValueRef<'_>], encoder: &ElementEncoder) -> Vec<Tuple> {
+        let texts =
+            values.iter().filter_map(|value| if let ValueRef::String(text) = value { Some(*text) } else { None });
+        match kind {
+            ElementKind::Value => values.iter().map(|value| self.with(*value, encoder)).collect(),
+            ElementKind::Trigrams => {
+                texts.flat_map(trigram::of_text).map(|trigram| self.with(ValueRef::String(&trigram), encoder)).collect()
+            }
+        }
     }
 }
 

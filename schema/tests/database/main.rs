@@ -20,6 +20,7 @@ mod queries;
 mod requests;
 mod restore;
 mod schema_change;
+mod search;
 mod statistics;
 mod undrop;
 mod writer;

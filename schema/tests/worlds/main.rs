@@ -21,6 +21,7 @@ mod rule;
 mod schema;
 mod server;
 mod shrink;
+mod text;
 mod value;
 
 use round::{ACCESS_PATHS, Round};

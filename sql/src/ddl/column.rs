@@ -102,6 +102,7 @@ impl Schema {
         for check in entry.checks.iter().filter(|check| has_column(&check.columns)) {
             self.drop_check(table, &check.name);
         }
+        self.forget_in_text_indexes(table, &field);
         self.remove_other_side(&entry.type_name, &field);
         self.remove_member(&entry.type_name, &field);
         self.entry(table).foreign_keys.retain(|key| !has_column(&key.columns));

@@ -234,6 +234,13 @@ impl Schema {
         }
     }
 
+    /// Removes what the text indexes of a table, which SQL does not list, say about a field that is dropped.
+    pub(super) fn forget_in_text_indexes(&mut self, table: &str, field: &str) {
+        let names_field = |path: &String| path.split('.').next() == Some(field);
+        let item = self.item(table);
+        item.directives.retain(|it| !is_trigram(it) || !texts(it.argument("fields")).iter().any(names_field));
+    }
+
     /// Where an index is declared: by its name in SQL, or else by its fields.
     pub(super) fn index_directive(&mut self, table: &str, index: &IndexEntry) -> Option<(&mut Vec<Directive>, usize)> {
         // The SDL may list a primary key's fields in another order than its `@unique`.
@@ -250,12 +257,13 @@ impl Schema {
         let of_members = item.members.iter().enumerate().flat_map(|(place, member)| {
             member.directives.iter().enumerate().map(move |(at, it)| (Some(place), at, it, vec![member.name.clone()]))
         });
-        let matching =
-            of_type.chain(of_members).filter(|(_, _, it, _)| it.name == kind).filter_map(|(place, at, it, fields)| {
+        let matching = of_type.chain(of_members).filter(|(_, _, it, _)| it.name == kind && !is_trigram(it)).filter_map(
+            |(place, at, it, fields)| {
                 let name = texts(it.argument("sql")).pop();
                 let fits = name.as_ref().map_or_else(|| Some(sorted(fields)) == paths, |name| *name == index.name);
                 fits.then_some((name.is_none(), place, at))
-            });
+            },
+        );
         let (_, place, at) = matching.min()?;
         Some((if let Some(place) = place { &mut item.members[place].directives } else { &mut item.directives }, at))
     }
@@ -448,4 +456,8 @@ fn reduced(name: &str) -> String {
         _ => format!("u{:x}", u32::from(letter)),
     };
     name.chars().map(spell).collect()
+}
+
+fn is_trigram(directive: &Directive) -> bool {
+    matches!(directive.argument("kind"), Some(Input::Enum(kind)) if kind == "TRIGRAM")
 }

@@ -68,7 +68,8 @@ fn mappings(collection: &Collection) -> Vec<IndexMapping> {
         if index.relation {
             index.unique && !collection.indexes.iter().any(is_rival)
         } else {
-            collection.index_mappings.iter().all(|mapping| mapping.index != Some(index.id))
+            // No statement of SQL could declare a text index again.
+            !index.is_text() && collection.index_mappings.iter().all(|mapping| mapping.index != Some(index.id))
         }
     };
     let plain =

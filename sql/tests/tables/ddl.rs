@@ -69,6 +69,16 @@ fn statements_edit_the_sdl() {
 }
 
 #[test]
+fn trigram_indexes_are_not_listed_and_outlive_edits() {
+    let before = r#"type City @collection @index(fields: ["land", "name"], kind: TRIGRAM) {
+        id: ID! land: String name: String @index(kind: TRIGRAM) @index
+    }"#;
+    assert_eq!(ddl::print(&declare(before)).matches("CREATE INDEX").count(), 1);
+    let after = run(before, &["DROP INDEX cities_name_idx;", "ALTER TABLE cities DROP COLUMN land;"], false);
+    assert!(!after.contains("ERROR") && after.matches("@index").count() == 1 && after.contains("TRIGRAM"), "{after}");
+}
+
+#[test]
 fn the_shop_is_printed_as_tables() {
     assert_golden("shop.sql", &ddl::print(&declare(&read("examples/shop/schema.graphql"))));
 }

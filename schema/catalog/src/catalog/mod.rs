@@ -16,6 +16,7 @@ mod logic;
 mod lookup;
 mod names;
 mod natural_key;
+mod search;
 mod table;
 
 pub use crate::scalar::{Precision, Scalar};
@@ -33,6 +34,7 @@ pub use logic::{Argument, ArgumentKind, Hook, InputType, Logic, Module, RootFunc
 pub use names::is_create_input;
 pub use names::{capitalize, snake_case};
 pub use natural_key::natural_key;
+pub use search::ElementKind;
 pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;
@@ -426,8 +428,12 @@ pub struct IndexElement {
     pub json: Vec<String>,
     /// The sort direction.
     pub direction: Direction,
-    /// One entry per distinct element of the list on the path. An index has at most one such element.
+    /// A record has any number of entries: one per distinct element of the list on the path, or as `kind` says. An
+    /// index has at most one such element.
     pub each: bool,
+    /// What the entries hold of the value. Only the last element of an index may hold parts of it.
+    #[serde(default, skip_serializing_if = "ElementKind::is_value")]
+    pub kind: ElementKind,
     /// Set if the value is encrypted. Entries then have its keyed hash, which serves only equality.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blind: Option<BlindKey>,

@@ -6,7 +6,7 @@ pub(super) fn fold(text: &str) -> String {
 }
 
 /// The canonical character for all that differ from it only in case.
-fn fold_char(character: char) -> char {
+pub(crate) fn fold_char(character: char) -> char {
     match character {
         // Only Turkish folds these to "i", and folding is locale-independent.
         '\u{130}' | '\u{131}' => character,

@@ -18,6 +18,7 @@ use compile::{Compiler, EmptyConditions};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document};
 
+pub(crate) use case_fold::fold_char;
 pub use comparison::Test;
 pub use comparison::{Operator, TextOperator};
 pub use criterion::Criterion;

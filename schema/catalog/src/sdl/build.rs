@@ -148,7 +148,7 @@ impl Builder<'_, '_> {
         for (place, field) in self.shapes.objects[object].fields.iter().enumerate() {
             let at = (object, place);
             if let Some(Relation::Reference { unique, .. }) = self.relations.get(&at) {
-                let elements = [Element { path: vec![at], json: Vec::new(), each: false }];
+                let elements = [Element::value(vec![at], false)];
                 let index = self.index(object, field.name.to_string(), &elements, *unique, true);
                 self.references.insert(at, index.id);
                 indexes.push(index);
@@ -194,6 +194,7 @@ impl Builder<'_, '_> {
             json: element.json.clone(),
             direction: Direction::Ascending,
             each: element.each,
+            kind: element.kind,
             blind: encryption::is_blind(self.shapes, self.numbers, element).then(|| BlindKey::new(generation)),
         };
         elements.iter().map(numbered).collect()
@@ -209,11 +210,11 @@ impl Builder<'_, '_> {
                     let mut path = outer.path.clone();
                     path.push((at, place));
                     let each = outer.each || self.shapes.field((at, place)).list.is_some();
-                    Element { path, json: Vec::new(), each }
+                    Element::value(path, each)
                 })
                 .collect()
         };
-        ahead.extend(inside(object, &Element { path: Vec::new(), json: Vec::new(), each: false }).into_iter().rev());
+        ahead.extend(inside(object, &Element::value(Vec::new(), false)).into_iter().rev());
         while let Some(element) = ahead.pop() {
             let last = *element.path.last().expect("a path has at least the field that it began with");
             match self.shapes.field(last).kind {

@@ -74,7 +74,7 @@ const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const ON_UPDATE: &[&str] = &["NO_ACTION", "RESTRICT", "CASCADE", "SET_NULL"];
 const DEFERRALS: &[&str] = &["IMMEDIATE", "DEFERRED"];
 const KEY_CONSTRAINTS: &[&str] = &["PRIMARY", "UNIQUE", "NONE"];
-const INDEX_KINDS: &[&str] = &["BTREE", "HASH", "GEO"];
+const INDEX_KINDS: &[&str] = &["BTREE", "TRIGRAM", "HASH", "GEO"];
 
 const fn now(
     name: &'static str,

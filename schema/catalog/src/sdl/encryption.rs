@@ -81,6 +81,10 @@ fn exposures(
         found.push((vec![ttl.field], "is encrypted, and @ttl needs its order: expire by another field"));
     }
     for element in collection.indexes.iter().flat_map(|index| &index.elements) {
+        if element.blind.is_some() && !element.kind.is_value() {
+            let problem = "is encrypted, and an index of its words or trigrams would reveal it: remove that index";
+            found.push((element.path.clone(), problem));
+        }
         if element.blind.is_some() && collection.field_at(catalog, &element.path).is_some_and(Field::has_few_values) {
             let problem = "is encrypted and has few values, which an index reveals by their frequency: do not index it";
             found.push((element.path.clone(), problem));

@@ -4,8 +4,9 @@ use super::constraint::index_mapping;
 use super::directive::DirectiveUse;
 use super::relation::Relation;
 use super::report::Report;
+use super::search;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
-use crate::catalog::{IndexMapping, Scalar};
+use crate::catalog::{ElementKind, IndexMapping, Scalar};
 use apollo_compiler::parser::SourceSpan;
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ const ELEMENTS_MAX: usize = 8;
 const INDEXES_MAX: usize = 64;
 
 /// What an index is declared over.
-type Model<'a, 'b> = (&'b Shapes<'a>, &'b BTreeMap<FieldAt, Relation>);
+pub(super) type Model<'a, 'b> = (&'b Shapes<'a>, &'b BTreeMap<FieldAt, Relation>);
 
 /// An index as it was declared.
 pub(super) struct IndexDeclaration {
@@ -33,6 +34,14 @@ pub(super) struct Element {
     pub(super) json: Vec<String>,
     /// The path passes through a list.
     pub(super) each: bool,
+    pub(super) kind: ElementKind,
+}
+
+impl Element {
+    /// The whole value at a path.
+    pub(super) fn value(path: Vec<FieldAt>, each: bool) -> Element {
+        Element { path, json: Vec::new(), each, kind: ElementKind::Value }
+    }
 }
 
 /// What a collection declares, in source order.
@@ -53,10 +62,11 @@ pub(super) fn declared(
 ) -> Declarations {
     let shape = &shapes.objects[object];
     let mut found = Declarations::default();
+    let mut texts = Vec::new();
     for directive in ["unique", "index"] {
         for each in shape.object.uses.all(directive) {
             let Some(fields) = each.texts("fields").filter(|fields| !fields.is_empty()) else {
-                if directive == "index" && each.value("expressions").is_some() {
+                if directive == "index" && each.value("expressions").is_some() && !search::is_trigram(each) {
                     found.mappings.push((Vec::new(), index_mapping(directive, each, report)));
                     continue;
                 }
@@ -65,8 +75,10 @@ pub(super) fn declared(
                 report.add(each.place("fields"), "index-fields", message);
                 continue;
             };
-            if let Some(index) = read((shapes, relations), object, directive, each, &fields, report) {
-                add(shapes, object, index, each, &mut found, report);
+            match read((shapes, relations), object, directive, each, &fields, report) {
+                Some(index) if search::is_trigram(each) => texts.extend(search::trigrams(shapes, index, each, report)),
+                Some(index) => add(shapes, object, index, each, &mut found, report),
+                None => {}
             }
         }
         for field in &shape.fields {
@@ -79,14 +91,20 @@ pub(super) fn declared(
                     continue;
                 }
                 let fields = [(field.name.as_str(), each.place(""))];
-                if let Some(index) = read((shapes, relations), object, directive, each, &fields, report) {
-                    add(shapes, object, index, each, &mut found, report);
+                match read((shapes, relations), object, directive, each, &fields, report) {
+                    Some(index) if search::is_trigram(each) => {
+                        texts.extend(search::trigrams(shapes, index, each, report))
+                    }
+                    Some(index) => add(shapes, object, index, each, &mut found, report),
+                    None => {}
                 }
             }
         }
     }
-    if found.mappings.len() > INDEXES_MAX {
-        let message = format!("{} declares {} indexes; the limit is {INDEXES_MAX}.", shape.name, found.mappings.len());
+    let count = found.mappings.len() + texts.len();
+    search::add(shapes, object, texts, &mut found.stored, report);
+    if count > INDEXES_MAX {
+        let message = format!("{} declares {count} indexes; the limit is {INDEXES_MAX}.", shape.name);
         report.add(shape.name.location(), "limit", message);
     }
     found
@@ -255,7 +273,7 @@ fn resolve(
             }
             Shape::Scalar(Scalar::Json) => {
                 let json = names[depth + 1..].iter().map(|step| (*step).to_owned()).collect();
-                return Some(Element { path, json, each });
+                return Some(Element { json, ..Element::value(path, each) });
             }
             _ => None,
         };
@@ -272,5 +290,5 @@ fn resolve(
         report.add(place, "index-fields", message);
         return None;
     }
-    Some(Element { path, json: Vec::new(), each })
+    Some(Element::value(path, each))
 }

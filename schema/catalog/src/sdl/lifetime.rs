@@ -114,7 +114,7 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
 
 /// The position of an index that lists every record once, in the order of the field.
 fn index_over(field: FieldAt, name: &str, indexes: &mut Vec<IndexDeclaration>) -> usize {
-    let element = Element { path: vec![field], json: Vec::new(), each: false };
+    let element = Element::value(vec![field], false);
     let serves = |index: &IndexDeclaration| {
         index.elements.first() == Some(&element) && index.elements.iter().all(|each| !each.each && each.json.is_empty())
     };

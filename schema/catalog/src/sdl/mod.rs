@@ -34,6 +34,7 @@ mod previous;
 pub mod redeclare;
 mod relation;
 mod report;
+mod search;
 mod shape;
 mod sql_schema;
 mod table;

@@ -221,7 +221,8 @@ impl ScanPlanner<'_> {
     }
 
     fn is_indexed(&self, path: &[FieldId]) -> bool {
-        self.collection.indexes.iter().flat_map(|index| &index.elements).any(|element| element.path == path)
+        let indexes = self.collection.indexes.iter().filter(|index| !index.is_text());
+        indexes.flat_map(|index| &index.elements).any(|element| element.path == path)
     }
 
     fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, ApiError> {

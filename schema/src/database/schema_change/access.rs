@@ -32,6 +32,10 @@ pub(super) async fn check_applicable(
         let reason = "Older releases would write without running the triggers.";
         feature_level::require(node, transaction, FeatureLevel::FUNCTIONS, reason).await.map_err(refused)?;
     }
+    if target.has_text_index() {
+        let reason = "Older releases would write wrong entries into an index of words or trigrams.";
+        feature_level::require(node, transaction, FeatureLevel::SEARCH, reason).await.map_err(refused)?;
+    }
     sealing::prepare((node, database), transaction, target).await.map_err(refused)?;
     // Annotations do not wait for the last upgrade. After it they forbid going back, to a release that cannot edit them.
     if crate::sdl::is_extended(target)

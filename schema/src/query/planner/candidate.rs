@@ -25,6 +25,8 @@ pub(super) struct Candidate {
     /// Conjuncts that it makes use of.
     pub(super) used: Vec<usize>,
     pub(super) ordered: bool,
+    /// It reads one trigram of a pattern, so the other trigrams narrow it further.
+    pub(super) is_trigram: bool,
     /// Sorted streams that are merged.
     pub(super) width: usize,
     pub(super) rows: f64,
@@ -36,7 +38,17 @@ pub(super) struct Candidate {
 impl Candidate {
     pub(super) fn new(access: Access, covered: Vec<usize>, rows: f64) -> Candidate {
         let used = covered.clone();
-        Candidate { access, covered, used, ordered: false, width: 1, rows, startup_cost: 0.0, cost: 0.0 }
+        Candidate {
+            access,
+            covered,
+            used,
+            ordered: false,
+            is_trigram: false,
+            width: 1,
+            rows,
+            startup_cost: 0.0,
+            cost: 0.0,
+        }
     }
 
     /// As [`AccessPath::streams`].
@@ -274,7 +286,7 @@ impl<'a> PathEnumerator<'a> {
     }
 
     /// The bounds on an index's leading elements; `None` if the select has parents and the index is not keyed by them.
-    fn known_prefix(&self, index: &Index) -> Option<KnownPrefix> {
+    pub(super) fn known_prefix(&self, index: &Index) -> Option<KnownPrefix> {
         let mut known = KnownPrefix {
             elements: Vec::new(),
             covered: Vec::new(),
@@ -283,7 +295,7 @@ impl<'a> PathEnumerator<'a> {
             startup_cost: 0.0,
             ranges: 1,
         };
-        for element in &index.elements {
+        for element in index.elements.iter().take_while(|element| element.kind.is_value()) {
             let Some((bound, term)) = self.bound(element, known.ranges) else { break };
             // Without the key of a blind index the records are read, which reports that it is missing.
             let Ok(encoder) = element.encoder() else { break };
@@ -318,6 +330,9 @@ impl<'a> PathEnumerator<'a> {
 
     /// Adds the candidates for one index. One that merges several streams also gets an unordered variant.
     fn add_by_index(&self, index: &Index, candidates: &mut Vec<Candidate>) {
+        if index.is_text() {
+            return candidates.extend(self.text_candidates(index));
+        }
         let Some(one) = self.index_candidate(index) else { return };
         if one.width != 1 {
             let mut gathered = Candidate { ordered: false, width: 1, ..one.clone() };
@@ -365,7 +380,11 @@ impl<'a> PathEnumerator<'a> {
                 ElementBound::Values(values) => ranges * values.len() <= RANGES_MAX,
                 _ => element.blind.is_none(),
             };
-            term.path == element.path && term.json == element.json && term.each == element.each && is_usable
+            term.kind.is_value()
+                && term.path == element.path
+                && term.json == element.json
+                && term.each == element.each
+                && is_usable
         };
         let equal = |term: &&IndexablePredicate| {
             fits(term) && !matches!(term.bound, ElementBound::Range { .. } | ElementBound::Prefix(_))
@@ -440,7 +459,9 @@ impl<'a> PathEnumerator<'a> {
     /// The estimated selectivity of the residual filter.
     fn selectivity(&self, covered: &[usize]) -> f64 {
         let known = |conjunct: usize| self.sizes.iter().any(|(used, _)| *used == [conjunct]);
-        let guesses = |term: &&IndexablePredicate| !covered.contains(&term.conjunct) && !known(term.conjunct);
+        let guesses = |term: &&IndexablePredicate| {
+            term.kind.is_value() && !covered.contains(&term.conjunct) && !known(term.conjunct)
+        };
         let guessed = self.indexable.iter().filter(guesses).map(|term| selectivity(&term.bound, true));
         let open = |used: &[usize]| used.iter().any(|conjunct| !covered.contains(conjunct));
         let sizes = self.sizes.iter().filter(|(used, _)| open(used)).map(|(_, rows)| rows / self.records);

@@ -30,7 +30,8 @@ impl<'a> PathEnumerator<'a> {
             if chosen.len() == PARTS_MAX {
                 break;
             }
-            if other.used.iter().any(|conjunct| whole.used.contains(conjunct)) {
+            let is_further_trigram = other.is_trigram && chosen.iter().any(|part| part.is_trigram);
+            if !is_further_trigram && other.used.iter().any(|conjunct| whole.used.contains(conjunct)) {
                 continue;
             }
             let narrowed = whole.rows * (other.rows / self.records).min(1.0);
@@ -38,6 +39,9 @@ impl<'a> PathEnumerator<'a> {
                 whole.rows = narrowed;
                 whole.startup_cost += cost::gathering(other);
                 whole.covered.extend(&other.covered);
+                // Trigrams of one index share its leading elements.
+                whole.covered.sort_unstable();
+                whole.covered.dedup();
                 whole.used.extend(&other.used);
                 chosen.push(other);
             }

@@ -3,6 +3,8 @@
 
 use super::access_path::ElementBound;
 use super::optimizer::SubqueryPlanner;
+use super::text;
+use crate::catalog::ElementKind;
 use crate::filter::{
     Condition, Filter, JSON_CONTAINER, JsonTest, ListTest, Operator, Predicate, Quantifier, RelationKind, Test,
     TextOperator,
@@ -17,6 +19,8 @@ pub(super) struct IndexablePredicate {
     pub(super) json: Vec<String>,
     pub(super) each: bool,
     pub(super) bound: ElementBound,
+    /// What the bound is on: the value, or parts of its text.
+    pub(super) kind: ElementKind,
     /// The conjunct that it comes from.
     pub(super) conjunct: usize,
     /// The bound is equivalent to the conjunct, which then needs no recheck.
@@ -42,12 +46,14 @@ pub(super) fn extract_indexable(
     let path = |field: FieldId| [within, &[field]].concat();
     match predicate {
         Predicate::Value { field, test } => {
+            indexable.extend(text::of_patterns(test, &path(*field), conjunct));
             if let Some((bound, whole)) = bound_of(test) {
                 indexable.push(IndexablePredicate {
                     path: path(*field),
                     json: Vec::new(),
                     each: false,
                     bound,
+                    kind: ElementKind::Value,
                     conjunct,
                     whole,
                 });
@@ -64,6 +70,7 @@ pub(super) fn extract_indexable(
                 json: Vec::new(),
                 each: true,
                 bound: ElementBound::Values(values),
+                kind: ElementKind::Value,
                 conjunct,
                 whole,
             });
@@ -76,6 +83,7 @@ pub(super) fn extract_indexable(
                     json: json.clone(),
                     each: false,
                     bound,
+                    kind: ElementKind::Value,
                     conjunct,
                     whole,
                 });
@@ -123,6 +131,7 @@ pub(super) fn extract_indexable(
                 json: Vec::new(),
                 each: false,
                 bound,
+                kind: ElementKind::Value,
                 conjunct,
                 whole: true,
             });

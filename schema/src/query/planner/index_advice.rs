@@ -2,7 +2,8 @@
 
 use super::access_path::AccessPath;
 use super::filter_to_index_range::conjuncts;
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
+use super::text;
+use crate::catalog::{Catalog, Collection, ElementKind, Field, FieldKind, Index};
 use crate::filter::{JsonTest, ListTest, Operator, Predicate, Quantifier, Test, TextOperator};
 use crate::query::order::{Order, OrderKey};
 use vivarium_storage::FieldId;
@@ -30,6 +31,9 @@ pub(crate) fn suggestion(
     let Some(filter) = &access_path.residual else { return suggest.of_order(order?) };
     if let Some(fields) = suggest.of_all(&conjuncts(&filter.root)) {
         return (!suggest.has(&fields)).then(|| directive(&fields));
+    }
+    if let Some(trigrams) = conjuncts(&filter.root).into_iter().find_map(|conjunct| suggest.of_pattern(conjunct)) {
+        return Some(trigrams);
     }
     // Each branch needs an index of its own.
     let branches = conjuncts(&filter.root).into_iter().find_map(|conjunct| match conjunct {
@@ -69,6 +73,15 @@ impl IndexAdvisor<'_> {
             }
         }
         (!fields.is_empty()).then_some(fields)
+    }
+
+    /// The trigram index for a pattern in a field of the collection itself, unless it exists.
+    fn of_pattern(&self, predicate: &Predicate) -> Option<String> {
+        let Predicate::Value { field, test } = predicate else { return None };
+        let field = self.collection.field(*field).filter(|field| !field.encrypted)?;
+        let is_there = |index: &Index| matches!(&index.elements[..], [only] if only.kind == ElementKind::Trigrams && only.path == [field.id]);
+        (!text::of_patterns(test, &[], 0).is_empty() && !self.collection.indexes.iter().any(is_there))
+            .then(|| format!("@index(fields: [\"{}\"], kind: TRIGRAM)", field.name))
     }
 
     /// Adds how an index could serve a condition; `None` if it cannot.
@@ -131,6 +144,7 @@ impl IndexAdvisor<'_> {
         let paths = index.elements.iter().map(|element| self.path(&element.path, &element.json));
         fields.iter().map(|field| Some(field.clone())).zip(paths).all(|(field, path)| field == path)
             && index.elements.len() >= fields.len()
+            && !index.is_text()
     }
 
     /// The name of an index element.

@@ -12,6 +12,7 @@ mod filter_to_index_range;
 pub(crate) mod index_advice;
 pub(super) mod key_ranges;
 mod optimizer;
+mod text;
 
 use super::order::Order;
 use super::select::{Outputs, RelationPath, Select};

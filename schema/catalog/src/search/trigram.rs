@@ -1,0 +1,64 @@
+//! Trigrams: three consecutive characters of a text, after case folding.
+//!
+//! Invariant: a text that contains a pattern, with or without `ignoreCase`, has all trigrams of that pattern.
+
+use super::characters::ASSIGNED;
+use crate::filter::fold_char;
+
+/// The trigrams that one pattern looks up. A further one usually costs more than it saves.
+const LOOKUPS_MAX: usize = 4;
+
+/// The distinct trigrams of a stored text, ascending.
+pub fn of_text(text: &str) -> Vec<String> {
+    let stable = |character| if ASSIGNED.has(character) { fold_char(character) } else { char::REPLACEMENT_CHARACTER };
+    let folded = Vec::from_iter(text.chars().map(stable));
+    let mut trigrams = Vec::from_iter(folded.windows(3));
+    trigrams.sort_unstable();
+    trigrams.dedup();
+    trigrams.into_iter().map(String::from_iter).collect()
+}
+
+/// Some trigrams, spread over a pattern, that each text with the pattern has. None if it is too short.
+pub fn of_pattern(pattern: &str) -> Vec<String> {
+    // What a younger character folds to depends on the toolchain.
+    let is_stable = |character: &char| ASSIGNED.has(*character) && character.to_uppercase().all(|it| ASSIGNED.has(it));
+    let characters = Vec::from_iter(pattern.chars());
+    let all = Vec::from_iter(characters.windows(3).filter(|trigram| trigram.iter().all(is_stable)));
+    let mut chosen = Vec::new();
+    for step in 0..LOOKUPS_MAX {
+        let Some(trigram) = all.get(step * all.len().saturating_sub(1) / (LOOKUPS_MAX - 1)) else { break };
+        let trigram = String::from_iter(trigram.iter().copied().map(fold_char));
+        if !chosen.contains(&trigram) {
+            chosen.push(trigram);
+        }
+    }
+    chosen
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_has_each_folded_trigram_once() {
+        assert_eq!(of_text("BANana"), ["ana", "ban", "nan"]);
+        assert_eq!(of_text("KÖLN"), ["köl", "öln"]);
+        assert_eq!(of_text("ab"), [""; 0]);
+        assert_eq!(of_text("ab\u{378}"), ["ab\u{FFFD}"]);
+    }
+
+    #[test]
+    fn a_pattern_looks_up_at_most_four() {
+        assert_eq!(of_pattern("Abcdefghijkl"), ["abc", "def", "ghi", "jkl"]);
+        assert_eq!(of_pattern("aaaa"), ["aaa"]);
+        assert_eq!(of_pattern("ab"), [""; 0]);
+        assert_eq!(of_pattern("abc\u{378}"), ["abc"]);
+    }
+
+    #[test]
+    fn a_folded_pattern_folds_to_itself() {
+        for character in ('\0'..='\u{1FFFF}').map(fold_char) {
+            assert_eq!(fold_char(character), character);
+        }
+    }
+}

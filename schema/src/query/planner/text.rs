@@ -1,0 +1,62 @@
+//! Candidates over indexes of the parts of a text: one for each part that a condition needs.
+//!
+//! Invariant: they guarantee no condition on the text, so the records are always checked.
+
+use super::access_path::{Access, Element, ElementBound};
+use super::candidate::{Candidate, KnownPrefix, PathEnumerator};
+use super::cost::selectivity;
+use super::filter_to_index_range::IndexablePredicate;
+use crate::catalog::{ElementKind, Index};
+use crate::filter::{Operator, Test, TextOperator};
+use crate::search::trigram;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{FieldId, Value};
+
+/// The trigrams that a text needs to pass a test.
+pub(super) fn of_patterns(test: &Test, path: &[FieldId], conjunct: usize) -> Vec<IndexablePredicate> {
+    let trigrams = test.operators.iter().flat_map(|operator| match operator {
+        Operator::Text(TextOperator::Contains(pattern) | TextOperator::EndsWith(pattern)) => {
+            trigram::of_pattern(pattern)
+        }
+        _ => Vec::new(),
+    });
+    let bounds = trigrams.map(|trigram| ElementBound::Values(vec![Value::String(trigram)]));
+    bounds.map(|bound| part(ElementKind::Trigrams, bound, path, conjunct)).collect()
+}
+
+fn part(kind: ElementKind, bound: ElementBound, path: &[FieldId], conjunct: usize) -> IndexablePredicate {
+    IndexablePredicate { path: path.to_vec(), json: Vec::new(), each: true, bound, kind, conjunct, whole: false }
+}
+
+impl PathEnumerator<'_> {
+    /// The candidates of a text index.
+    pub(super) fn text_candidates(&self, index: &Index) -> Vec<Candidate> {
+        let Some(last) = index.elements.last() else { return Vec::new() };
+        let parts =
+            Vec::from_iter(self.indexable.iter().filter(|term| term.kind == last.kind && term.path == last.path));
+        if parts.is_empty() {
+            return Vec::new();
+        }
+        let (Some(leading), Ok(encoder)) = (self.leading(index), last.encoder()) else { return Vec::new() };
+        let candidate = |part: &IndexablePredicate| {
+            let (mut elements, mut covered, mut used) =
+                (leading.elements.clone(), leading.covered.clone(), leading.used.clone());
+            elements.push(Element { encoder: encoder.clone(), bound: part.bound.clone() });
+            used.extend((!used.contains(&part.conjunct)).then_some(part.conjunct));
+            covered.extend(mutant("text-index-is-not-rechecked").then_some(part.conjunct));
+            let (rest, keys) = (Vec::new(), Vec::new());
+            let access = Access::Index { index: index.id, unique: false, elements, rest, keys, reverse: false };
+            let candidate = Candidate::new(access, covered, leading.rows * selectivity(&part.bound, true));
+            let is_trigram = last.kind == ElementKind::Trigrams;
+            Candidate { used, is_trigram, startup_cost: leading.startup_cost, ..candidate }
+        };
+        parts.into_iter().map(candidate).collect()
+    }
+
+    /// The bounds on the elements before the text, if each of them has an equality.
+    fn leading(&self, index: &Index) -> Option<KnownPrefix> {
+        let known = self.known_prefix(index)?;
+        (known.elements.len() + 1 == index.elements.len() && known.elements.iter().all(Element::is_equal))
+            .then_some(known)
+    }
+}

@@ -1,0 +1,22 @@
+//! Indexes of trigrams and words, and where they meet other features. `worlds` compares their answers with the oracle.
+
+mod trigrams;
+
+use crate::live::fixture::*;
+use vivarium_schema::sdl;
+
+async fn read(database: &Database, fields: &str) -> String {
+    values(&ask(database, &Session::admin(), &format!("{{ {fields} }}")).await)
+}
+
+async fn explain(database: &Database, fields: &str) -> String {
+    database.explain(request(&format!("{{ {fields} }}"), Json::Null), &Session::admin()).await.ok().unwrap()
+}
+
+/// Asserts that a collection with these directives and fields is refused by one rule.
+#[track_caller]
+fn assert_refused(directives: &str, fields: &str, rule: &str) {
+    let text = format!("type T @collection {directives} {{ id: ID! {fields} }}");
+    let errors = sdl::declare(&text, None).expect_err(&text);
+    assert!(errors.len() == 1 && errors[0].to_string().contains(&format!("[{rule}]")), "{text}\n{errors:#?}");
+}

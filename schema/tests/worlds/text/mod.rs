@@ -1,0 +1,15 @@
+//! Conditions on texts, with and without their indexes, against the oracle. Every answer is compared for an admin and
+//! for a user, who reads only open posts, and not their `secret`.
+
+mod posts;
+mod trigrams;
+
+use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn planted_bugs_are_killed() {
+    for (bug, test) in [("text-index-is-not-rechecked", "trigrams::patterns_find_what_the_oracle_finds")] {
+        assert_killed(bug, &format!("text::{test}"));
+    }
+}
