@@ -6,6 +6,7 @@ use crate::catalog::{Catalog, Collection, ElementEncoder, ElementKind, Index, In
 use crate::field_path::{collect, value_at};
 use crate::filter::{JSON_CONTAINER, walk};
 use crate::search::trigram;
+use crate::search::words::Counts;
 use crate::view::link_key;
 use crate::{ApiError, Code, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
@@ -88,6 +89,16 @@ impl Tuple {
             values.iter().filter_map(|value| if let ValueRef::String(text) = value { Some(*text) } else { None });
         match kind {
             ElementKind::Value => values.iter().map(|value| self.with(*value, encoder)).collect(),
+            ElementKind::Words => {
+                let Counts { words, length_class } = Counts::of(texts);
+                let entry = |(word, count): (String, u32)| {
+                    let mut tuple = self.with(ValueRef::String(&word), encoder);
+                    tuple.push(ValueRef::Int(count.into()), encoder);
+                    tuple.push(ValueRef::Int(length_class.into()), encoder);
+                    tuple
+                };
+                words.into_iter().map(entry).collect()
+            }
             ElementKind::Trigrams => {
                 texts.flat_map(trigram::of_text).map(|trigram| self.with(ValueRef::String(&trigram), encoder)).collect()
             }

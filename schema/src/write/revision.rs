@@ -143,7 +143,14 @@ impl<'a> WorkingSet<'a> {
             }
             let new = of(after).map_err(|failure| path.blame(failure))?;
             let old = before.map(of).transpose()?.unwrap_or_default();
-            let gone = old.iter().filter(|entry| new.binary_search(entry).is_err());
+            // Planted bug: an entry stays if the new ones have its word and count, whatever their length class.
+            let word = |key: &[u8]| key[..key.len() - 18].to_vec();
+            let stays = |key: &[u8]| {
+                index.is_text()
+                    && mutant("length-class-leaves-old-entries")
+                    && new.iter().any(|it| word(&it.0) == word(key))
+            };
+            let gone = old.iter().filter(|entry| new.binary_search(entry).is_err() && !stays(&entry.0));
             revision.removed.extend(gone.map(|(key, _)| (key.clone(), index)));
             let come = new.into_iter().filter(|entry| old.binary_search(entry).is_err());
             revision.added.extend(come.map(|(key, value)| (key, value, index)));

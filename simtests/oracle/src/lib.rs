@@ -17,5 +17,6 @@ pub mod order;
 mod record;
 pub mod relation;
 pub mod scalar;
+pub mod text;
 
 pub use record::{FieldValue, Record};

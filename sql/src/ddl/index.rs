@@ -239,6 +239,10 @@ impl Schema {
         let names_field = |path: &String| path.split('.').next() == Some(field);
         let item = self.item(table);
         item.directives.retain(|it| !is_trigram(it) || !texts(it.argument("fields")).iter().any(names_field));
+        let directives = item.members.iter_mut().flat_map(|member| &mut member.directives);
+        for search in directives.filter(|it| it.name == "search" && texts(it.argument("per")) == [field]) {
+            search.set("per", None);
+        }
     }
 
     /// Where an index is declared: by its name in SQL, or else by its fields.

@@ -119,6 +119,12 @@ impl Schema {
         for directive in &mut self.item(table).directives {
             replace(directive, if directive.name == "table" { "key" } else { "fields" });
         }
+        let own = self.item(table).members.iter_mut().flat_map(|member| &mut member.directives);
+        for search in
+            own.filter(|it| it.name == "search" && texts(it.argument("per")).iter().any(|it| old.contains(it)))
+        {
+            search.set("per", new.first().cloned().map(Input::String));
+        }
         let type_name = self.tables[table].type_name.clone();
         let members = self.outline.definitions.iter_mut().flat_map(|item| &mut item.members);
         let directives = members.filter(|it| named_type(it) == type_name).flat_map(|member| &mut member.directives);
@@ -127,5 +133,5 @@ impl Schema {
 }
 
 fn is_index(directive: &Directive) -> bool {
-    matches!(directive.name.as_str(), "unique" | "index")
+    matches!(directive.name.as_str(), "unique" | "index" | "search")
 }

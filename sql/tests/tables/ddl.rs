@@ -79,6 +79,15 @@ fn trigram_indexes_are_not_listed_and_outlive_edits() {
 }
 
 #[test]
+fn search_outlives_edits_of_its_column_and_of_its_per() {
+    let before = r#"type Post @collection { id: ID! team: Int body: String @search(language: "en", per: "team") }"#;
+    assert!(!ddl::print(&declare(before)).contains("INDEX"));
+    let edits = ["ALTER TABLE posts RENAME body TO text;", "ALTER TABLE posts DROP COLUMN team;"];
+    let after = run(before, &edits, false);
+    assert!(!after.contains("ERROR") && after.contains(r#"@search(language: "en")"#), "{after}");
+}
+
+#[test]
 fn the_shop_is_printed_as_tables() {
     assert_golden("shop.sql", &ddl::print(&declare(&read("examples/shop/schema.graphql"))));
 }

@@ -18,7 +18,12 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
     let declared = |form, name: String, members| Definition::new(form, name, members).by(&abstract_type.name);
     let mut filters = logic(&abstract_type.where_type());
     filters.push(Member::new("id", "IDFilter"));
-    filters.extend(shared(catalog, abstract_type, |field| field_filter(catalog, field)));
+    filters.extend(shared(catalog, abstract_type, |field| {
+        // `matches` needs `@search` in every member.
+        let mut members = catalog.members(abstract_type);
+        let is_searchable = members.all(|member| member.searchable_fields().any(|own| own.name == field.name));
+        field_filter(catalog, &Field { search: field.search.filter(|_| is_searchable), ..field.clone() })
+    }));
     let mut keys = vec![Member::new("id", "SortDirection")];
     keys.extend(shared(catalog, abstract_type, |field| field_order(catalog, field)));
     vec![

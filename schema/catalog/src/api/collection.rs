@@ -1,7 +1,7 @@
 //! API types for reads: records, connections, filters and sort keys of collections, embedded values and enums.
 
 use super::definition::{Definition, Form, Member};
-use super::filter;
+use super::{filter, search};
 use crate::catalog::limits::PAGE_DEFAULT;
 use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, Scalar};
 
@@ -194,6 +194,7 @@ pub(super) fn field_filter(catalog: &Catalog, field: &Field) -> Option<Member> {
     let many = field.list.is_some();
     let of = match field.kind {
         _ if !field.is_queryable() => return None,
+        _ if field.search.is_some() => search::filter_type(field),
         FieldKind::Scalar(scalar) => {
             if many {
                 filter::list_type(scalar)

@@ -26,7 +26,7 @@ pub fn list_operators() -> Vec<String> {
     list("").into_iter().map(|member| member.name).collect()
 }
 
-fn single(scalar: Scalar) -> Vec<Member> {
+pub(super) fn single(scalar: Scalar) -> Vec<Member> {
     let name = scalar.name();
     let mut members = match scalar.info().operators {
         Operators::Equality => equality(name),
@@ -87,7 +87,7 @@ fn json() -> Vec<Member> {
     members
 }
 
-fn list(of: &str) -> Vec<Member> {
+pub(super) fn list(of: &str) -> Vec<Member> {
     let many = format!("[{of}!]");
     vec![
         Member::new("has", of),

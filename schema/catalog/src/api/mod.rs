@@ -13,6 +13,7 @@ mod function;
 mod input;
 mod kv;
 mod root;
+mod search;
 mod shared;
 mod typescript;
 
@@ -67,7 +68,7 @@ pub fn is_valid(catalog: &Catalog) -> bool {
 
 /// The names in the API of a catalog without functions, and those that are reserved.
 pub(crate) fn taken_names(catalog: &Catalog) -> TakenNames {
-    let definitions = definitions(catalog);
+    let definitions = without_search(catalog);
     let roots = definitions.iter().filter(|each| crate::sdl::document::ROOT_TYPES.contains(&each.name.as_str()));
     let root_fields = roots.flat_map(|root| &root.members).map(|member| member.name.clone()).collect();
     let types = definitions.into_iter().filter(Definition::is_type).map(|each| each.name);
@@ -159,6 +160,10 @@ fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
 }
 
 fn definitions(catalog: &Catalog) -> Vec<Definition> {
+    search::add(catalog, without_search(catalog))
+}
+
+fn without_search(catalog: &Catalog) -> Vec<Definition> {
     let types = record_types(catalog);
     let names = TypeNames::of(&types);
     let roots = root::definitions(catalog, &names);

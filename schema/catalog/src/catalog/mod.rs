@@ -34,7 +34,7 @@ pub use logic::{Argument, ArgumentKind, Hook, InputType, Logic, Module, RootFunc
 pub use names::is_create_input;
 pub use names::{capitalize, snake_case};
 pub use natural_key::natural_key;
-pub use search::ElementKind;
+pub use search::{ElementKind, Searchable};
 pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;
@@ -277,6 +277,9 @@ pub struct Field {
     /// `@computed`: an expression over the record's other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,
+    /// `@search`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search: Option<Searchable>,
     /// `@column`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub column: Option<Box<ColumnMapping>>,

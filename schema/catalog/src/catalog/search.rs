@@ -1,6 +1,7 @@
 //! Indexes over the parts of a text.
 
-use super::{Catalog, Index};
+use super::{Catalog, Collection, Field, Index};
+use crate::search::Language;
 use serde::{Deserialize, Serialize};
 
 /// What an index element holds of its value. A function that changes needs a new variant, which rebuilds the index.
@@ -12,6 +13,18 @@ pub enum ElementKind {
     /// Each trigram of a text.
     #[serde(rename = "Trigrams1")]
     Trigrams,
+    /// Each word of a text, followed by its count and the length class of the text.
+    #[serde(rename = "Words1")]
+    Words,
+}
+
+/// What `@search` says about the queries of a field. Changing it rebuilds nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Searchable {
+    /// Without one, no word is stemmed or dropped.
+    pub language: Option<Language>,
+    /// How many times each of its words counts in a score.
+    pub weight: u16,
 }
 
 impl ElementKind {
@@ -30,6 +43,13 @@ impl Index {
     /// Whether it holds parts of a text, and so serves no equality, range or order.
     pub fn is_text(&self) -> bool {
         !self.kind().is_value()
+    }
+}
+
+impl Collection {
+    /// The fields with `@search` that the callers of this catalog may search.
+    pub fn searchable_fields(&self) -> impl Iterator<Item = &Field> {
+        self.fields.iter().filter(|field| field.search.is_some() && field.is_queryable())
     }
 }
 

@@ -10,7 +10,7 @@ const RULES: &str = "Rules are written with @access.";
 const SERVER_CODE: &str = "Write that in JavaScript, as a field of Query or Mutation with @function(role:).";
 const RELATION: &str = "Both sides of a relation have @relation(inverse:).";
 const INDEX: &str = "Keys and indexes are @unique(fields:) and @index(fields:).";
-const SEARCH: &str = "Every field can be filtered, and @index makes that fast. There is no full-text search.";
+const SEARCH: &str = "Every field can be filtered, and @index makes that fast. For words, use @search(language:).";
 const RENAME: &str = "@rename(from:) keeps the data of an earlier name.";
 
 /// A directive, the arguments that tell it from ours or another product's (none if its name does), its product, and

@@ -48,6 +48,7 @@ impl Predicate {
         match self {
             Predicate::Value { field, .. }
             | Predicate::List { field, .. }
+            | Predicate::Words { field, .. }
             | Predicate::Embedded { field, .. }
             | Predicate::Elements { field, .. }
             | Predicate::Json { field, .. } => Some(*field),

@@ -41,6 +41,7 @@ fn renumber_relations(predicate: &mut Predicate, offset: usize) {
         Predicate::Id { .. }
         | Predicate::Value { .. }
         | Predicate::List { .. }
+        | Predicate::Words { .. }
         | Predicate::Absent(_)
         | Predicate::Json { .. } => {}
     }

@@ -116,7 +116,9 @@ impl CompiledCheck {
     }
 
     fn of(predicate: Predicate, relations: &[Relation]) -> Result<CompiledCheck, String> {
-        if relations.is_empty() {
+        if predicate.matches_words() {
+            Err("A check cannot use matches: another language or release may stem its words otherwise.".to_owned())
+        } else if relations.is_empty() {
             Ok(CompiledCheck { predicate })
         } else {
             Err("A check cannot follow relations: it sees one record only.".to_owned())

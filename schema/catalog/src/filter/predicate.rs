@@ -3,6 +3,8 @@
 use super::comparison::Test;
 use super::{Filter, json};
 use crate::catalog::{Field, FieldKind};
+use crate::search::{TextMatch, words};
+use std::sync::Arc;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
 
@@ -71,6 +73,11 @@ pub enum Predicate {
     List {
         field: FieldId,
         test: ListTest,
+    },
+    /// The words of a text, or of a list of texts.
+    Words {
+        field: FieldId,
+        test: Arc<TextMatch>,
     },
     /// The current embedded value is (not) null.
     Absent(bool),
@@ -270,6 +277,10 @@ impl Predicate {
             },
             Predicate::Value { field, test } => test.truth(scope.field(*field)),
             Predicate::List { field, test } => test.truth(scope.field(*field)),
+            Predicate::Words { field, test } => match scope.field(*field) {
+                ValueRef::Null => Truth::Unknown,
+                value => Truth::of(test.holds(&words::texts(value))),
+            },
             Predicate::Absent(wanted) => Truth::of(matches!(scope, Scope::Absent) == *wanted),
             Predicate::Embedded { field, predicate } => {
                 predicate.truth(&Scope::within(scope.field(*field)), resolution)
@@ -295,6 +306,15 @@ impl Predicate {
             }
             Predicate::Related(_) => true,
             _ => false,
+        }
+    }
+
+    /// True when it has `matches` on a field of its own record.
+    pub(super) fn matches_words(&self) -> bool {
+        match self {
+            Predicate::All(parts) | Predicate::Any(parts) => parts.iter().any(Predicate::matches_words),
+            Predicate::Not(part) => part.matches_words(),
+            other => matches!(other, Predicate::Words { .. }),
         }
     }
 

@@ -7,6 +7,7 @@ use super::ids::Ids;
 use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
+use super::search;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
 use super::{
     access, account, bucket, caller_value, constraint, default, encryption, entry_point, function, key_conversion,
@@ -355,6 +356,7 @@ impl Builder<'_, '_> {
             encrypted: encryption::is_encrypted(self.shapes, self.numbers, at),
             precision: default::precision(field),
             computed: self.numbers.computed.get(&at).cloned(),
+            search: search::searchable(uses, report),
             column: None,
             rules: access::field_rules(uses),
             restrictions: Restrictions::default(),

@@ -308,7 +308,15 @@ const RULES: &[Rule] = &[
         &[Location::Object],
         &[("name", ArgumentType::Text, true), ("where", ArgumentType::Predicate, true)],
     ),
-    later("search"),
+    now(
+        "search",
+        &[Location::Field],
+        &[
+            ("language", ArgumentType::Text, false),
+            ("weight", ArgumentType::Number, false),
+            ("per", ArgumentType::Text, false),
+        ],
+    ),
     later("vector"),
 ];
 

@@ -105,6 +105,7 @@ impl Resolver<'_> {
             encrypted: false,
             precision: None,
             computed: None,
+            search: None,
             column: None,
             restrictions: Restrictions::default(),
             rules: Vec::new(),

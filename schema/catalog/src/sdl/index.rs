@@ -101,6 +101,7 @@ pub(super) fn declared(
             }
         }
     }
+    texts.extend(search::words((shapes, relations), object, report));
     let count = found.mappings.len() + texts.len();
     search::add(shapes, object, texts, &mut found.stored, report);
     if count > INDEXES_MAX {
@@ -220,7 +221,7 @@ fn add(
 }
 
 /// Resolves a dotted path to a sortable field.
-fn resolve(
+pub(super) fn resolve(
     (shapes, relations): Model<'_, '_>,
     object: ObjectAt,
     text: &str,

@@ -226,6 +226,7 @@ impl<'c> Redeclaration<'c> {
         if let Some((_, other)) = survivor {
             pair_with(&mut new.directives, &other.name);
         }
+        self.follow_per(object, &mut new.directives);
         let is_optional = match form {
             Form::Closed => !field.is_to_many(),
             Form::Open(optional) => optional.contains(&(object.owner, field.id)),
@@ -242,6 +243,22 @@ impl<'c> Redeclaration<'c> {
             }
         }
         Some(new)
+    }
+
+    /// Gives `per` of a `@search` today's name of its field, or removes it if that field is gone.
+    fn follow_per(&self, object: Object<'_>, directives: &mut DirectiveList) {
+        let Some(search) = directives.0.iter_mut().find(|each| each.name == "search") else { return };
+        let per = search.specified_argument_by_name("per").and_then(|per| per.as_str());
+        let Some(old) = object.fields.iter().find(|field| Some(field.name.as_str()) == per) else { return };
+        if self.selection.declares((object.owner, old.id)) {
+            return;
+        }
+        let today = counterpart_of(self.then, (object.owner, old.id), self.today).filter(|(_, new)| new.list.is_none());
+        let per =
+            today.map(|(_, new)| Argument { name: name!("per"), value: Node::new(Value::String(new.name.clone())) });
+        let arguments = &mut search.make_mut().arguments;
+        arguments.retain(|argument| argument.name != "per");
+        arguments.extend(per.map(Node::new));
     }
 
     /// Today's name of a field's type, if that is no scalar and still exists.

@@ -1,13 +1,17 @@
 //! Declared indexes over the parts of a text. SQL does not list them, so they have no mappings.
 
-use super::directive::DirectiveUse;
-use super::index::IndexDeclaration;
+use super::directive::{DirectiveUse, Directives};
+use super::index::{Element, IndexDeclaration, Model, resolve};
 use super::report::Report;
 use super::shape::{ObjectAt, Shape, Shapes};
-use crate::catalog::{ElementKind, Scalar};
+use crate::catalog::{ElementKind, Scalar, Searchable};
+use crate::search::Language;
 
 /// The arguments of `@index` that describe it to SQL.
 const SQL_ARGUMENTS: [&str; 6] = ["sql", "using", "expressions", "options", "include", "predicate"];
+
+/// Scores saturate long before this.
+const WEIGHT_MAX: u16 = 1_000;
 
 /// An index over the parts of a text, with its directive.
 pub(super) type TextIndex<'a> = (IndexDeclaration, DirectiveUse<'a>);
@@ -46,6 +50,56 @@ pub(super) fn trigrams<'a>(
         index.name.push_str("_trigram");
     }
     (report.count() == before).then_some((index, each))
+}
+
+/// The indexes of a collection's fields with `@search`.
+pub(super) fn words<'a>(model: Model<'a, '_>, object: ObjectAt, report: &mut Report<'_>) -> Vec<TextIndex<'a>> {
+    let (shapes, mut indexes) = (model.0, Vec::new());
+    for (place, field) in shapes.objects[object].fields.iter().enumerate() {
+        let Some(each) = field.uses.one("search") else { continue };
+        let (at, before) = ((object, place), report.count());
+        let name = shapes.coordinate(at);
+        if field.kind != Shape::Scalar(Scalar::String) {
+            let message = format!("{name} is neither a String nor a list of them: remove @search.");
+            report.add(each.place(""), "search-type", message);
+        }
+        if field.uses.one("hidden").is_some() {
+            let message = format!("{name} is @hidden, and a search would reveal it: remove @search.");
+            report.add(each.place(""), "search-hidden", message);
+        }
+        let per = each.text("per").and_then(|per| resolve(model, object, per, each.place("per"), false, report));
+        if per.as_ref().is_some_and(|per| per.each || per.path.len() > 1 || !per.json.is_empty() || per.path == [at]) {
+            let message = format!("\"per\" of {name} takes another field of the collection itself that is no list.");
+            report.add(each.place("per"), "search-per", message);
+        }
+        if report.count() == before {
+            let words = Element { kind: ElementKind::Words, ..Element::value(vec![at], true) };
+            let elements = per.into_iter().chain([words]).collect();
+            indexes.push((IndexDeclaration { name: format!("{}_search", field.name), elements, unique: false }, each));
+        }
+    }
+    indexes
+}
+
+/// What a field's `@search` says about queries.
+pub(super) fn searchable(uses: &Directives<'_>, report: &mut Report<'_>) -> Option<Searchable> {
+    let each = uses.one("search")?;
+    let language = each.text("language").and_then(Language::named);
+    if let Some(code) = each.text("language").filter(|_| language.is_none()) {
+        let known = Vec::from_iter(Language::codes()).join(", ");
+        let message =
+            format!("There is no language \"{code}\": leave it out to match words as written, or use one of {known}.");
+        report.add(each.place("language"), "search-language", message);
+    }
+    let weight = u16::try_from(each.number("weight").unwrap_or(1)).ok().filter(|it| (1..=WEIGHT_MAX).contains(it));
+    if weight.is_none() {
+        report.add(
+            each.place("weight"),
+            "search-weight",
+            format!("A weight is a whole number from 1 to {WEIGHT_MAX}."),
+        );
+    }
+    Some(Searchable { language, weight: weight.unwrap_or(1) })
 }
 
 /// Adds text indexes to the others. A derived name gives way to all other names.

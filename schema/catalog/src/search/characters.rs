@@ -11,6 +11,16 @@ pub(super) struct Characters(Vec<(char, char)>);
 /// All that Unicode 16 assigns.
 pub(super) static ASSIGNED: LazyLock<Characters> = LazyLock::new(|| Characters::of(r"\p{Any}"));
 
+/// Letters, digits and marks.
+pub(super) static IN_WORDS: LazyLock<Characters> = LazyLock::new(|| Characters::of(r"\p{L}\p{N}\p{M}"));
+pub(super) static MARKS: LazyLock<Characters> = LazyLock::new(|| Characters::of(r"\p{M}"));
+/// The scripts that put no space between words, or none before a particle; and the signs that prolong or repeat kana.
+pub(super) static UNSPACED: LazyLock<Characters> = LazyLock::new(|| {
+    Characters::of(
+        r"\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}\p{Lao}\p{Khmer}\p{Myanmar}\u{30FC}\u{3006}\u{3031}-\u{3035}",
+    )
+});
+
 impl Characters {
     fn of(class: &str) -> Characters {
         let parsed = regex_syntax::parse(&format!(r"[[{class}]&&\p{{Age=16.0}}]")).expect("the class is a constant");

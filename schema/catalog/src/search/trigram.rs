@@ -10,8 +10,7 @@ const LOOKUPS_MAX: usize = 4;
 
 /// The distinct trigrams of a stored text, ascending.
 pub fn of_text(text: &str) -> Vec<String> {
-    let stable = |character| if ASSIGNED.has(character) { fold_char(character) } else { char::REPLACEMENT_CHARACTER };
-    let folded = Vec::from_iter(text.chars().map(stable));
+    let folded = Vec::from_iter(text.chars().map(stored));
     let mut trigrams = Vec::from_iter(folded.windows(3));
     trigrams.sort_unstable();
     trigrams.dedup();
@@ -33,6 +32,11 @@ pub fn of_pattern(pattern: &str) -> Vec<String> {
         }
     }
     chosen
+}
+
+/// A character as entries hold it.
+pub(super) fn stored(character: char) -> char {
+    if ASSIGNED.has(character) { fold_char(character) } else { char::REPLACEMENT_CHARACTER }
 }
 
 #[cfg(test)]

@@ -59,6 +59,7 @@ pub(super) fn extract_indexable(
                 });
             }
         }
+        Predicate::Words { field, test } => indexable.extend(text::of_words(test, &path(*field), conjunct)),
         Predicate::List { field, test } => {
             let (values, whole) = match test {
                 ListTest::HasAll(values) if !values.is_empty() => (vec![values[0].clone()], values.len() == 1),

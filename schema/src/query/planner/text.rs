@@ -8,9 +8,32 @@ use super::cost::selectivity;
 use super::filter_to_index_range::IndexablePredicate;
 use crate::catalog::{ElementKind, Index};
 use crate::filter::{Operator, Test, TextOperator};
-use crate::search::trigram;
+use crate::search::{Forms, TextMatch, trigram};
+use std::cmp::Reverse;
+use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{FieldId, Value};
+
+/// The words of one `matches` that are probed for the rarest. Longer words tend to be rarer.
+const PROBED_WORDS_MAX: usize = 8;
+
+/// Some of the words that a text needs to match.
+pub(super) fn of_words(test: &TextMatch, path: &[FieldId], conjunct: usize) -> Vec<IndexablePredicate> {
+    let mut longest = Vec::from_iter(&test.forms);
+    longest.sort_by_key(|forms| Reverse(forms.word().len()));
+    let mut bounds = Vec::from_iter(longest.into_iter().take(PROBED_WORDS_MAX).map(bound_of));
+    // Without a word nothing matches.
+    bounds.extend(bounds.is_empty().then_some(ElementBound::Values(Vec::new())));
+    bounds.into_iter().map(|bound| part(ElementKind::Words, bound, path, conjunct)).collect()
+}
+
+/// The words of an index among which the forms of a term are.
+pub(crate) fn bound_of(forms: &Forms) -> ElementBound {
+    match forms.start() {
+        Some(start) => ElementBound::Prefix(start.to_owned()),
+        None => ElementBound::Values(vec![Value::String(forms.word().to_owned())]),
+    }
+}
 
 /// The trigrams that a text needs to pass a test.
 pub(super) fn of_patterns(test: &Test, path: &[FieldId], conjunct: usize) -> Vec<IndexablePredicate> {
@@ -44,7 +67,9 @@ impl PathEnumerator<'_> {
             elements.push(Element { encoder: encoder.clone(), bound: part.bound.clone() });
             used.extend((!used.contains(&part.conjunct)).then_some(part.conjunct));
             covered.extend(mutant("text-index-is-not-rechecked").then_some(part.conjunct));
-            let (rest, keys) = (Vec::new(), Vec::new());
+            // A word is followed by its count and a length class, so its entries are not in the order of ids.
+            let rest = if last.kind == ElementKind::Words { vec![Direction::Ascending; 2] } else { Vec::new() };
+            let keys = Vec::new();
             let access = Access::Index { index: index.id, unique: false, elements, rest, keys, reverse: false };
             let candidate = Candidate::new(access, covered, leading.rows * selectivity(&part.bound, true));
             let is_trigram = last.kind == ElementKind::Trigrams;

@@ -1,9 +1,19 @@
 //! Indexes of trigrams and words, and where they meet other features. `worlds` compares their answers with the oracle.
 
+mod matches;
 mod trigrams;
 
 use crate::live::fixture::*;
 use vivarium_schema::sdl;
+
+const NOTES: &str = r#"
+    type Note @collection @history(retain: "P1D") @ttl(field: "ends") {
+      id: ID! name: String! @unique rank: Int ends: DateTime text: String @search(language: "en")
+    }"#;
+
+async fn note(database: &Database, name: &str, text: &str) -> Version {
+    create(database, "Note", name, &format!("text: {text:?}")).await
+}
 
 async fn read(database: &Database, fields: &str) -> String {
     values(&ask(database, &Session::admin(), &format!("{{ {fields} }}")).await)

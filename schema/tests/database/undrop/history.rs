@@ -188,3 +188,15 @@ async fn long_records_that_have_grown_are_written_in_smaller_pages() {
     let report = undrop(db, &["Item.code"]).await;
     assert_eq!((counts(&report), losses(&report)), ([0, 30, 0], Vec::new()));
 }
+
+#[tokio::test]
+async fn a_searched_field_returns_with_its_index_but_without_a_dropped_per() {
+    let schema =
+        r#"type Note @collection { id: ID! name: String! @unique team: Int text: String @search(per: "team") }"#;
+    let Host { main: db, .. } = &Host::open(schema).await;
+    create(db, "Note", "a", r#"team: 1, text: "shock wave""#).await;
+    apply(db, "type Note @collection { id: ID! name: String! @unique }").await;
+    undrop(db, &["Note.text"]).await;
+    assert!(read(db, r#"{ notes(where: { text: { matches: "wave" } }) { totalCount } }"#).await.contains('1'));
+    assert_consistent(db).await;
+}

@@ -1,6 +1,7 @@
 //! Conditions on texts, with and without their indexes, against the oracle. Every answer is compared for an admin and
 //! for a user, who reads only open posts, and not their `secret`.
 
+mod matches;
 mod posts;
 mod trigrams;
 
@@ -9,7 +10,10 @@ use vivarium_storage::runtime::mutation_testing::assert_killed;
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_killed() {
-    for (bug, test) in [("text-index-is-not-rechecked", "trigrams::patterns_find_what_the_oracle_finds")] {
+    for (bug, test) in [
+        ("text-index-is-not-rechecked", "trigrams::patterns_find_what_the_oracle_finds"),
+        ("length-class-leaves-old-entries", "matches::entries_follow_their_records"),
+    ] {
         assert_killed(bug, &format!("text::{test}"));
     }
 }

@@ -127,7 +127,7 @@ impl<'a> Compiler<'a> {
                 let Some(field) = owner.field(name) else {
                     return Err(self.failure(format!("{} has no field \"{name}\".", owner.name())));
                 };
-                self.field(field, value)
+                if field.search.is_some() { self.searchable(field, value) } else { self.field(field, value) }
             }
         }
     }

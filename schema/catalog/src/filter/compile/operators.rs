@@ -7,6 +7,7 @@ use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_tex
 use crate::filter::json::JsonTest;
 use crate::filter::predicate::{ListTest, Predicate};
 use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
+use crate::search::TextMatch;
 use crate::{ApiError, GlobalId, Input, PathItem, scalar};
 use vivarium_pattern::{Error, Options, Pattern};
 use vivarium_storage::{CollectionId, FieldId, Value};
@@ -109,6 +110,29 @@ impl Compiler<'_> {
             return self.empty_condition("The filter has no operator: give one, or leave the filter out.");
         }
         Ok(Some(Test { operators: operators.into_iter().flatten().collect(), folded: fold }))
+    }
+
+    /// The filter of a field with `@search`: `matches`, beside the operators of its type.
+    pub(super) fn searchable(&mut self, field: &Field, input: &Input) -> Part {
+        let (Input::Object(members), Some(_)) = (input, input.field("matches")) else {
+            return self.field(field, input);
+        };
+        let (own, others): (Vec<_>, Vec<_>) = members.iter().cloned().partition(|(name, _)| name == "matches");
+        let mut parts = Vec::new();
+        // The other operators come first, because they are cheaper.
+        if others.iter().any(|(name, _)| name != "ignoreCase") {
+            parts.push(self.field(field, &Input::Object(others))?);
+        }
+        parts.extend(self.each_field(&Input::Object(own), |compiler, name, value| {
+            let Input::String(text) = value.source() else {
+                return Err(compiler.failure(format!("Expected a String, found {}.", kind(value))));
+            };
+            compiler.refuse_match_all(name, value)?;
+            let test = TextMatch::new(text, field.search.and_then(|search| search.language));
+            let test = test.map_err(|message| compiler.failure(message))?;
+            Ok(Some(Predicate::Words { field: field.id, test: test.into() }))
+        })?);
+        Ok(all(parts))
     }
 
     pub(super) fn list(&mut self, field: &Field, input: &Input) -> Part {
@@ -247,7 +271,7 @@ impl Compiler<'_> {
             Input::Object(fields) => (fields.is_empty(), "{}"),
             _ => (false, ""),
         };
-        let is_all = matches!(name, "in" | "hasAny") == self.negated;
+        let is_all = matches!(name, "in" | "hasAny" | "matches") == self.negated;
         let is_supplied = || self.supplied.iter().any(|place| self.path.starts_with(place));
         if !is_empty || !is_all || self.empty == EmptyConditions::Ignored || !is_supplied() {
             return Ok(());

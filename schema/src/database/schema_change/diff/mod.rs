@@ -18,7 +18,7 @@ pub(super) use logic::stranded_jobs;
 
 use super::{Change, Safety};
 use crate::api;
-use crate::catalog::{Catalog, Check, Collection, Embedded, EnumType, Field, Index, SharedField};
+use crate::catalog::{Catalog, Check, Collection, ElementKind, Embedded, EnumType, Field, Index, SharedField};
 use effect::{Difference, Effect};
 use fields::reads;
 use vivarium_storage::CollectionId;
@@ -287,17 +287,34 @@ impl Differ<'_> {
         let declared = |each: &&Index| !each.relation;
         // Converting a field replaces its indexes, which is not reported as a removal.
         let same = |one: &Index, other: &Index| one.name == other.name && one.unique == other.unique && !one.relation;
-        let stays = |old: &Index| collection.indexes.iter().any(|index| index.id == old.id || same(index, old));
+        // Another `per` replaces the index of a field's words, whatever its name.
+        let searched =
+            |index: &Index| index.elements.last().filter(|it| it.kind == ElementKind::Words).map(|it| it.path[0]);
+        let stays = |old: &Index| {
+            let replaces = |index: &Index| match searched(old) {
+                Some(field) => searched(index) == Some(field),
+                None => same(index, old),
+            };
+            collection.indexes.iter().any(|index| index.id == old.id || replaces(index))
+        };
         for old in known.indexes.iter().filter(declared).filter(|old| !stays(old)) {
             let (safety, text) = if old.unique {
                 (
                     Safety::Breaking,
                     format!("Removes the unique key {}: records can no longer be named by it.", old.name),
                 )
+            } else if old.kind() == ElementKind::Words {
+                (Safety::Breaking, format!("Removes the index {}: its field can no longer be searched.", old.name))
             } else {
                 (Safety::Safe, format!("Removes the index {}: queries that it served read more records.", old.name))
             };
             self.add(&collection.name, safety, text);
+        }
+        for field in &collection.fields {
+            if known.field(field.id).and_then(|old| old.search).zip(field.search).is_some_and(|(old, new)| old != new) {
+                let text = "Changes the language or the weight of @search, which rebuilds nothing.".to_owned();
+                self.add(format!("{}.{}", collection.name, field.name), Safety::Safe, text);
+            }
         }
         let reads = Effect::ReadsRecords(known.id);
         for index in collection.indexes.iter().filter(declared) {

@@ -189,8 +189,7 @@ impl<'a> Resolver<'a> {
         self.path.push(&field.name);
         let scalar = filtered_as(field);
         match Shape::of(self.catalog, field) {
-            Shape::Plain if field.list.is_some() => self.operator(scalar, &list_operators()),
-            Shape::Plain => self.operator(scalar, &operators(scalar)),
+            Shape::Plain => self.operator(scalar, &operators_of(field)),
             shape if field.list.is_none() && !field.is_to_many() => self.object(shape),
             shape => match self.steps.next() {
                 Some(quantifier @ ("some" | "every" | "none")) => {
@@ -266,6 +265,13 @@ impl<'a> Resolver<'a> {
 fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, HttpError> {
     let parsed = parameters.get(name).map(serde_json::from_str).transpose();
     parsed.map_err(|error| invalid(name, &format!("is not a JSON object: {error}.")))
+}
+
+/// The operators of a plain field.
+pub fn operators_of(field: &Field) -> Vec<String> {
+    let mut all = if field.list.is_some() { list_operators() } else { operators(filtered_as(field)) };
+    all.extend(field.search.map(|_| "matches".to_owned()));
+    all
 }
 
 /// The scalar whose operators a plain field has.

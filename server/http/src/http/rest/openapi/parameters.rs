@@ -2,11 +2,11 @@
 
 use super::schemas::{Schemas, scalar};
 use super::{deprecated, described};
-use crate::http::rest::filter::{Operand, filtered_as};
+use crate::http::rest::filter::{Operand, operators_of};
 use crate::http::rest::parameters::RESERVED;
 use crate::http::rest::shape::Shape;
 use serde_json::{Map, Value, json};
-use vivarium_schema::api::{list_operators, operators};
+use vivarium_schema::api::operators;
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
 
 /// The parameters that do not depend on the catalog, by name.
@@ -87,8 +87,7 @@ fn plain(schemas: &mut Schemas<'_>, name: &str, field: &Field) -> Vec<Value> {
         FieldKind::Enum(_) => schemas.plain(field),
         _ => return Vec::new(),
     };
-    let operators = if field.list.is_some() { list_operators() } else { operators(filtered_as(field)) };
-    with_operators(name, &operators, &operand)
+    with_operators(name, &operators_of(field), &operand)
 }
 
 fn with_operators(field: &str, operators: &[String], operand: &Value) -> Vec<Value> {

@@ -1,0 +1,80 @@
+//! `@search` and the filter `matches`.
+
+use super::*;
+use vivarium_schema::api;
+use vivarium_schema::catalog::Catalog;
+
+const WAVES: &str = r#"notes(where: { text: { matches: "waves" } }) { nodes { name } }"#;
+
+#[test]
+fn mistakes_are_refused() {
+    for (fields, rule) in [
+        ("a: Int @search", "search-type"),
+        ("a: String @search @hidden b: Int", "search-hidden"),
+        (r#"a: String @search(language: "english")"#, "search-language"),
+        ("a: String @search(weight: 0)", "search-weight"),
+        (r#"a: String @search(per: "b") b: [Int]"#, "search-per"),
+        (r#"a: String @search(per: "a")"#, "search-per"),
+        (r#"a: String @search(per: "b")"#, "index-fields"),
+        ("a: String @search @encrypted", "encrypted"),
+        (r#"a: String @encrypted b: String @computed(expr: "lower(a)") @search"#, "encrypted"),
+        (r#"a: String @search @check(expr: { matches: "x" })"#, "check"),
+        ("e: E } type E { a: String @search", "embedded-behaviour"),
+    ] {
+        assert_refused("", fields, rule);
+    }
+}
+
+#[test]
+fn declared_names_win_and_the_catalog_is_stored() {
+    let text = r#"
+        type Text implements Named @collection { id: ID! name: String @search(language: "de") all: [String] @search texts: [Text!]! }
+        type Highlight implements Named @collection { id: ID! name: String }
+        type TextSearch @collection { id: ID! words: SearchWords }
+        enum SearchWords { SOME }
+        interface Named { id: ID! name: String }"#;
+    let catalog = sdl::declare(text, None).unwrap();
+    let generated = api::generate(&catalog);
+    api::compile(&generated);
+    assert!(
+        generated.contains("all: TextListFilter_\n") && generated.contains("texts: TextListFilter\n"),
+        "{generated}"
+    );
+    assert_eq!(generated.matches("name: TextFilter\n").count(), 1, "the interface has no matches");
+    assert_eq!(serde_json::from_str::<Catalog>(&serde_json::to_string(&catalog).unwrap()).unwrap(), catalog);
+}
+
+#[tokio::test]
+async fn writes_streams_and_rules_take_it() {
+    let rule = r#"@access(to: [READ], role: "reader", where: { text: { matches: "public" } }) @ttl"#;
+    let (Host { main: db, .. }, admin) = (&Host::open(&NOTES.replace("@ttl", rule)).await, &Session::admin());
+    let first = note(db, "a", "A public wave").await;
+    note(db, "b", "Waving").await;
+    let last = note(db, "c", "Publicly calm").await;
+    assert_eq!(values(&ask(db, &role("reader"), &format!("{{ {WAVES} }}")).await), "a");
+    let stream = r#"noteChanges(where: { text: { matches: "wave" } }) { note { name } }"#;
+    assert_eq!(replay(db, admin, stream, first, last).await, ["b"]);
+    write(db, r#"deleteNotes(where: { text: { matches: "wave", startsWith: "W" } }, maxAffected: 9)"#).await;
+    assert_eq!(read(db, WAVES).await, "a");
+    let all = r#"mutation ($text: String = "") { deleteNotes(where: { not: { text: { matches: $text } } }, maxAffected: 9) { affectedCount } }"#;
+    let refused = db.execute(request(all, serde_json::json!({ "text": "" })).into(), admin).await;
+    assert_error(&json(&refused), "BAD_USER_INPUT", "matches every record");
+    let long = format!(r#"{{ notes(where: {{ text: {{ matches: "{}" }} }}) {{ totalCount }} }}"#, "a ".repeat(65));
+    assert_eq!(assert_error(&ask(db, admin, &long).await, "BAD_USER_INPUT", "64 words")["inputPath"][2], "matches");
+    assert_eq!(read(db, "notes(where: { text: { matches: null } }) { totalCount }").await, "2");
+}
+
+#[tokio::test]
+async fn a_new_language_rebuilds_nothing_and_computed_fields_are_indexed() {
+    let Host { main: db, .. } = &Host::open(&NOTES.replace(r#"(language: "en")"#, "")).await;
+    note(db, "a", "One wave").await;
+    assert_eq!(read(db, WAVES).await, "");
+    let indexes = async || Vec::from_iter(db.indexes().await.unwrap().into_iter().map(|index| index.id));
+    let before = indexes().await;
+    apply(db, NOTES).await;
+    assert_eq!((read(db, WAVES).await, indexes().await), ("a".to_owned(), before));
+    apply(db, &NOTES.replace("rank: Int", r#"rank: Int loud: String @computed(expr: "upper(text)") @search"#)).await;
+    update(db, "Note", "a", r#"text: "Two wings""#).await;
+    assert_eq!(read(db, r#"notes(where: { loud: { matches: "wings" } }) { totalCount }"#).await, "1");
+    assert_eq!(db.verify().await.unwrap().problems, [""; 0]);
+}
