@@ -319,7 +319,8 @@ impl JsonWriter<'_> {
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
-                    EdgeField::Score => out.null(),
+                    EdgeField::Score => out.score(level, at),
+                    EdgeField::Highlights { slot, fields } => out.highlights((plan, level, at), *slot, fields),
                     EdgeField::Node { view } => {
                         out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
                     }
@@ -355,6 +356,7 @@ impl JsonWriter<'_> {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(order, &level.keys[at]),
                     EdgeField::Score => out.null(),
+                    EdgeField::Highlights { .. } => unreachable!("a family is not searched"),
                     EdgeField::Node { view } => node(out, *view, at),
                 })
             }),

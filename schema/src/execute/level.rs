@@ -5,6 +5,7 @@ use crate::TransactionError;
 use crate::plan::bound::Bound;
 use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordField, RecordPlan};
 use crate::query::read::page::Pages;
+use crate::query::read::ranked::Rank;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Page, Reader, Selection};
 use crate::view::{IndexRef, Record};
@@ -36,6 +37,8 @@ pub(crate) enum Child {
 pub(crate) struct ConnectionLevel {
     pub(crate) records: Vec<Record>,
     pub(crate) keys: SortKeys,
+    /// One for each record of a search, and otherwise none.
+    pub(crate) ranks: Vec<Rank>,
     /// One for each parent record.
     pub(crate) pages: Vec<Page>,
     /// The nested results, for each view.
@@ -152,7 +155,7 @@ impl<'a> Resolver<'a> {
             aggregates.push(self.aggregate_level(node, rows).await?);
         }
         let Pages { records, keys, pages } = pages;
-        Ok(ConnectionLevel { records, keys, pages, views, aggregates })
+        Ok(ConnectionLevel { records, keys, ranks: selection.ranks, pages, views, aggregates })
     }
 }
 

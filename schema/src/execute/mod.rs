@@ -10,6 +10,7 @@ mod change;
 mod json;
 mod json_aggregate;
 mod json_commit;
+mod json_search;
 mod kv;
 mod level;
 pub(crate) mod mutation;

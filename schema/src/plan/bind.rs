@@ -8,6 +8,7 @@ use super::template::Template;
 use super::tree::{Action, BulkWriteSlot, ListSlot, Plan, Root, Selected, Slot};
 use super::variables::Variables;
 use super::{Limits, cardinality, order_by, paging};
+use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
 use crate::catalog::{Catalog, Collection};
 use crate::error::{bad_argument, bad_input};
 use crate::filter::Filter;
@@ -16,6 +17,7 @@ use crate::query::planner::access_path::Access;
 use crate::query::read::merge::input_window;
 use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
 use crate::record_key::RecordKey;
+use crate::search::Search;
 use crate::view::Policy;
 use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar};
 use std::borrow::Cow;
@@ -127,6 +129,7 @@ impl Binder<'_> {
                 let order = order_by::compile(self.catalog, self.collection(*collection), order.as_deref());
                 BoundSlot::Order(order.map_err(at(*location))?)
             }
+            Slot::Words { words, location } => BoundSlot::Words(self.words(words.as_ref()).map_err(at(*location))?),
             Slot::Path(template) => {
                 let text = |input: &Input| match input {
                     Input::String(text) => Some(text.clone()),
@@ -143,7 +146,10 @@ impl Binder<'_> {
     /// A connection is one select, its `aggregate` and `groups` fields included.
     fn list(&self, plan: &Plan, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         let predicate = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
-        let mut select = self.select(slot, self.order(slot)?, predicate)?;
+        let mut select = match self.value(slot.search.as_ref()) {
+            Some(search) => self.search(slot, &search, predicate)?,
+            None => self.select(slot, self.order(slot)?, predicate)?,
+        };
         // An aggregate with bad arguments is reported by its own slot.
         let aggregate = |at: &usize| match &plan.slots[*at] {
             Slot::Aggregate(slot) => self.aggregate(slot).ok(),
@@ -156,14 +162,39 @@ impl Binder<'_> {
     fn select(&self, slot: &ListSlot, order: Order, predicate: Option<Filter>) -> Result<Select, ApiError> {
         let window = paging::window(slot, &order, self.limits, self.variables)?;
         let ListSlot { collection, via, outputs, .. } = *slot;
-        Ok(Select { collection, via, predicate, order, window, outputs, aggregates: Vec::new() })
+        Ok(Select { collection, via, predicate, search: None, order, window, outputs, aggregates: Vec::new() })
+    }
+
+    fn search(&self, slot: &ListSlot, input: &Input, predicate: Option<Filter>) -> Result<Select, ApiError> {
+        let collection = self.collection(slot.collection);
+        let search = Search::compile(collection, input)?;
+        let is_ordered = self.value(slot.order.as_ref()).is_some_and(|order| *order != Input::List(Vec::new()));
+        let order = Order::of_search(collection, is_ordered.then(|| self.order(slot)).transpose()?, &search);
+        let select = self.select(slot, order, predicate).map_err(|failure| match failure.code {
+            Code::InvalidCursor => {
+                ApiError { message: failure.message.replace("orderBy", "search or orderBy"), ..failure }
+            }
+            _ => failure,
+        })?;
+        Ok(Select { search: Some(Arc::new(search)), ..select })
+    }
+
+    /// The argument of `highlights`.
+    fn words(&self, template: Option<&Template>) -> Result<usize, ApiError> {
+        match self.value(template).as_deref() {
+            None => Ok(HIGHLIGHT_WORDS_DEFAULT),
+            Some(&Input::Int(words @ 1..)) => Ok(usize::try_from(words).unwrap_or(usize::MAX)),
+            Some(_) => Err(bad_argument("words", "A highlight has at least one word.")),
+        }
     }
 
     /// Plans the select of the field `name`.
     fn plan(&self, select: Select, name: &str, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         self.warn_of_hidden(select.collection, warnings);
         let plan = self.planner.plan(select);
-        if plan.reads_window() {
+        if plan.search.is_some() {
+            self.warn_of_search(&plan.access_path, name, warnings)?;
+        } else if plan.reads_window() {
             self.warn_of_scans(&plan.access_path, Some(&plan.order), name, warnings)?;
         }
         Ok(plan)
@@ -215,7 +246,8 @@ impl Binder<'_> {
             self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
             return self.aggregate(slot).map(drop);
         };
-        if matches!(plan.access_path.access, Access::Documents { .. }) {
+        // A search has been reported with its list.
+        if matches!(plan.access_path.access, Access::Documents { .. }) && list.selects()[0].search.is_none() {
             let what = if plan.access_path.residual.is_some() { "filter" } else { slot.noun() };
             self.report_scan(&format!("The {what} of \"{}\"", slot.name), &plan.access_path, None, warnings)?;
         }

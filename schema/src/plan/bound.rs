@@ -45,6 +45,8 @@ pub(crate) enum BoundSlot {
     /// `None` for an id that is malformed or foreign.
     Ids(Vec<Option<GlobalId>>),
     Path(Vec<String>),
+    /// The most words of a highlight.
+    Words(usize),
     Order(Order),
     Changes(Box<BoundChanges>),
     History(Box<BoundHistory>),
@@ -159,6 +161,12 @@ impl Bound {
     pub(crate) fn order(&self, slot: usize) -> &Order {
         match &self.slots[slot] {
             BoundSlot::Order(order) => order,
+            _ => unreachable!("the plan numbers its slots"),
+        }
+    }
+    pub(crate) fn words(&self, slot: usize) -> usize {
+        match &self.slots[slot] {
+            BoundSlot::Words(words) => *words,
             _ => unreachable!("the plan numbers its slots"),
         }
     }

@@ -73,7 +73,7 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
             (_, BoundSlot::Call(call)) => Cardinality { all: call.records, times: call.records },
             _ => ONE,
         };
-        if !matches!(slot, Slot::Path(_) | Slot::Order { .. }) {
+        if !matches!(slot, Slot::Path(_) | Slot::Words { .. } | Slot::Order { .. }) {
             cost = cost.saturating_add(amount.all);
         }
         amounts.push(amount);

@@ -269,6 +269,12 @@ impl SelectExplainer<'_> {
     /// How a list is read, and sorted.
     fn list(&self, list: &SelectPlan, nodes: &mut Vec<PlanNode>) {
         self.access_path(&list.access_path, Some(&list.order), nodes);
+        if let Some(plan) = &list.search {
+            let fields = Vec::from_iter(plan.search.fields.iter().map(|field| field.name.as_str())).join(", ");
+            let (words, source) =
+                (counted(plan.search.terms(), "word"), if plan.is_indexed { "entries" } else { "records" });
+            nodes.push(PlanNode::new("Search", format!("search for {words} in {fields}, scored from {source}")));
+        }
         if !list.access_path.ordered {
             let order = self.order(self.collection(list.access_path.collection), &list.order);
             nodes.push(PlanNode::new("Sort", format!("sort by {order}")));
@@ -381,6 +387,7 @@ impl SelectExplainer<'_> {
                 }
                 OrderLeaf::Id => "id",
                 OrderLeaf::Count(_) => "count",
+                OrderLeaf::Score => "score",
             });
             keys.push(format!("{} {}", names.join("."), direction(key.direction)));
         }

@@ -226,6 +226,7 @@ impl<'d> Builder<'d> {
             name: field.key.into(),
             location: location(self.lines, field),
             filter: argument("where"),
+            search: argument("search"),
             order: argument("orderBy"),
             first: argument("first"),
             last: argument("last"),
@@ -314,6 +315,7 @@ impl<'d> Builder<'d> {
                 "__typename" => EdgeField::Typename(json_string(&collection.edge_type())),
                 "cursor" => EdgeField::Cursor,
                 "score" => EdgeField::Score,
+                "highlights" => self.highlights(field)?,
                 "node" => {
                     let record = self.record(collection, &field.selections())?;
                     EdgeField::Node { view: push(views, record) }
@@ -323,6 +325,23 @@ impl<'d> Builder<'d> {
             fields.push(selected(self.lines, field, at, kind));
         }
         Ok(fields)
+    }
+
+    fn highlights(&mut self, highlights: &CollectedField<'d>) -> Result<EdgeField, ApiError> {
+        let words = self.argument(highlights.field(), "words");
+        let slot = self.slot(Slot::Words { words, location: location(self.lines, highlights) });
+        let fields = self.object(highlights, |builder, field| match field.name() {
+            "__typename" => Ok(HighlightField::Typename(json_string(highlights.type_name()))),
+            "field" => Ok(HighlightField::Field),
+            "parts" => Ok(HighlightField::Parts(builder.simple(field, |name| match name {
+                "__typename" => Some(PartField::Typename(json_string(field.type_name()))),
+                "text" => Some(PartField::Text),
+                "match" => Some(PartField::Match),
+                _ => None,
+            })?)),
+            _ => Err(unplanned(field.field())),
+        })?;
+        Ok(EdgeField::Highlights { slot, fields })
     }
 
     /// The fields of `pageInfo`, and the outputs that they require.

@@ -95,6 +95,11 @@ pub(crate) enum Slot {
     Ids(Template),
     /// `path:` into a JSON field.
     Path(Option<Template>),
+    /// `words:` of highlights.
+    Words {
+        words: Option<Template>,
+        location: (u32, u32),
+    },
     /// `orderBy:` of an edge that belongs to no list yet.
     Order {
         collection: CollectionId,
@@ -116,6 +121,7 @@ pub(crate) struct ListSlot {
     pub(crate) name: Box<str>,
     pub(crate) location: (u32, u32),
     pub(crate) filter: Option<Template>,
+    pub(crate) search: Option<Template>,
     pub(crate) order: Option<Template>,
     pub(crate) first: Option<Template>,
     pub(crate) last: Option<Template>,
@@ -306,8 +312,29 @@ pub(crate) enum EdgeField {
     Node {
         view: usize,
     },
-    /// The search relevance. Search is not implemented yet.
+    /// Null without a search.
     Score,
+    /// Empty without a search.
+    Highlights {
+        slot: usize,
+        fields: Vec<Selected<HighlightField>>,
+    },
+}
+
+/// A field of a highlight.
+#[derive(Debug)]
+pub(crate) enum HighlightField {
+    Typename(Box<[u8]>),
+    Field,
+    Parts(Vec<Selected<PartField>>),
+}
+
+/// A field of a part of a highlight.
+#[derive(Debug)]
+pub(crate) enum PartField {
+    Typename(Box<[u8]>),
+    Text,
+    Match,
 }
 
 /// A field of `pageInfo`.

@@ -41,6 +41,19 @@ impl Binder<'_> {
         self.warn_of_parts(access_path, name, warnings)
     }
 
+    /// The same for a search, which scans without an equality on the `per` of its fields.
+    pub(super) fn warn_of_search(
+        &self,
+        access_path: &AccessPath,
+        name: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), ApiError> {
+        if access_path.scans {
+            self.report_scan(&format!("The search of \"{name}\""), access_path, None, warnings)?;
+        }
+        self.warn_of_parts(access_path, name, warnings)
+    }
+
     /// The same for subqueries and fallbacks.
     pub(super) fn warn_of_parts(
         &self,

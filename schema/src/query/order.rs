@@ -3,6 +3,7 @@
 //! A record's sort key is the encoding of all its values and then its id, so that no two are equal.
 
 use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::search::Search;
 use crate::view::IndexRef;
 use sha2::{Digest, Sha256};
 use vivarium_storage::key::{self, Direction};
@@ -63,6 +64,8 @@ pub(crate) enum OrderLeaf {
     Id,
     /// The number of related records.
     Count(IndexRef),
+    /// The score of a search. It is the only key of its order, and only the reader of searches knows it.
+    Score,
 }
 
 impl Order {
@@ -91,6 +94,25 @@ impl Order {
     /// Ascending by id: the default order.
     pub fn by_ids(collection: &Collection) -> Order {
         Order::new(collection, Vec::new())
+    }
+
+    /// The order of a search: `given`, or else by descending score and then by id. Its cursors fit no other search.
+    pub(crate) fn of_search(collection: &Collection, given: Option<Order>, search: &Search) -> Order {
+        let order = given.unwrap_or_else(|| {
+            let (leaf, direction, ids) = (OrderLeaf::Score, Direction::Descending, Direction::Ascending);
+            let keys = vec![OrderKey { steps: Vec::new(), leaf, direction, natural_nulls: true, reordered: None }];
+            Order { hash: hash(collection, &keys, ids), keys, ids }
+        });
+        let digest = Sha256::new().chain_update(order.hash.to_be_bytes()).chain_update(&search.identity).finalize();
+        Order { hash: u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")), ..order }
+    }
+
+    /// The sort key of a record with this score, if the order is by score.
+    pub(crate) fn score_key(&self, id: DocumentId, score: f64) -> Option<Vec<u8>> {
+        let (key, mut bytes) = (self.keys.first().filter(|key| key.leaf == OrderLeaf::Score)?, Vec::new());
+        key.encode(ValueRef::Float(score), &mut bytes);
+        self.push_id(id, &mut bytes);
+        Some(bytes)
     }
 
     /// The hash for cursors of a list that is merged from several orders.
@@ -182,6 +204,7 @@ fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
         match key.leaf {
             OrderLeaf::Field(field) => hasher.update([4, (field.0 >> 8) as u8, field.0 as u8]),
             OrderLeaf::Id => hasher.update([5]),
+            OrderLeaf::Score => hasher.update([7]),
             OrderLeaf::Count(index) => {
                 hasher.update([6]);
                 hasher.update(index.id.0.to_be_bytes());

@@ -5,6 +5,8 @@ use super::order::Order;
 use super::window::Window;
 use crate::catalog::Collection;
 use crate::filter::Filter;
+use crate::search::Search;
+use std::sync::Arc;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 /// The records to read from a collection, their order, and their aggregates.
@@ -16,6 +18,8 @@ pub struct Select {
     pub via: Option<RelationPath>,
     /// `WHERE`; `None` for all records.
     pub predicate: Option<Filter>,
+    /// Narrows the records that match the predicate to those with some words, and scores them.
+    pub search: Option<Arc<Search>>,
     /// `ORDER BY`.
     pub order: Order,
     /// `LIMIT`, `OFFSET` and cursors.
@@ -30,7 +34,16 @@ impl Select {
     /// A window of a collection's records in id order.
     pub fn new(collection: &Collection, window: Window) -> Select {
         let (order, outputs) = (Order::by_ids(collection), Outputs { records: true, ..Outputs::default() });
-        Select { collection: collection.id, via: None, predicate: None, order, window, outputs, aggregates: Vec::new() }
+        Select {
+            collection: collection.id,
+            via: None,
+            predicate: None,
+            search: None,
+            order,
+            window,
+            outputs,
+            aggregates: Vec::new(),
+        }
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! Invariant: a read stays inside the index that it names.
 
-use super::View;
 use super::scan::ScanSource;
+use super::{EntryCount, Statistics, View};
 use crate::TransactionError;
 use crate::catalog::{AccessOperation, Catalog, Field, FieldKind};
 use vivarium_storage::engine::{Bytes, Scan};
@@ -167,6 +167,11 @@ impl View<'_> {
         self.assert_within(ScanSource::Index(index), scans.iter().map(|scan| &scan.range));
         let found = self.rows(ScanSource::Index(index), scans).await?;
         Ok(found.into_iter().map(|rows| rows.into_iter().map(IndexEntry).collect()).collect())
+    }
+
+    /// For a planted bug: whether a range has no entry, by a look that the transaction does not record.
+    pub(crate) fn seems_empty(&self, range: &KeyRange) -> bool {
+        Statistics::of(self.node).entries(std::slice::from_ref(range)) == Some(EntryCount::Exactly(0))
     }
 
     fn relation_range(&self, index: IndexRef, parent: DocumentId) -> KeyRange {

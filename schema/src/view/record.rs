@@ -46,7 +46,7 @@ impl Record {
     }
 
     /// A record whose document has yet to be fetched.
-    pub(super) fn without_document(id: DocumentId) -> Record {
+    pub(crate) fn without_document(id: DocumentId) -> Record {
         Record { id, cell: Cell { version: Version::default(), value: Bytes::default() } }
     }
 

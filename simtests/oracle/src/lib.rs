@@ -14,6 +14,7 @@ pub mod literal;
 pub mod logic;
 pub mod operator;
 pub mod order;
+pub mod ranking;
 mod record;
 pub mod relation;
 pub mod scalar;

@@ -7,7 +7,9 @@ use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, 
 
 /// The arguments of every list of records.
 pub(super) fn page_arguments(target: &Collection) -> Vec<Member> {
-    list_arguments(target.where_type(), &target.order_type())
+    let mut arguments = list_arguments(target.where_type(), &target.order_type());
+    arguments.extend(search::argument(target));
+    arguments
 }
 
 /// As [`page_arguments`], for any type of filter and of sort keys.
@@ -148,7 +150,9 @@ pub(super) fn connection_members(of: &str, edge_type: &str) -> Vec<Member> {
 }
 
 fn edge(collection: &Collection) -> Definition {
-    Definition::new(Form::Object(&[]), collection.edge_type(), edge_members(&collection.name)).by(&collection.name)
+    let mut members = edge_members(&collection.name);
+    search::extend_edge(collection, &mut members);
+    Definition::new(Form::Object(&[]), collection.edge_type(), members).by(&collection.name)
 }
 
 /// The fields of every edge.

@@ -4,7 +4,8 @@
 
 use super::definition::{Definition, Form, Member, TypeNames};
 use super::filter;
-use crate::catalog::{Catalog, Field, Scalar};
+use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
+use crate::catalog::{Catalog, Collection, Field, Scalar};
 
 /// No name of GraphQL has it.
 const PROVISIONAL: char = '?';
@@ -14,6 +15,25 @@ pub(super) fn filter_type(field: &Field) -> String {
     provisional(if field.list.is_some() { "TextListFilter" } else { "TextFilter" })
 }
 
+/// The argument of the lists of a collection that can be searched.
+pub(super) fn argument(collection: &Collection) -> Option<Member> {
+    collection.searchable_fields().next()?;
+    let search = Member::new("search", input_type(collection));
+    Some(search.described("Only records with these words: the best first, unless `orderBy` is given."))
+}
+
+/// Completes the fields of an edge of a collection that can be searched.
+pub(super) fn extend_edge(collection: &Collection, members: &mut Vec<Member>) {
+    if collection.searchable_fields().next().is_none() {
+        return;
+    }
+    members.retain(|member| member.name != "score");
+    members.push(Member::new("score", "Float").described("How well it matches `search`; null without one."));
+    let words = Member::new("words", "Int").or(HIGHLIGHT_WORDS_DEFAULT.to_string());
+    let highlights = Member::new("highlights", format!("[{}!]!", provisional("Highlight"))).with(vec![words]);
+    members.push(highlights.described("A passage of so many words from each text that matches `search`."));
+}
+
 /// Adds the types for search, and gives them their names.
 pub(super) fn add(catalog: &Catalog, mut definitions: Vec<Definition>) -> Vec<Definition> {
     if catalog.collections.iter().all(|collection| collection.searchable_fields().next().is_none()) {
@@ -21,6 +41,7 @@ pub(super) fn add(catalog: &Catalog, mut definitions: Vec<Definition>) -> Vec<De
     }
     let names = TypeNames::of(&definitions);
     definitions.extend(types());
+    definitions.extend(catalog.collections.iter().filter_map(input));
     let settle = |of: &mut String| {
         let bare = of.trim_matches(['[', ']', '!']);
         if let Some(name) = bare.strip_prefix(PROVISIONAL) {
@@ -43,10 +64,32 @@ fn types() -> Vec<Definition> {
     let with_matches = |name, members: Vec<Member>| {
         Definition::new(Form::Input, provisional(name), [members, vec![matches.clone()]].concat())
     };
+    let object = |name, members| Definition::new(Form::Object(&[]), provisional(name), members);
+    let parts = Member::new("parts", format!("[{}!]!", provisional("HighlightPart")));
     vec![
+        Definition::new(Form::Enum, provisional("SearchWords"), vec![Member::new("ANY", ""), Member::new("ALL", "")]),
+        object("Highlight", vec![Member::new("field", "String!"), parts]),
+        object("HighlightPart", vec![Member::new("text", "String!"), Member::new("match", "Boolean!")]),
         with_matches("TextFilter", filter::single(Scalar::String)),
         with_matches("TextListFilter", filter::list(Scalar::String.name())),
     ]
+}
+
+fn input(collection: &Collection) -> Option<Definition> {
+    let names = Vec::from_iter(collection.searchable_fields().map(|field| field.name.as_str()));
+    let members = vec![
+        Member::new("text", "String!").described("Words. Quotes require a phrase, and a minus excludes a word."),
+        Member::new("words", provisional("SearchWords")).or("ANY").described("How many of the words a record needs."),
+        Member::new("prefix", "Boolean").or("false").described("The last word also matches what begins with it."),
+        Member::new("typos", "Boolean").or("true").described("A word that no record has matches those one edit away."),
+        Member::new("fields", "[String!]")
+            .described(format!("Some of {}: all when nothing is said.", names.join(", "))),
+    ];
+    (!names.is_empty()).then(|| Definition::new(Form::Input, input_type(collection), members).by(&collection.name))
+}
+
+fn input_type(collection: &Collection) -> String {
+    provisional(&format!("{}Search", collection.name))
 }
 
 fn provisional(name: &str) -> String {

@@ -1,5 +1,7 @@
 //! The defaults and limits that a schema or its generated API names.
 
+/// The words of a highlight if `words` is omitted: about two lines.
+pub const HIGHLIGHT_WORDS_DEFAULT: usize = 30;
 use crate::ApiError;
 use crate::error::bad_argument;
 

@@ -10,6 +10,8 @@ const CHARACTERS_MAX: usize = 1_000;
 const WORDS_MAX: usize = 64;
 /// The forms of a word share at least this many letters with it. Fewer would select much of an index.
 const SHARED_MIN: usize = 3;
+/// One letter begins too many words.
+const PREFIX_MIN: usize = 2;
 const VOWELS: &str = "aeiouyаеиоуыэюя";
 
 /// A parsed query text.
@@ -62,6 +64,20 @@ impl Query {
     /// A sentence, if the text is too long.
     pub fn parse(text: &str, languages: &[Language]) -> Result<Query, String> {
         Ok(Query::of_tokens(tokens(text)?, languages, None))
+    }
+
+    /// As [`Query::parse`], for a text whose last word may be unfinished. That word is never a stop word.
+    pub(super) fn parse_unfinished(text: &str, languages: &[Language]) -> Result<Query, String> {
+        let mut tokens = tokens(text)?;
+        let is_prefix = |word: &mut Word| !is_unspaced(&word.text) && word.text.chars().count() >= PREFIX_MIN;
+        let open = tokens.last_mut().filter(|token| !token.is_quoted && !token.is_excluded);
+        let last = open.and_then(|token| token.words.pop_if(is_prefix));
+        Ok(Query::of_tokens(tokens, languages, last.map(|word| Term { is_prefix: true, ..Term::new(&word, false) })))
+    }
+
+    /// Whether it has a phrase or an exclusion, which only a record can decide.
+    pub(super) fn needs_records(&self) -> bool {
+        !self.phrases.is_empty() || !self.exclusions.is_empty()
     }
 
     /// `last` is the term that ends the text, unless it is among the tokens.

@@ -32,6 +32,12 @@ pub(crate) struct Column {
 }
 
 impl AggregatePlan {
+    /// An aggregate that is fed with records.
+    pub(super) fn of_records(access_path: AccessPath, aggregate: Aggregate) -> AggregatePlan {
+        let Aggregate { aggregations, keys, groups } = aggregate;
+        AggregatePlan { access_path, columns: None, aggregations, keys, groups }
+    }
+
     pub(super) fn new(
         planner: &Planner<'_>,
         collection: &Collection,

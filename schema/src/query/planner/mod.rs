@@ -12,16 +12,18 @@ mod filter_to_index_range;
 pub(crate) mod index_advice;
 pub(super) mod key_ranges;
 mod optimizer;
-mod text;
+pub(super) mod text;
 
 use super::order::Order;
 use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
 use crate::catalog::Catalog;
+use crate::search::Search;
 use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
 use optimizer::Requirements;
+use std::sync::Arc;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId};
 
@@ -53,18 +55,36 @@ pub struct SelectPlan {
     pub(crate) window: Window,
     pub(crate) outputs: Outputs,
     pub(crate) aggregates: Vec<AggregatePlan>,
+    pub(crate) search: Option<SearchPlan>,
+}
+
+/// How the candidates of a search are found.
+#[derive(Clone, Debug)]
+pub(crate) struct SearchPlan {
+    pub(crate) search: Arc<Search>,
+    /// The access path is a union of the index of each field, with the bounds before the word. Otherwise it leads to
+    /// all records that match the predicate, and their texts are analysed.
+    pub(crate) is_indexed: bool,
 }
 
 impl Planner<'_> {
     /// Chooses how to read the select's window and each of its aggregates.
     pub fn plan(&self, select: Select) -> SelectPlan {
-        let Select { collection, via, predicate, order, window, outputs, aggregates } = select;
+        let Select { collection, via, predicate, search, order, window, outputs, aggregates } = select;
         let filter = predicate.as_ref();
         assert!(
             filter.is_none_or(|filter| filter.collection == collection),
             "a predicate is over its select's collection"
         );
         let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
+        if let Some(search) = search {
+            let (access_path, is_indexed) =
+                AccessPath::of_search(self, collection, &Requirements::unordered(filter, via), &search);
+            let aggregates =
+                aggregates.into_iter().map(|each| AggregatePlan::of_records(access_path.clone(), each)).collect();
+            let search = Some(SearchPlan { search, is_indexed });
+            return SelectPlan { access_path, via, order, window, outputs, aggregates, search };
+        }
         // One extra record shows whether there is a next page.
         let limit = Some(window.offset + window.count + 1);
         let page = Requirements { filter, order: &order, limit, passed: window.offset, counted: outputs.total, via };
@@ -73,16 +93,17 @@ impl Planner<'_> {
         let all = Requirements::unordered(filter, via);
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
-        SelectPlan { access_path, via, order, window, outputs, aggregates }
+        SelectPlan { access_path, via, order, window, outputs, aggregates, search: None }
     }
 
     /// As [`Planner::plan`], for a select without aggregates whose windows are read one after the other to the end.
     pub(crate) fn plan_all(&self, select: Select) -> SelectPlan {
-        let Select { collection, via, predicate, order, window, outputs, .. } = select;
+        let Select { collection, via, predicate, search, order, window, outputs, .. } = select;
+        assert!(search.is_none(), "a search is read at once");
         let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
         let all = Requirements { order: &order, ..Requirements::unordered(predicate.as_ref(), via) };
         let access_path = AccessPath::of(self, collection, &all);
-        SelectPlan { access_path, via, order, window, outputs, aggregates: Vec::new() }
+        SelectPlan { access_path, via, order, window, outputs, aggregates: Vec::new(), search: None }
     }
 
     /// Whether some records of the collection may be hidden.
@@ -125,6 +146,7 @@ impl SelectPlan {
             order,
             window: Window { count, ..self.window.clone() },
             aggregates: Vec::new(),
+            search: self.search.clone(),
             ..*self
         }
     }

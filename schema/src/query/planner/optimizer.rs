@@ -7,6 +7,7 @@ use crate::catalog::{AccessOperation, Collection};
 use crate::filter::Filter;
 use crate::query::order::Order;
 use crate::query::select::RelationPath;
+use crate::search::Search;
 use crate::view::EntryCount;
 use std::borrow::Cow;
 use vivarium_storage::key::Direction;
@@ -79,6 +80,23 @@ impl AccessPath {
             access_path.fallback = fallback.map(|fallback| (most, fallback));
         }
         access_path
+    }
+
+    /// The access path of a search, and whether it reads the indexes of words: see [`super::SearchPlan`].
+    pub(super) fn of_search(
+        planner: &Planner<'_>,
+        collection: &Collection,
+        requirements: &Requirements<'_>,
+        search: &Search,
+    ) -> (AccessPath, bool) {
+        let joined = with_rules(planner, collection.id, requirements.filter);
+        let with_rules = &Requirements { filter: joined.as_deref(), ..*requirements };
+        if let Some(indexed) = PathEnumerator::of(planner, collection, with_rules, requirements.filter).searched(search)
+        {
+            return (indexed, true);
+        }
+        let all = AccessPath::of(planner, collection, requirements);
+        (AccessPath { ordered: false, scans: matches!(all.access, Access::Documents { .. }), ..all }, false)
     }
 
     /// Corrects a full scan's estimate to the collection's real size. The path itself was chosen as for a large

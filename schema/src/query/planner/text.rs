@@ -2,13 +2,14 @@
 //!
 //! Invariant: they guarantee no condition on the text, so the records are always checked.
 
-use super::access_path::{Access, Element, ElementBound};
+use super::access_path::{Access, AccessPath, Element, ElementBound};
 use super::candidate::{Candidate, KnownPrefix, PathEnumerator};
-use super::cost::selectivity;
+use super::cost::{self, FIRST_EQUALITY_SELECTIVITY, selectivity};
 use super::filter_to_index_range::IndexablePredicate;
 use crate::catalog::{ElementKind, Index};
 use crate::filter::{Operator, Test, TextOperator};
-use crate::search::{Forms, TextMatch, trigram};
+use crate::query::RelationPath;
+use crate::search::{Forms, Search, TextMatch, trigram};
 use std::cmp::Reverse;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
@@ -76,6 +77,35 @@ impl PathEnumerator<'_> {
             Candidate { used, is_trigram, startup_cost: leading.startup_cost, ..candidate }
         };
         parts.into_iter().map(candidate).collect()
+    }
+
+    /// The union of the indexes of a search's fields; `None` unless each is ready and has an equality on its `per`.
+    pub(super) fn searched(&self, search: &Search) -> Option<AccessPath> {
+        if let Some(RelationPath::Links { .. }) = self.requirements.via {
+            return None;
+        }
+        let (mut parts, mut covered) = (Vec::new(), Vec::from_iter(0..self.conjuncts.len()));
+        for field in &search.fields {
+            let is_over_field = |index: &&Index| {
+                index.elements.last().is_some_and(|last| last.kind == ElementKind::Words && last.path == [field.id])
+            };
+            let index = self.collection.indexes.iter().filter(|index| index.ready).find(is_over_field)?;
+            let KnownPrefix { elements, covered: proven, rows, startup_cost, .. } = self.leading(index)?;
+            covered.retain(|conjunct| proven.contains(conjunct));
+            let (rest, keys) = (vec![Direction::Ascending; 3], Vec::new());
+            let access = Access::Index { index: index.id, unique: false, elements, rest, keys, reverse: false };
+            let rows = rows * FIRST_EQUALITY_SELECTIVITY * search.terms() as f64;
+            let part = Candidate { startup_cost, ..Candidate::new(access, Vec::new(), rows) };
+            parts.push(AccessPath {
+                residual: None,
+                scans: false,
+                cost: cost::gathering(&part),
+                ..self.access_path(part)
+            });
+        }
+        let (rows, startup_cost) = (parts.iter().map(|part| part.rows).sum(), parts.iter().map(|part| part.cost).sum());
+        let union = Candidate { startup_cost, ..Candidate::new(Access::Union { parts, merged: false }, covered, rows) };
+        Some(self.access_path(Candidate { cost: self.cost(&union), ..union }))
     }
 
     /// The bounds on the elements before the text, if each of them has an equality.

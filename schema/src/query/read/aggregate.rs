@@ -23,11 +23,13 @@ const ENTRIES: usize = 5_000;
 const ENTRIES_AT_ONCE: usize = 1_000_000;
 
 impl Reader<'_> {
-    /// Computes aggregates over the same records: once, or for each of `parents`, which may repeat.
+    /// Computes aggregates over the same records: once, or for each of `parents`, which may repeat. A search
+    /// gives its `hits`, for each distinct parent in ascending order.
     pub(super) async fn aggregates(
         &mut self,
         plans: &[AggregatePlan],
         parents: Option<&[DocumentId]>,
+        hits: Option<&[Vec<DocumentId>]>,
     ) -> Result<Vec<AggregateRows>, TransactionError> {
         if plans.is_empty() {
             return Ok(Vec::new());
@@ -58,8 +60,11 @@ impl Reader<'_> {
             let began = self.start_step();
             let fields: Vec<FieldId> =
                 plans.iter().flat_map(|plan| fields_to_read(&plan.keys, &plan.aggregations)).collect();
-            self.aggregate_records((&first.access_path, &fields), distinct.as_deref(), &mut aggregators, &mut budget)
-                .await?;
+            let source = (&first.access_path, fields.as_slice());
+            match hits {
+                Some(hits) => Box::pin(self.aggregate_hits(source, hits, &mut aggregators, &mut budget)).await?,
+                None => self.aggregate_records(source, distinct.as_deref(), &mut aggregators, &mut budget).await?,
+            }
             self.record_step(&first.access_path, 0, began);
         }
         let of: Vec<usize> = match parents.zip(distinct) {
@@ -210,6 +215,26 @@ impl Reader<'_> {
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
         self.view.mask_erased_references(access_path.collection, fields, &mut records)?;
         Ok(records)
+    }
+
+    /// Feeds the hits of each parent to its aggregators.
+    async fn aggregate_hits(
+        &mut self,
+        (access_path, fields): (&AccessPath, &[FieldId]),
+        hits: &[Vec<DocumentId>],
+        aggregates: &mut [Vec<Aggregator<'_>>],
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
+        for (parent, hits) in hits.iter().enumerate() {
+            for ids in hits.chunks(BATCH) {
+                self.check_deadline()?;
+                let found = self.records(access_path.collection, ids).await?;
+                for record in self.aggregate_inputs(access_path, fields, None, found).await? {
+                    aggregates.iter_mut().try_for_each(|each| each[parent].document(record.document(), budget))?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Feeds the matching records to all aggregators without a covering index.

@@ -15,6 +15,8 @@ pub(crate) mod merge;
 mod ordered_ids;
 mod ordered_range;
 pub(crate) mod page;
+mod postings;
+pub(crate) mod ranked;
 mod related_pages;
 pub(crate) mod selection;
 pub(crate) mod sort;
@@ -56,9 +58,12 @@ impl<'a> Reader<'a> {
     /// `QUERY_TOO_COMPLEX` beyond the memory budget; the deadline; transaction errors.
     pub async fn read(&mut self, plan: &SelectPlan) -> Result<Selection, TransactionError> {
         assert!(plan.via.is_none(), "a select over a relation is read for its parents");
+        if let Some(search) = &plan.search {
+            return Box::pin(self.ranked(plan, search, None)).await;
+        }
         let pages = self.root_page(plan, plan.outputs).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
-        Ok(Selection { pages, aggregates: self.aggregates(&plan.aggregates, None).await? })
+        Ok(Selection { pages, ranks: Vec::new(), aggregates: self.aggregates(&plan.aggregates, None, None).await? })
     }
 
     /// Reads a select with `via` for all `parents` at once. The selection has a page for each of them; they may repeat.
@@ -71,9 +76,16 @@ impl<'a> Reader<'a> {
         parents: &[DocumentId],
     ) -> Result<Selection, TransactionError> {
         assert!(plan.via.is_some(), "only a select over a relation has parents");
+        if let Some(search) = &plan.search {
+            return Box::pin(self.ranked(plan, search, Some(parents))).await;
+        }
         let pages = self.related_pages(plan, plan.outputs, parents).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
-        Ok(Selection { pages, aggregates: self.aggregates(&plan.aggregates, Some(parents)).await? })
+        Ok(Selection {
+            pages,
+            ranks: Vec::new(),
+            aggregates: self.aggregates(&plan.aggregates, Some(parents), None).await?,
+        })
     }
 
     /// Fails if the deadline has passed. Called between batches.

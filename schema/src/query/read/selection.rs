@@ -2,6 +2,7 @@
 
 use super::groups::AggregateRow;
 use super::page::Pages;
+use super::ranked::Rank;
 use crate::query::cursor::Cursor;
 use crate::view::Record;
 use vivarium_storage::Version;
@@ -10,6 +11,8 @@ use vivarium_storage::Version;
 #[derive(Debug)]
 pub struct Selection {
     pub(crate) pages: Pages,
+    /// One for each record of a search, and otherwise none.
+    pub(crate) ranks: Vec<Rank>,
     pub(crate) aggregates: Vec<AggregateRows>,
 }
 

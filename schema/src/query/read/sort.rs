@@ -132,6 +132,7 @@ fn own_steps(key: &OrderKey) -> Option<Vec<FieldId>> {
     match key.leaf {
         OrderLeaf::Field(_) => key.steps.iter().map(embedded).collect(),
         OrderLeaf::Id | OrderLeaf::Count(_) => None,
+        OrderLeaf::Score => unreachable!("a record does not have its score"),
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod matches;
 mod posts;
+mod ranking;
 mod trigrams;
 
 use vivarium_storage::runtime::mutation_testing::assert_killed;
@@ -13,6 +14,10 @@ fn planted_bugs_are_killed() {
     for (bug, test) in [
         ("text-index-is-not-rechecked", "trigrams::patterns_find_what_the_oracle_finds"),
         ("length-class-leaves-old-entries", "matches::entries_follow_their_records"),
+        ("phrase-is-not-rechecked", "ranking::scores_are_those_of_the_oracle"),
+        ("score-counts-hidden-records", "ranking::what_is_hidden_changes_no_answer"),
+        ("hidden-word-suppresses-correction", "ranking::what_is_hidden_changes_no_answer"),
+        ("closed-field-is-searched", "ranking::what_is_hidden_changes_no_answer"),
     ] {
         assert_killed(bug, &format!("text::{test}"));
     }

@@ -211,3 +211,20 @@ fn what_is_not_there_is_404_or_405() {
         assert_eq!(reply.header("allow"), Some(allowed));
     }
 }
+
+#[test]
+fn lists_are_searched_unless_a_field_has_that_name() {
+    let app = start(
+        r#"type Post @collection { id: ID! no: Int body: String @search(language: "en") }
+           type Bookmark @collection(plural: "saved") { id: ID! no: Int search: String @search }"#,
+    );
+    let admin = Client::admin(&app);
+    answer(&admin.post("/rest/posts", json!([{ "no": 1, "body": "a wave" }, { "no": 2, "body": "shock waves" }])), 201);
+    answer(&admin.post("/rest/saved", json!([{ "no": 1, "search": "a wave" }, { "no": 2, "search": "wave" }])), 201);
+    assert_eq!(admin.column("/rest/posts?search=shock+wave", "no"), "2 1");
+    assert_eq!(admin.column("/rest/posts?search=wave&no=1", "no"), "1");
+    assert_eq!(admin.column("/rest/posts?body.matches=shock+wave", "no"), "2");
+    assert_eq!(admin.column("/rest/saved?search=wave", "no"), "2");
+    assert_eq!(bad_input(&admin.get(&format!("/rest/posts?search={}", "a+".repeat(65))))["parameter"], "search");
+    bad_input(&admin.delete("/rest/posts?search=wave&maxAffected=9"));
+}

@@ -2,7 +2,7 @@
 //!
 //! The catalog decides only which JSON type a text becomes. The database checks the values.
 
-use super::parameters::{PARAMETERS_MAX, Parameters, RESERVED, invalid, steps};
+use super::parameters::{PARAMETERS_MAX, Parameters, RESERVED, SEARCH, invalid, steps};
 use super::shape::Shape;
 use crate::http::response::HttpError;
 use serde_json::{Map, Value, json};
@@ -265,6 +265,11 @@ impl<'a> Resolver<'a> {
 fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, HttpError> {
     let parsed = parameters.get(name).map(serde_json::from_str).transpose();
     parsed.map_err(|error| invalid(name, &format!("is not a JSON object: {error}.")))
+}
+
+/// Whether `search` is the search of the collection's lists, and no filter.
+pub fn takes_search(collection: &Collection) -> bool {
+    collection.searchable_fields().next().is_some() && !collection.field_named(SEARCH).is_some_and(Field::is_queryable)
 }
 
 /// The operators of a plain field.

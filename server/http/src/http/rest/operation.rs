@@ -5,7 +5,7 @@
 use super::filter::{self, Filter, Origin, typed};
 use super::input::{self, Converter, Write};
 use super::key::{self, key_field};
-use super::parameters::invalid;
+use super::parameters::{SEARCH, invalid};
 use super::request::{Precondition, RestRequest, parse, parse_object, wrong_method};
 use super::selection::{self, PAGE_INFO};
 use super::shape::{Offers, listed_relations};
@@ -186,8 +186,14 @@ impl<'a> Target<'a> {
     /// Adds the arguments of a connection, and returns its selection.
     fn page(&self, collection: &Collection, builder: &mut Builder) -> Result<String, HttpError> {
         let parameters = &self.request.parameters;
-        if let Some(filter) = Filter::of(self.catalog, collection, parameters)? {
+        let search = parameters.get(SEARCH).filter(|_| filter::takes_search(collection));
+        let others = search.map(|_| parameters.without(SEARCH));
+        if let Some(filter) = Filter::of(self.catalog, collection, others.as_ref().unwrap_or(parameters))? {
             builder.filter(collection, filter);
+        }
+        if let Some(text) = search {
+            builder.variable(SEARCH, "String!", text.into());
+            builder.arguments.push(format!("search: {{ text: ${SEARCH} }}"));
         }
         if let Some(text) = parameters.get("orderBy") {
             builder.argument("orderBy", &format!("[{}!]", collection.order_type()), filter::order(text)?);

@@ -29,6 +29,9 @@ pub const RESERVED: [&str; 13] = [
     "maxAffected",
 ];
 
+/// Not reserved: a field of this name keeps its filter.
+pub const SEARCH: &str = "search";
+
 /// Decoded names and values, in the order given. No name is repeated.
 #[derive(Clone, Debug, Default)]
 pub struct Parameters(Vec<(String, String)>);
@@ -67,6 +70,10 @@ impl Parameters {
 
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    pub fn without(&self, name: &str) -> Parameters {
+        Parameters(self.0.iter().filter(|(given, _)| given != name).cloned().collect())
     }
 
     /// The parameters that are not [`RESERVED`].

@@ -2,8 +2,8 @@
 
 use super::schemas::{Schemas, scalar};
 use super::{deprecated, described};
-use crate::http::rest::filter::{Operand, operators_of};
-use crate::http::rest::parameters::RESERVED;
+use crate::http::rest::filter::{Operand, operators_of, takes_search};
+use crate::http::rest::parameters::{RESERVED, SEARCH};
 use crate::http::rest::shape::Shape;
 use serde_json::{Map, Value, json};
 use vivarium_schema::api::operators;
@@ -48,6 +48,14 @@ pub fn shared() -> Map<String, Value> {
 /// References to shared parameters.
 pub fn named(names: &[&str]) -> Vec<Value> {
     names.iter().map(|name| json!({ "$ref": format!("#/components/parameters/{name}") })).collect()
+}
+
+/// The parameter `search`, if the collection's lists take it.
+pub fn search(collection: &Collection) -> Vec<Value> {
+    let description = "Only records with any of these words: the best first, unless `orderBy` is given.";
+    Vec::from_iter(
+        takes_search(collection).then(|| described(query(SEARCH, scalar(Scalar::String)), Some(description))),
+    )
 }
 
 /// The filters of a collection's own fields, and of those of its embedded values, one level deep.

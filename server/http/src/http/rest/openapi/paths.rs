@@ -1,6 +1,6 @@
 //! The paths and operations of a collection in the OpenAPI document.
 
-use super::parameters::{filters, named};
+use super::parameters::{filters, named, search};
 use super::schemas::{Component, Schemas, list, reference};
 use crate::http::rest::key::key_field;
 use crate::http::rest::operation::LIST_PARAMETERS;
@@ -65,7 +65,7 @@ impl<'a> Writer<'_, 'a> {
     }
 
     fn list(&mut self, id: &str, listed: &'a Collection, parameters: Vec<Value>) -> Value {
-        let parameters = [named(&LIST_PARAMETERS), named(&["Prefer-Version"]), parameters].concat();
+        let parameters = [named(&LIST_PARAMETERS), named(&["Prefer-Version"]), search(listed), parameters].concat();
         let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(listed)), &["Link"]) });
         self.operation(id, "Lists records, page by page", parameters, page)
     }

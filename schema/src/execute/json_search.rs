@@ -1,0 +1,53 @@
+//! Writes the score and the highlights of an edge.
+
+use super::json::{JsonWriter, Written};
+use super::level::ConnectionLevel;
+use crate::catalog::Scalar;
+use crate::plan::tree::{ConnectionPlan, HighlightField, PartField, Selected};
+use crate::scalar;
+use crate::search::Part;
+use vivarium_storage::ValueRef;
+
+impl JsonWriter<'_> {
+    pub(super) fn score(&mut self, level: &ConnectionLevel, at: usize) -> Written {
+        let Some(rank) = level.ranks.get(at) else { return self.null() };
+        scalar::write_json(Scalar::Float, ValueRef::Float(rank.score), &mut self.answer.data);
+        Ok(())
+    }
+
+    /// Writes the highlights of the record at `at`. `slot` has their most words.
+    pub(super) fn highlights(
+        &mut self,
+        (plan, level, at): (&ConnectionPlan, &ConnectionLevel, usize),
+        slot: usize,
+        fields: &[Selected<HighlightField>],
+    ) -> Written {
+        let (bound, record) = (self.bound, &level.records[at]);
+        let Some((plan, rank)) = bound.list(plan.slot).search.as_ref().zip(level.ranks.get(at)) else {
+            return self.raw(b"[]");
+        };
+        self.quoted.add(record.id);
+        let highlights = plan.search.highlights(&rank.vocabulary, record.document(), bound.words(slot));
+        self.list(highlights.iter(), |out, highlight| {
+            out.object(fields, |out, _, field| match &field.kind {
+                HighlightField::Typename(name) => out.raw(name),
+                HighlightField::Field => out.text(highlight.field),
+                HighlightField::Parts(fields) => out.list(highlight.parts.iter(), |out, part| out.part(fields, part)),
+            })
+        })
+    }
+
+    fn part(&mut self, fields: &[Selected<PartField>], part: &Part<'_>) -> Written {
+        self.check_size()?;
+        self.object(fields, |out, _, field| match &field.kind {
+            PartField::Typename(name) => out.raw(name),
+            PartField::Text => out.text(part.text),
+            PartField::Match => out.boolean(part.is_match),
+        })
+    }
+
+    fn text(&mut self, text: &str) -> Written {
+        scalar::write_string(text, &mut self.answer.data);
+        Ok(())
+    }
+}

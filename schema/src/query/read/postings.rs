@@ -1,0 +1,112 @@
+//! Reads the entries of a search's words from the indexes of its fields.
+//!
+//! Invariant: every range is read through the view, also an empty one, so a later write into it is noticed.
+
+use super::{BATCH, Reader};
+use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
+use crate::query::planner::key_ranges::key_ranges;
+use crate::query::planner::text::bound_of;
+use crate::search::{Posting, Vocabulary};
+use crate::{ApiError, Code, TransactionError};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::key::{self, Direction};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{DocumentId, KeyRange, Value};
+
+/// Entries that are held in memory at once, over all ranges of a batch.
+const ENTRIES_MAX: usize = 100_000;
+
+/// The entries of one field under one value of its `per`.
+struct WordIndex<'a> {
+    access_path: &'a AccessPath,
+    field: usize,
+    /// The bytes of a key before its word.
+    prefix_bytes: usize,
+    vocabulary: &'a Vocabulary,
+}
+
+impl Reader<'_> {
+    /// The postings of a vocabulary, those of hidden records too. `union` has the index of each field.
+    pub(super) async fn indexed_postings(
+        &mut self,
+        union: &AccessPath,
+        parent: Option<DocumentId>,
+        vocabulary: &Vocabulary,
+    ) -> Result<Vec<Posting>, TransactionError> {
+        let mut postings = Vec::new();
+        for (field, access_path) in union.parts().into_iter().enumerate() {
+            let Access::Index { index, elements, .. } = &access_path.access else {
+                unreachable!("the parts of a search are indexes")
+            };
+            let declared = self.view.collection(union.collection).index(*index).and_then(|it| it.elements.last());
+            let encoder = declared.expect("a plan is used with its own catalog").encoder()?;
+            let forms = vocabulary.forms.get(field).into_iter().flatten().map(bound_of).enumerate();
+            let variants =
+                |words: &Vec<String>| ElementBound::Values(words.iter().cloned().map(Value::String).collect());
+            let bounds = forms.chain(vocabulary.corrections.iter().map(variants).enumerate());
+            let words =
+                Vec::from_iter(bounds.map(|(term, bound)| (term, [Element { encoder: encoder.clone(), bound }])));
+            let leading = self.resolve_subqueries(elements).await?;
+            for KeyRange { start: prefix, .. } in key_ranges(key::index(self.view.database(), *index), &leading, parent)
+            {
+                let mut ranges = Vec::new();
+                for (term, word) in &words {
+                    ranges.extend(key_ranges(prefix.to_vec(), word, None).into_iter().map(|range| (*term, range)));
+                }
+                if mutant("empty-word-range-is-not-recorded") {
+                    ranges.retain(|(_, range)| !self.view.seems_empty(range));
+                }
+                let index = WordIndex { access_path, field, prefix_bytes: prefix.len(), vocabulary };
+                for ranges in ranges.chunks(BATCH) {
+                    self.add_postings(&index, ranges.to_vec(), &mut postings).await?;
+                }
+            }
+        }
+        Ok(postings)
+    }
+
+    /// Reads ranges, each for one term, to their ends.
+    async fn add_postings(
+        &mut self,
+        index: &WordIndex<'_>,
+        mut ranges: Vec<(usize, KeyRange)>,
+        postings: &mut Vec<Posting>,
+    ) -> Result<(), TransactionError> {
+        while !ranges.is_empty() {
+            self.check_deadline()?;
+            let (began, limit) = (self.start_step(), ENTRIES_MAX / ranges.len());
+            let scans =
+                Vec::from_iter(ranges.iter().map(|(_, range)| Scan { range: range.clone(), reverse: false, limit }));
+            let found = self.view.entries(index.access_path.index(), &scans).await?;
+            self.record_step(index.access_path, found.iter().map(Vec::len).sum(), began);
+            for ((term, range), entries) in std::mem::take(&mut ranges).into_iter().zip(found) {
+                // Entries are sorted by word, so each word is stemmed once.
+                let (field, mut last, mut is_form) = (index.field, String::new(), false);
+                for entry in &entries {
+                    let (word, count, length_class) = decode(&entry.key()[index.prefix_bytes..])?;
+                    if word != last {
+                        (is_form, last) = (index.vocabulary.has(field, term, &word), word);
+                    }
+                    if is_form {
+                        postings.push(Posting { id: entry.id()?, term, field, count, length_class });
+                    }
+                }
+                let last = entries.last().filter(|_| entries.len() == limit);
+                ranges.extend(last.map(|last| (term, KeyRange { start: key::successor(last.key()), ..range })));
+            }
+            self.memory.check(size_of_val(postings.as_slice()))?;
+        }
+        Ok(())
+    }
+}
+
+/// The word, the count and the length class of an entry.
+fn decode(mut bytes: &[u8]) -> Result<(String, u32, u8), ApiError> {
+    let mut next = || key::decode(&mut bytes, Direction::Ascending).ok();
+    if let (Some(Value::String(word)), Some(Value::Int(count)), Some(Value::Int(class))) = (next(), next(), next())
+        && let (Ok(count), Ok(class)) = (count.try_into(), class.try_into())
+    {
+        return Ok((word, count, class));
+    }
+    Err(ApiError::new(Code::InternalServerError, "an entry of an index of words is damaged"))
+}

@@ -1,0 +1,219 @@
+//! The pages and aggregates of a search.
+//!
+//! Invariant: scores and corrections follow from the candidates alone: the records that the caller may read, that match
+//! the predicate, and that have any of the words. They are the same with and without an index.
+
+use super::page::Pages;
+use super::selection::{Page, Selection};
+use super::top_k::TopK;
+use super::{BATCH, Reader};
+use crate::TransactionError;
+use crate::query::planner::access_path::{Access, AccessPath};
+use crate::query::planner::{SearchPlan, SelectPlan};
+use crate::search::{Posting, Search, Vocabulary};
+use crate::view::Record;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_storage::DocumentId;
+use vivarium_storage::runtime::mutant;
+
+/// How a record matches a search.
+#[derive(Clone, Debug)]
+pub(crate) struct Rank {
+    pub(crate) score: f64,
+    /// With the corrections of its list.
+    pub(crate) vocabulary: Arc<Vocabulary>,
+}
+
+/// Where the words of one list are found.
+enum Source {
+    /// In the indexes, under the list's parent if it has one.
+    Indexes(Option<DocumentId>),
+    /// In these records, which ascend.
+    Records(Vec<DocumentId>),
+}
+
+/// The candidates of one list.
+#[derive(Default)]
+struct Candidates {
+    postings: Vec<Posting>,
+    /// Those that lack a phrase or have an exclusion. They count for the scores of the others.
+    rejected: BTreeSet<DocumentId>,
+}
+
+impl Reader<'_> {
+    /// Reads a select with a search: once, or for each of `parents`, which may repeat.
+    pub(super) async fn ranked(
+        &mut self,
+        list: &SelectPlan,
+        plan: &SearchPlan,
+        parents: Option<&[DocumentId]>,
+    ) -> Result<Selection, TransactionError> {
+        let began = self.start_step();
+        let distinct = parents.map(|parents| Vec::from_iter(BTreeSet::from_iter(parents.iter().copied())));
+        let (mut pages, mut ranks, mut all_hits) = (Pages::default(), Vec::new(), Vec::new());
+        let uncorrected = Arc::new(plan.search.vocabulary());
+        for source in self.sources(&list.access_path, plan, distinct.as_deref()).await? {
+            let (hits, vocabulary) = if mutant("expired-record-is-a-candidate") {
+                let view = self.view.reborrow().including_expired();
+                let mut reader = Reader { view, analysis: None, deadline: self.deadline, memory: self.memory.clone() };
+                Box::pin(reader.hits(&list.access_path, &plan.search, &source, &uncorrected)).await?
+            } else {
+                self.hits(&list.access_path, &plan.search, &source, &uncorrected).await?
+            };
+            let (records, page) = self.page_of_hits(list, &hits).await?;
+            let score = |record: &Record| hits[hits.partition_point(|(id, _)| *id < record.id)].1;
+            let keys = match records.iter().map(|record| list.order.score_key(record.id, score(record))).collect() {
+                _ if !list.outputs.cursors => Vec::new(),
+                Some(keys) => keys,
+                None => self.sort_keys(&list.order, &records).await?,
+            };
+            self.memory.keep(&records, &keys)?;
+            ranks.extend(records.iter().map(|record| Rank { score: score(record), vocabulary: vocabulary.clone() }));
+            pages.pages.push(Page { start: pages.records.len(), ..page });
+            pages.records.extend(records);
+            pages.keys.extend(keys);
+            if !list.aggregates.is_empty() {
+                self.memory.keep_bytes(hits.len() * size_of::<DocumentId>())?;
+                all_hits.push(Vec::from_iter(hits.into_iter().map(|(id, _)| id)));
+            }
+        }
+        self.record_step(&list.access_path, 0, began);
+        if let Some((parents, distinct)) = parents.zip(distinct) {
+            let place = |parent| pages.pages[distinct.binary_search(parent).expect("every parent is there")];
+            pages.pages = parents.iter().map(place).collect();
+        }
+        Ok(Selection { pages, ranks, aggregates: self.aggregates(&list.aggregates, parents, Some(&all_hits)).await? })
+    }
+
+    /// One for each of the distinct parents, or a single one.
+    async fn sources(
+        &mut self,
+        access_path: &AccessPath,
+        plan: &SearchPlan,
+        parents: Option<&[DocumentId]>,
+    ) -> Result<Vec<Source>, TransactionError> {
+        if plan.search.terms() == 0 {
+            return Ok((0..parents.map_or(1, <[_]>::len)).map(|_| Source::Records(Vec::new())).collect());
+        }
+        Ok(match parents {
+            None if plan.is_indexed => vec![Source::Indexes(None)],
+            None => vec![Source::Records(self.matching_ids(access_path).await?)],
+            Some(parents) if plan.is_indexed => parents.iter().map(|parent| Source::Indexes(Some(*parent))).collect(),
+            Some(parents) => {
+                let elements = match &access_path.access {
+                    Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
+                    _ => Vec::new(),
+                };
+                let mut related = vec![Vec::new(); parents.len()];
+                for (id, parent) in self.related_pairs(access_path, &elements, parents).await? {
+                    related[parent].push(id);
+                }
+                related.into_iter().map(Source::Records).collect()
+            }
+        })
+    }
+
+    /// The records of one list with their scores, ascending by id, and the words that they were found by.
+    async fn hits(
+        &mut self,
+        access_path: &AccessPath,
+        search: &Search,
+        source: &Source,
+        uncorrected: &Arc<Vocabulary>,
+    ) -> Result<(Vec<(DocumentId, f64)>, Arc<Vocabulary>), TransactionError> {
+        let (mut candidates, mut vocabulary) = (Candidates::default(), uncorrected.clone());
+        self.add_candidates((access_path, search), source, uncorrected, &mut candidates).await?;
+        let corrections = match source {
+            Source::Indexes(parent) if mutant("hidden-word-suppresses-correction") => {
+                search.corrections(&Box::pin(self.indexed_postings(access_path, *parent, uncorrected)).await?)
+            }
+            _ => search.corrections(&candidates.postings),
+        };
+        if corrections.iter().any(|variants| !variants.is_empty()) {
+            let only = Vocabulary { forms: Vec::new(), corrections };
+            self.add_candidates((access_path, search), source, &only, &mut candidates).await?;
+            self.memory.keep_bytes(only.corrections.iter().flatten().map(|it| size_of_val(it) + it.len()).sum())?;
+            vocabulary = Arc::new(Vocabulary { forms: uncorrected.forms.clone(), ..only });
+        }
+        let mut hits = search.scores(candidates.postings);
+        hits.retain(|(id, _)| !candidates.rejected.contains(id));
+        Ok((hits, vocabulary))
+    }
+
+    /// Adds the visible, matching records that have a word of the vocabulary.
+    async fn add_candidates(
+        &mut self,
+        (access_path, search): (&AccessPath, &Search),
+        source: &Source,
+        vocabulary: &Vocabulary,
+        candidates: &mut Candidates,
+    ) -> Result<(), TransactionError> {
+        let (mut postings, ids) = match source {
+            Source::Records(ids) => (Vec::new(), ids.clone()),
+            Source::Indexes(parent) => {
+                let mut postings = self.indexed_postings(access_path, *parent, vocabulary).await?;
+                // The indexes prove the predicate and the rules, if there are any.
+                if access_path.residual.is_none() && !search.needs_records() {
+                    candidates.postings.append(&mut postings);
+                    return Ok(());
+                }
+                let ids = Vec::from_iter(BTreeSet::from_iter(postings.iter().map(|posting| posting.id)));
+                (postings, ids)
+            }
+        };
+        let mut passing = Vec::new();
+        for ids in ids.chunks(BATCH) {
+            self.check_deadline()?;
+            let found = self.records(access_path.collection, ids).await?;
+            for record in self.matching(access_path.residual.as_ref(), found).await? {
+                if let Source::Records(_) = source {
+                    let before = postings.len();
+                    search.analyse(vocabulary, record.id, record.document(), &mut postings);
+                    if postings.len() == before {
+                        continue;
+                    }
+                }
+                passing.push(record.id);
+                candidates.rejected.extend((!search.admits(record.document())).then_some(record.id));
+            }
+            self.memory.check(size_of_val(postings.as_slice()))?;
+        }
+        let is_candidate = |posting: &Posting| passing.binary_search(&posting.id).is_ok();
+        if mutant("score-counts-hidden-records") {
+            candidates.rejected.extend(postings.iter().filter(|it| !is_candidate(it)).map(|posting| posting.id));
+        } else {
+            postings.retain(is_candidate);
+        }
+        candidates.postings.append(&mut postings);
+        Ok(())
+    }
+
+    /// The window of one list. In the order of scores, only its own records are fetched.
+    async fn page_of_hits(
+        &mut self,
+        list: &SelectPlan,
+        hits: &[(DocumentId, f64)],
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
+        if !list.reads_window() {
+            return Ok((Vec::new(), Page::default()));
+        }
+        let (collection, mut top_k) = (list.access_path.collection, TopK::for_offers(list, hits.len()));
+        for hits in hits.chunks(BATCH) {
+            self.check_deadline()?;
+            let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));
+            match hits.iter().map(|(id, score)| list.order.score_key(*id, *score)).collect() {
+                Some(keys) => top_k.add(ids.into_iter().map(Record::without_document).collect(), keys),
+                None => {
+                    let records = self.records(collection, &ids).await?;
+                    let keys = self.sort_keys(&list.order, &records).await?;
+                    top_k.add(records, keys);
+                }
+            }
+            self.memory.check(top_k.bytes())?;
+        }
+        let mut records = Vec::new();
+        let page = top_k.page(&mut records);
+        Ok((if list.outputs.records { self.with_documents(collection, records).await? } else { Vec::new() }, page))
+    }
+}
