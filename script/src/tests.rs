@@ -13,7 +13,7 @@ struct Table {
 
 impl Table {
     fn allow(&self, is_allowed: bool) -> bool {
-        !(self.has_refused.fetch_or(!is_allowed, Relaxed) || !is_allowed)
+        !self.has_refused.fetch_or(!is_allowed, Relaxed) && is_allowed
     }
 }
 

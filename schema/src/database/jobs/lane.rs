@@ -54,7 +54,7 @@ enum Wait {
     Nothing,
     Poll,
     /// A write into what it has read, or else the next due time.
-    Change(ReadSet, Version, Duration),
+    Change(Box<ReadSet>, Version, Duration),
 }
 
 impl Lane {
@@ -72,7 +72,7 @@ impl Lane {
                 Ok(Wait::Nothing) => {}
                 Ok(Wait::Change(reads, version, time)) => {
                     runtime::sleep(PAUSE_MIN).await;
-                    let _ = runtime::timeout(time.saturating_sub(PAUSE_MIN), node.changed(reads, version)).await;
+                    let _ = runtime::timeout(time.saturating_sub(PAUSE_MIN), node.changed(*reads, version)).await;
                 }
                 Err(TransactionError::Consensus(Error::Stopped(_))) => return,
                 Ok(Wait::Poll) | Err(_) => {
@@ -99,7 +99,7 @@ impl Lane {
         }
         let mut due = self.scan(database, &mut snapshot, now).await?;
         let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
-        let (version, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
+        let (version, reads, is_full) = (snapshot.version(), Box::new(snapshot.into_reads()), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
             self.start(database.clone(), place).await;
         }
