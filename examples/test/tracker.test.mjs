@@ -256,9 +256,9 @@ describe('tracker', () => {
   });
 
   test('search', async () => {
-    const acme = await found(ann);
-    const search = async (user, text) =>
-      (await user.run(`{ searchIssues(text: "${text}") { title } }`)).map(i => i.title);
+    const [acme, evil] = [await found(ann), await found(eve, 'EVIL')];
+    const issues = text => `issues(search: { text: "${text}", words: ALL })`;
+    const search = (user, text) => user.list(issues(text), 'title');
     const issue = await open(ann, acme.team, 'Login hangs', 'Only in Safari, at the Café.');
     await open(ann, acme.team, 'Safari is slow');
     assert.deepEqual(await search(ann, 'safari'), ['Safari is slow', 'Login hangs']);
@@ -266,9 +266,14 @@ describe('tracker', () => {
     assert.deepEqual(await search(ann, 'cafe'), ['Login hangs']);
     assert.deepEqual(await search(ann, '?!'), []);
     assert.deepEqual(await search(eve, 'safari'), []);
+    // Another organisation's issues change neither counts nor scores.
+    const ranking = () => ann.run(`{ ${issues('safari')} { totalCount edges { score } } }`);
+    const alone = await ranking();
+    await open(eve, evil.team, 'Safari crashes');
+    assert.deepEqual(await search(eve, 'safari'), ['Safari crashes']);
+    assert.deepEqual(await ranking(), alone);
     await ann.write(update(issue, 'body: "In every browser"'));
     assert.deepEqual(await search(ann, 'safari'), ['Safari is slow']);
-    await ann.cannot(update(issue, 'words: ["safari"]'), `updateIssue(${by(issue)}, push: { words: ["safari"] })`);
   });
 
   test('live board', async t => {

@@ -164,19 +164,6 @@ export async function openIssue({ team, title, body }, tx) {
   return createIssue.issue;
 }
 
-/** @type {Functions["searchIssues"]} */
-export async function searchIssues({ text }, tx) {
-  const words = wordsOf(text);
-  if (words.length === 0) return [];
-  const { issues } = await tx.run(
-    `query ($words: [String!]!) {
-      issues(where: { words: { hasAll: $words } }, orderBy: { id: DESC }, first: 50) { nodes { id } }
-    }`,
-    { words },
-  );
-  return issues.nodes;
-}
-
 // Triggers run before the commit of every write to issues, by any API. Each gets all changes of that write.
 
 /** @type {Functions["checkAndNotifyAssignees"]} */
@@ -225,29 +212,6 @@ export async function logActivity(changes, tx) {
       { data },
     );
   }
-}
-
-/** @type {Functions["indexWords"]} */
-export async function indexWords(changes, tx) {
-  for (const { id, before, after } of changes) {
-    // The write below fires the triggers again. This test ends that second round.
-    if (!after || (after.title === before?.title && after.body === before?.body)) continue;
-    await tx.admin(
-      `mutation ($id: ID!, $words: [String!]!) {
-        updateIssue(by: { id: $id }, data: { words: $words }) { issue { id } }
-      }`,
-      { id, words: wordsOf(`${after.title} ${after.body ?? ""}`) },
-    );
-  }
-}
-
-/**
- * "Café: café login" has the words "cafe" and "login".
- * @param {string} text
- */
-function wordsOf(text) {
-  const plain = text.normalize("NFKD").replace(/\p{Mark}/gu, "").toLowerCase();
-  return [...new Set(plain.match(/[\p{Letter}\p{Number}]{1,40}/gu))];
 }
 
 /**
