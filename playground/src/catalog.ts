@@ -47,6 +47,7 @@ export function collectionsOf(schema: GraphQLSchema): Collection[] {
       changes: streams.get(type.name),
       history: histories.get(type.name),
       ...writesOf(schema, type.name, field.name, creators),
+      isSearchable: field.args.some(arg => arg.name === 'search'),
       description: type.description ?? undefined,
       fields: Object.values(type.getFields())
         .filter(one => one.name !== '_meta')

@@ -34,6 +34,8 @@ export interface Collection {
   payload: string;
   /** The fields that one of its orders can begin with. */
   orders: string[];
+  /** Its list takes `search`: it has a field with `@search` that the caller may read. */
+  isSearchable: boolean;
 }
 
 /** A root field that returns changes. */

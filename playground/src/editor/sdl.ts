@@ -37,7 +37,7 @@ export const DIRECTIVES: Directive[] = [
     name: 'index',
     on: ['type', 'field'],
     info: 'Makes filtering and sorting by it fast.',
-    args: ['fields', 'name', 'using', ...INDEX_IN_SQL],
+    args: ['fields', 'name', 'kind', 'using', ...INDEX_IN_SQL],
   },
   {
     name: 'relation',
@@ -60,6 +60,7 @@ export const DIRECTIVES: Directive[] = [
     info: 'A rule that every record must satisfy.',
     args: ['expr', 'message', 'sql', 'condition'],
   },
+  { name: 'search', on: ['field'], info: 'Its words can be searched.', args: ['language', 'weight', 'per'] },
   { name: 'autoIncrement', on: ['field'], info: 'Counts up with every record.', args: ['start'] },
   { name: 'updatedAt', on: ['field'], info: 'The time of the last change.', args: [] },
   { name: 'readOnly', on: ['field'], info: 'Cannot be changed after it is set.', args: [] },
@@ -269,6 +270,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     };
   }
   if (/onDelete:\s*\w*$/.test(before)) return { from, options: options(ON_DELETE, 'enum') };
+  if (/@index\([^()]*\bkind:\s*\w*$/.test(before)) return { from, options: options(['TRIGRAM'], 'enum') };
   if (/@(access|bucket)\([^()]*\bto:\s*(\[[\w\s,]*|\w*)$/.test(before))
     return { from, options: options(OPERATIONS, 'enum') };
   if (/@(access|bucket)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))

@@ -31,9 +31,12 @@ const collection = (name: string) => collections.find(one => one.name === name) 
 
 test('every collection is read by a query that its schema takes', () => {
   for (const one of collections) {
-    const query = pageQuery(one, selectionOf(schema, one, collections), '{ id: { isNull: false } }', {
-      field: 'id',
-      descending: true,
+    const query = pageQuery(one, selectionOf(schema, one, collections), {
+      filter: '{ id: { isNull: false } }',
+      sort: {
+        field: 'id',
+        descending: true,
+      },
     });
     expect(validate(schema, parse(query))).toEqual([]);
   }
@@ -216,7 +219,7 @@ test('a word becomes a filter that the schema takes, whatever it looks like', ()
   for (const word of ['Annika', '20001', '007', '99999999999', '9999999999999999999', '-1.5', 'paid', 'a"\\ } }'])
     for (const one of collections)
       for (const filter of [searchFilter(one, word), nameFilter(one, word, 'eq')])
-        expect(validate(schema, parse(pageQuery(one, 'id', filter, undefined))), filter).toEqual([]);
+        expect(validate(schema, parse(pageQuery(one, 'id', { filter }))), filter).toEqual([]);
   const filter = searchFilter(collection('Order'), 'Annika');
   expect(filter).toContain('{ customer: { name: { contains: "Annika", ignoreCase: true } } }');
   expect(filter).toContain('{ shipTo: { city: { contains');

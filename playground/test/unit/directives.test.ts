@@ -18,8 +18,8 @@ const PLACES: Record<string, string> = {
   Enum: 'enum',
   EnumValue: 'value',
 };
-/** The server refuses the first as not supported yet, and the second with any value but its default. */
-const NOT_OFFERED = ['default.expr', 'index.kind'];
+/** The server refuses it as not supported yet. */
+const NOT_OFFERED = ['default.expr'];
 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(match => match[1] as string);
 
@@ -78,6 +78,7 @@ test.each([
   ['type Query {\n  total(of: [ID!]! = []): Int @', ['@deprecated', '@function']],
   ['type A { id: ID! }\nextend type Mutation { pay(id: ID!): A! @', ['@deprecated', '@function']],
   ['type Mutation @', []],
+  ['type A { name: String @search(', ['language', 'weight', 'per']],
   ['input Item {\n  sku: String! @', []],
   ['type Query { a: Int @function(role: ["user", "', ['user', 'public', 'admin']],
   ['type A @collection @trigger(run: "a", on: [CREATED, ', ['CREATED', 'UPDATED', 'DELETED']],

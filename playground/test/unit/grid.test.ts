@@ -27,7 +27,7 @@ server.collections.value = collections;
 declared.value = shop;
 
 const faultsOf = (collection: Collection, filter: string) =>
-  validate(schema, parse(pageQuery(collection, 'id', filter, undefined)));
+  validate(schema, parse(pageQuery(collection, 'id', { filter })));
 
 test('every condition that is offered is a filter that the schema takes, and is read back from it', () => {
   const texts: Record<string, string> = {

@@ -254,3 +254,15 @@ test('a field that is no longer unique loses each of its keys', () => {
   const sdl = 'type A @collection { id: ID! a: Int @unique(sql: "one") @unique(sql: "two") @hidden }';
   expect(withField(sdl, 'A.a', { unique: false })).toBe('type A @collection { id: ID! a: Int @hidden }');
 });
+
+test('indexes of words and trigrams have their own checkboxes, and outlast other changes', () => {
+  const [search, trigram] = [' @search(language: "en", per: "team")', ' @index(kind: TRIGRAM)'];
+  const sdl = `type Note @collection { id: ID! team: String title: String${search}${trigram} }`;
+  expect(fieldValues(placeOf(sdl, 'Note.title'))).toMatchObject({ index: false, trigram: true, search: true });
+  const indexed = withField(sdl, 'Note.title', { index: true });
+  expect(indexed).toContain(`${search}${trigram} @index }`);
+  expect(withField(indexed, 'Note.title', { index: false })).toBe(sdl);
+  expect(withField(sdl, 'Note.title', { search: false, trigram: false })).toContain('title: String }');
+  expect(withField(sdl, 'Note.team', { name: 'group' })).toContain('per: "group"');
+  expect(withField(sdl, 'Note', { name: 'body', search: true, trigram: true })).toContain(`String${trigram} @search }`);
+});

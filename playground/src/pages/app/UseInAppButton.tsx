@@ -10,6 +10,8 @@ interface Props {
   collection: Collection;
   /** A `where`, as GraphQL writes it. */
   filter?: string;
+  /** The argument `search`, with its name. */
+  search?: string;
   sort?: { field: string; descending: boolean };
   class?: string;
 }
@@ -17,9 +19,10 @@ interface Props {
 /** A snippet is a start: more fields would hide what it does. */
 const FIELDS_MAX = 12;
 
-function listQuery({ collection, filter, sort }: Props): string {
+function listQuery({ collection, filter, search, sort }: Props): string {
   const { plural } = collection;
   const args = [
+    ...(search ? [search] : []),
     ...(filter?.trim() ? [`where: ${filter.trim()}`] : []),
     ...(sort ? [`orderBy: [{ ${sort.field}: ${sort.descending ? 'DESC' : 'ASC'} }]`] : []),
     'first: 20',

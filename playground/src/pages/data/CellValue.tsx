@@ -9,6 +9,7 @@ import { found, inverses } from './browse';
 import { conflicts } from './conflicts';
 import { type Edit, edits, editsById, refused } from './edits';
 import { linksOf, nameOfKey, names } from './linking';
+import { type Highlight, highlightsOf } from './range';
 import { filterBack } from './read';
 import { inWords } from './values';
 
@@ -39,6 +40,8 @@ export function cellValue({ collection, field, row }: Props) {
     return <span class="muted">not in the schema then</span>;
   const masked = value === null && hidden.value.nulls.get(`${collection.name}.${name}`);
   if (masked) return <HiddenMark text={masked} />;
+  const highlights = highlightsOf(row, name);
+  if (highlights?.length) return matched(highlights, value);
   if (!isRelation || value === null) return typed(field, value);
 
   // Of many relations only the first ones are counted.
@@ -75,6 +78,29 @@ function typed(field: Field, value: unknown) {
     ));
   if (typeof value === 'string' && field.kind === 'enum') return <span class="pill enum">{value}</span>;
   return value === false ? <span class="muted">false</span> : <Value value={value} field={field} />;
+}
+
+/** Of a list, the elements that match and the number of the others. */
+function matched(highlights: Highlight[], value: string | string[]) {
+  if (!Array.isArray(value)) return highlights.map(one => passage(one, value));
+  const shown = highlights.slice(0, ELEMENTS_SHOWN_MAX).map(one => passage(one));
+  return [...shown, ...(value.length > shown.length ? [`+${value.length - shown.length}`] : [])].map((one, at) => (
+    <span key={at} class="pill">
+      {one}
+    </span>
+  ));
+}
+
+/** An ellipsis stands for what it leaves out of `whole`. */
+function passage({ parts }: Highlight, whole?: string) {
+  const text = parts.map(part => part.text).join('');
+  return (
+    <bdi>
+      {whole && !whole.startsWith(text) && '… '}
+      {parts.map((part, at) => (part.match ? <mark key={at}>{part.text}</mark> : part.text))}
+      {whole && !whole.endsWith(text) && ' …'}
+    </bdi>
+  );
 }
 
 function links(field: Field, value: unknown) {

@@ -12,7 +12,7 @@ import { saveFile, saveRoute } from '../../ui/download';
 import { counted, recordsOf } from '../../words';
 import type { View } from './browse';
 import { type Table, toCsv } from './lines';
-import { pageQuery } from './read';
+import { isNarrowed, pageQuery } from './read';
 import { columnsOf } from './rules';
 
 const PAGE = 500;
@@ -41,13 +41,14 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
   const [busy, setBusy] = useState(false);
   const stopped = useRef(false);
   const name = `${collection.name}.${format === 'jsonl' ? 'jsonl' : 'csv'}`;
+  const conditions = [view.search && `the search “${view.search}”`, view.filter].filter(Boolean);
   const run = async () => {
     setFault('');
     stopped.current = false;
     setBusy(true);
     try {
       // Nothing to choose or to turn: the browser writes what the server sends.
-      if (format === 'jsonl' && !view.filter) return await saveRoute(exportPath(collection.name, withIds), name);
+      if (format === 'jsonl' && !isNarrowed(view)) return await saveRoute(exportPath(collection.name, withIds), name);
       setWritten(0);
       const lines = await chosen(view, collection, withIds, setWritten, () => stopped.current);
       if (stopped.current) return;
@@ -72,7 +73,7 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
     >
       <div class="body">
         <h2>Export {recordsOf(collection)}</h2>
-        <p>{view.filter ? `Records that match ${view.filter}` : 'All records'}</p>
+        <p>{isNarrowed(view) ? `Records that match ${conditions.join(' and ')}` : 'All records'}</p>
         <p>
           <label>
             Format{' '}
@@ -113,7 +114,9 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
 
 /** The ids of the records that a filter leaves. */
 async function idsOf(view: View, collection: Collection): Promise<Set<string>> {
-  const query = pageQuery(collection, 'id', view.filter, undefined, PAGE);
+  // Not by score: a write would move records from one page to another.
+  const sort = view.search ? { field: 'id', descending: false } : undefined;
+  const query = pageQuery(collection, 'id', { ...view, sort }, PAGE);
   const ids = new Set<string>();
   for (let after: string | null = null; ; ) {
     const data: Record<string, { nodes: { id: string }[]; pageInfo: { hasNextPage: boolean; endCursor: string } }> =
@@ -141,7 +144,7 @@ async function chosen(
   report: (count: number) => void,
   stopped: () => boolean,
 ): Promise<string[]> {
-  const ids = view.filter ? await idsOf(view, collection) : undefined;
+  const ids = isNarrowed(view) ? await idsOf(view, collection) : undefined;
   // A filter leaves records by their ids, which are taken out of the file again where it can do without.
   const isWithoutIds = ids !== undefined && !withIds && !(await needsIds(collection));
   const lines: string[] = [];

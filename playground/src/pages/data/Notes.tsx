@@ -6,9 +6,10 @@ import { asOf } from '../../state/past';
 import { isAdmin, isUnrestricted } from '../../state/session';
 import { recordsOf } from '../../words';
 import { again, browse, declared, found, served, trouble, type View, waiting } from './browse';
-import { firstFieldOf, tellScan } from './read';
+import { someOf } from './question';
+import { firstFieldOf, isNarrowed, tellScan } from './read';
 import { encryptedFields } from './rules';
-import { suggestIndex } from './suggest-index';
+import { missingIndex, suggestDirective, suggestIndex, suggestSearch } from './suggest-index';
 import { type Query, show } from './view';
 
 interface Props {
@@ -26,9 +27,10 @@ export function Notes({ collection, query, view, indexes }: Props) {
   // What is looked for within a text, for instance, no index leads to.
   const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
   const mayHelp = !isIndexed && !(sorted && encryptedFields(declared.value, view.collection).has(sorted));
-  const suggest =
-    isAdmin.value && !asOf.value && field && mayHelp ? () => void suggestIndex(view.collection, field) : undefined;
-  // No index serves a search, so there is nothing to advise.
+  const mayAdd = isAdmin.value && !asOf.value;
+  const trigrams = mayAdd ? trigramAdvice(warning, collection) : undefined;
+  const suggest = mayAdd && !trigrams && field && mayHelp ? () => void suggestIndex(view.collection, field) : undefined;
+  // The advice for a search has a note of its own.
   const isWorthSaying = waiting.value || query.where !== '' || sorted !== undefined;
   return (
     <>
@@ -67,9 +69,39 @@ export function Notes({ collection, query, view, indexes }: Props) {
               Add index on {field}
             </button>
           )}
+          {trigrams && (
+            <button type="button" class="plain" onClick={() => void suggestDirective(collection.name, trigrams)}>
+              Add trigram index
+            </button>
+          )}
         </p>
       )}
+      {mayAdd && query.search.trim() !== '' && !trouble.value && <SearchOffer collection={collection} />}
     </>
+  );
+}
+
+/** The directive, if the warning is about this collection and asks for an index of trigrams. */
+function trigramAdvice(warning: string | undefined, { name, plural }: Collection): string | undefined {
+  const directive = warning?.includes(` all ${plural}.`) ? missingIndex(warning, `on ${name}`)?.directive : undefined;
+  return directive?.includes('TRIGRAM') ? directive : undefined;
+}
+
+/** Under "View as", the API does not show all that is indexed. */
+function SearchOffer({ collection }: { collection: Collection }) {
+  if (collection.isSearchable || !isUnrestricted.value || !declared.value) return null;
+  const encrypted = encryptedFields(declared.value, collection.name);
+  const texts = collection.fields.filter(one => one.type === 'String' && !encrypted.has(one.name)).map(one => one.name);
+  if (texts.length === 0) return null;
+  return (
+    <p class="note">
+      <span class="grow muted">
+        This search has no index. With one, it ranks records by the words of {someOf(texts)}, and reads no other field.
+      </span>
+      <button type="button" class="plain" onClick={() => void suggestSearch(collection.name, texts)}>
+        Add search index
+      </button>
+    </p>
   );
 }
 
@@ -84,7 +116,12 @@ interface NothingProps {
 export function Nothing({ collection, view, importFile, create }: NothingProps) {
   const { of, rows, more } = found.value;
   if (of !== view.collection || rows.length > 0 || more || waiting.value || trouble.value) return null;
-  if (view.filter) return <p class="note muted">No {recordsOf(collection)} match this filter.</p>;
+  if (isNarrowed(view))
+    return (
+      <p class="note muted">
+        No {recordsOf(collection)} match this {view.search ? 'search' : 'filter'}.
+      </p>
+    );
   return (
     <p class="note">
       <span class="grow">

@@ -15,6 +15,7 @@ import { clausesOf, whereOf } from './clauses';
 import { type Condition, conditionOf, exampleOf, subjectsOf, wordsOf } from './conditions';
 import { Filter } from './Filter';
 import { layoutOf } from './layout';
+import { isNarrowed, searchArgument } from './read';
 import { type Query, show } from './view';
 
 interface Props {
@@ -28,6 +29,7 @@ interface Props {
 export function Toolbar({ collection, query, view, open, create }: Props) {
   const subjects = useMemo(() => subjectsOf(collection), [collection]);
   const [form, setForm] = useState<{ at: Anchor; changed?: { condition: Condition; index: number } }>();
+  const [moves, setMoves] = useState(0);
   const adder = useRef<HTMLButtonElement>(null);
   const clauses = clausesOf(query.where) ?? [];
   const hidden = layoutOf(collection).hidden.length;
@@ -39,7 +41,13 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
   const apply = () => {
     const text = typed.current.trim();
     if (text === view.filter) return;
-    show(collection, text === '' || text.startsWith('{') ? { where: text, search: '' } : { where: '', search: text });
+    if (text === '' || text.startsWith('{')) return show(collection, { where: text, search: view.search ?? '' });
+    show(collection, { where: '', search: text });
+    if (!collection.isSearchable) return;
+    // No filter takes the place of the word, so it moves to the search.
+    typed.current = '';
+    setMoves(moves + 1);
+    document.querySelector<HTMLElement>('.records-bar .search')?.focus();
   };
   return (
     <>
@@ -99,7 +107,12 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
               Export
             </button>
           )}
-          <UseInAppButton collection={collection} filter={view.filter} sort={view.sort} />
+          <UseInAppButton
+            collection={collection}
+            filter={view.filter}
+            search={view.search && searchArgument(view.search)}
+            sort={view.sort}
+          />
           <TimeTravelButton />
           {create && (
             <button type="button" class="plain" onClick={create}>
@@ -118,6 +131,7 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
         <div class="filter grow">
           {schema.value && (
             <Filter
+              key={moves}
               schema={schema.value}
               plural={collection.plural}
               hint={`for example ${exampleOf(subjects)}`}
@@ -132,7 +146,7 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
         <button type="button" class="ghost" onClick={apply}>
           Filter
         </button>
-        {view.filter && (
+        {isNarrowed(view) && (
           <button type="button" class="ghost" onClick={() => show(collection, { where: '', search: '' })}>
             Clear
           </button>

@@ -13,22 +13,21 @@ import { isAdmin } from '../../state/session';
 import type { Row } from '../../ui/Grid';
 import { readAsOf } from '../past/as-of';
 import { type Page, type Range, rangeAfter, rangeOf, variablesOf, withPage } from './range';
-import { filterFault, PAGE, PAGE_MAX, rangeOperation, type Sort, selectionOf } from './read';
+import { filterFault, isNarrowed, type Listing, PAGE, PAGE_MAX, rangeOperation, selectionOf } from './read';
 import { inversesOf } from './rules';
 import { isLargeScan } from './scan';
+import { viewOf } from './view';
 
-export interface View {
+export interface View extends Listing {
   collection: string;
-  filter: string;
-  sort?: Sort;
 }
 
 export interface Found {
   /** The collection that the rows are of. */
   of: string;
-  /** The filter and the order that they answer. */
+  /** The filter, the search and the order that they answer. */
   question?: string;
-  /** There is no filter. */
+  /** There is no filter and no search. */
   isWhole?: boolean;
   rows: Row[];
   more: boolean;
@@ -84,7 +83,8 @@ let agreedTo: string | undefined;
 let current: Source | undefined;
 let controller: AbortController | undefined;
 
-const questionOf = ({ collection, filter, sort }: View): string => JSON.stringify([collection, filter, sort]);
+const questionOf = ({ collection, filter, search, sort }: View): string =>
+  JSON.stringify([collection, filter, search, sort]);
 
 /** Ends the read that runs, and runs this one. */
 async function alone(work: (signal: AbortSignal) => Promise<void>, fail: (reason: string) => void): Promise<void> {
@@ -121,6 +121,7 @@ export async function browse(view: View, agreed = false): Promise<void> {
   await alone(async signal => {
     const fault = filterFault(view.filter);
     if (fault) throw new Error(fault);
+    source.view = await viewAt(source, signal);
     // Only admins get plans.
     const body: Body = isAdmin.value
       ? (await readAsOf(operationOf('query', source, range), source.moment, { explain: 'plan', signal })).body
@@ -134,6 +135,16 @@ export async function browse(view: View, agreed = false): Promise<void> {
       found.value = UNREAD;
     } else await read(source, range, signal);
   }, refuse);
+}
+
+/** The API of a moment before the index has no argument `search`, so the search is a condition there. */
+async function viewAt({ view, collection, moment }: Source, signal: AbortSignal): Promise<View> {
+  const { filter: where, search, sort } = view;
+  if (!moment || !search) return view;
+  const query = `{ ${collection.plural}(search: { text: "" }) { totalCount } }`;
+  const { body } = await readAsOf({ query }, moment, { signal });
+  const isUnknown = body.errors?.[0]?.extensions?.code === 'GRAPHQL_VALIDATION_FAILED';
+  return isUnknown ? viewOf({ ...collection, isSearchable: false }, { where, search, sort }) : view;
 }
 
 /** The rows of another view must not stay under the reason for which this one is not shown. */
@@ -168,7 +179,7 @@ async function read(source: Source, range: Range, signal: AbortSignal): Promise<
     found.value = {
       of: collection.name,
       question: questionOf(view),
-      isWhole: view.filter.trim() === '',
+      isWhole: !isNarrowed(view),
       ...withPage(range, page),
       total: page.totalCount,
       version: reply.version,
@@ -203,7 +214,7 @@ export async function listUpTo(count: number): Promise<void> {
 }
 
 /** All rows, or as many around those in sight as one page holds. */
-function rangeInReach(): Range {
+export function rangeInReach(): Range {
   const { rows, more } = found.value;
   if (rows.length <= PAGE_MAX)
     return { head: [], tail: [], first: Math.min(PAGE_MAX, Math.max(PAGE, rows.length + (more ? 0 : PAGE))), more };

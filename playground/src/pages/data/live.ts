@@ -9,9 +9,10 @@ import { asOf } from '../../state/past';
 import { look, trouble as lost, returned, schema } from '../../state/server';
 import { isUnrestricted } from '../../state/session';
 import type { Row } from '../../ui/Grid';
-import { found, operationOf, type Source, settled, sight } from './browse';
+import { found, operationOf, rangeInReach, type Source, settled, sight } from './browse';
 import { draft } from './draft';
 import { type Page, type Range, rangeOf, withPage, withValues } from './range';
+import { isNarrowed } from './read';
 
 export interface Liveness {
   state: 'connecting' | 'live' | 'polling' | 'reconnecting' | 'stopped';
@@ -51,8 +52,10 @@ export function followRows(): () => void {
     if (!source || source.moment || asOf.value || isPaused.value || !isVisible.value) return;
     const [start, end] = [from.value, to.value, outgrown.value, returned.value];
     const controller = new AbortController();
+    // A write moves all scores, and so the rows of a ranked list would slip past the cursors of a range.
+    const isRanked = source.view.search !== undefined && !source.view.sort;
     const timer = setTimeout(
-      () => void follow(source, rangeOf(found.value, start, end), controller.signal),
+      () => void follow(source, isRanked ? rangeInReach() : rangeOf(found.value, start, end), controller.signal),
       SUBSCRIBE_AFTER_MS,
     );
     return () => {
@@ -69,7 +72,7 @@ export function followRows(): () => void {
 
 async function follow(read: Source, range: Range, signal: AbortSignal): Promise<void> {
   // The server maintains the size of a whole collection, so it costs nothing.
-  const source = { ...read, counts: read.counts || (isUnrestricted.value && !read.view.filter) };
+  const source = { ...read, counts: read.counts || (isUnrestricted.value && !isNarrowed(read.view)) };
   const { plural } = source.collection;
   const draw = drawer(range, signal);
   const say = (state: Liveness['state'], reason?: string) => {

@@ -13,8 +13,14 @@ export interface Range {
   more: boolean;
 }
 
+/** A passage of a text that a search matches. */
+export interface Highlight {
+  field: string;
+  parts: { text: string; match: boolean }[];
+}
+
 export interface Page {
-  edges: { cursor: string; node: Row }[];
+  edges: { cursor: string; node: Row; highlights?: Highlight[] }[];
   pageInfo: { hasNextPage: boolean };
   totalCount?: number;
 }
@@ -28,6 +34,11 @@ interface Listed {
 const GROWTH_MAX = 100;
 
 const cursors = new WeakMap<Row, string>();
+const passages = new WeakMap<Row, Highlight[] | undefined>();
+
+/** One for each text of the field that the search of the row's page matches. */
+export const highlightsOf = (row: Row, field: string): Highlight[] | undefined =>
+  passages.get(row)?.filter(one => one.field === field);
 
 export const rangeAfter = (rows: readonly Row[], first: number): Range => ({ head: rows, tail: [], first, more: true });
 
@@ -50,7 +61,10 @@ export function variablesOf({ head, tail, first }: Range) {
 
 /** The rows after a read of the range. A record that moved into it is listed once. */
 export function withPage({ head, tail, first, more }: Range, { edges, pageInfo }: Page): Listed {
-  for (const { node, cursor } of edges) cursors.set(node, cursor);
+  for (const { node, cursor, highlights } of edges) {
+    cursors.set(node, cursor);
+    passages.set(node, highlights);
+  }
   const ids = new Set(edges.map(({ node }) => node.id));
   const outside = (rows: readonly Row[]) => rows.filter(row => !ids.has(row.id));
   const rows = [...outside(head), ...edges.map(({ node }) => node)];
@@ -61,11 +75,12 @@ export function withPage({ head, tail, first, more }: Range, { edges, pageInfo }
 
 /** The same rows in the same places, with the values of the page. */
 export function withValues(rows: readonly Row[], { edges }: Page): Row[] {
-  const newer = new Map(edges.map(({ node }) => [node.id, node]));
+  const newer = new Map(edges.map(edge => [edge.node.id, edge]));
   return rows.map(row => {
-    const node = newer.get(row.id);
-    if (!node) return row;
-    const copy = { ...node };
+    const edge = newer.get(row.id);
+    if (!edge) return row;
+    const copy = { ...edge.node };
+    passages.set(copy, edge.highlights);
     cursors.set(copy, cursors.get(row) ?? '');
     return copy;
   });

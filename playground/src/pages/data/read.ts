@@ -13,11 +13,23 @@ export const SCAN_RECORDS_MAX = 5_000;
 const COUNTS_MAX = 4;
 /** Embedded values nest so deep at most. */
 const DEPTH_MAX = 8;
+/** So many words fit into a cell, so a match is in sight wherever it stands among them. */
+const PASSAGE_WORDS = 6;
 
 export interface Sort {
   field: string;
   descending: boolean;
 }
+
+/** Which records are listed, and in which order. */
+export interface Listing {
+  filter: string;
+  /** The text of the argument `search`. */
+  search?: string;
+  sort?: Sort;
+}
+
+export const isNarrowed = ({ filter, search }: Listing): boolean => filter.trim() !== '' || search !== undefined;
 
 /** The field that the records of a collection are called by, else the first text that they hold. */
 export const nameFieldOf = (collection: Collection | undefined): string | undefined => {
@@ -78,32 +90,27 @@ export function filterFault(filter: string): string | undefined {
   }
 }
 
-const argumentsOf = (filter: string, sort: Sort | undefined): string[] => [
+/** Each word narrows the list, as a condition does, and the last one may not be typed to its end. */
+export const searchArgument = (text: string): string =>
+  `search: { text: ${JSON.stringify(text)}, words: ALL, prefix: true }`;
+
+const argumentsOf = ({ filter, search, sort }: Listing): string[] => [
+  ...(search ? [searchArgument(search)] : []),
   ...(filter.trim() ? [`where: ${filter.trim()}`] : []),
   ...(sort ? [`orderBy: [{ ${sort.field}: ${sort.descending ? 'DESC' : 'ASC'} }]`] : []),
 ];
 
 /** An operation for the records between two cursors, without its keyword: it serves as a query and as a live query. */
-export function rangeOperation(
-  collection: Collection,
-  selection: string,
-  view: { filter: string; sort?: Sort },
-  counts: boolean,
-): string {
-  const args = ['first: $first', 'after: $after', 'before: $before', ...argumentsOf(view.filter, view.sort)];
-  const fields = `edges { cursor node { ${selection} } } pageInfo { hasNextPage }${counts ? ' totalCount' : ''}`;
+export function rangeOperation(collection: Collection, selection: string, view: Listing, counts: boolean): string {
+  const args = ['first: $first', 'after: $after', 'before: $before', ...argumentsOf(view)];
+  const highlights = view.search ? ` highlights(words: ${PASSAGE_WORDS}) { field parts { text match } }` : '';
+  const fields = `edges { cursor${highlights} node { ${selection} } } pageInfo { hasNextPage }${counts ? ' totalCount' : ''}`;
   return `Browse($first: Int, $after: String, $before: String) { ${collection.plural}(${args.join(', ')}) { ${fields} } }`;
 }
 
 /** A query for one page. The cursor is its only variable. */
-export function pageQuery(
-  collection: Collection,
-  selection: string,
-  filter: string,
-  sort: Sort | undefined,
-  first = PAGE,
-): string {
-  const args = [`first: ${first}`, 'after: $after', ...argumentsOf(filter, sort)];
+export function pageQuery(collection: Collection, selection: string, listing: Listing, first = PAGE): string {
+  const args = [`first: ${first}`, 'after: $after', ...argumentsOf(listing)];
   return `query Browse($after: String) { ${collection.plural}(${args.join(', ')}) { nodes { ${selection} } pageInfo { hasNextPage endCursor } } }`;
 }
 

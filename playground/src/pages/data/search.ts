@@ -15,7 +15,7 @@ const FORMS: Record<string, RegExp> = {
   Decimal: /^-?\d{1,14}(\.\d{1,14})?$/,
   UUID: /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i,
 };
-const ID = /^[\w-]{27}$/;
+export const ID = /^[\w-]{27}$/;
 
 const membersOf = (type: GraphQLNamedType | null | undefined) => (isInputObjectType(type) ? type.getFields() : {});
 

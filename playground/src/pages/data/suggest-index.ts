@@ -1,8 +1,12 @@
 //! An index is SDL: it is written into the declared schema, and the Schema page shows what it costs before it is applied.
 
-import { Kind, parse } from 'graphql';
+import { type ConstDirectiveNode, Kind, parse } from 'graphql';
 import { go } from '../../router';
 import { toast } from '../../ui/Toast';
+import { isTrigram } from '../schema/outline';
+
+const sorts = (directive: ConstDirectiveNode): boolean =>
+  ['index', 'unique', 'relation'].includes(directive.name.value) && !isTrigram(directive);
 
 /** The schema with `@index` at a field, or nothing where there is no such field or it has one. */
 export function withIndex(sdl: string, type: string, field: string): string | undefined {
@@ -10,11 +14,21 @@ export function withIndex(sdl: string, type: string, field: string): string | un
     if (definition.kind !== Kind.OBJECT_TYPE_DEFINITION || definition.name.value !== type) continue;
     const found = definition.fields?.find(one => one.name.value === field);
     const end = found?.loc?.end;
-    if (end === undefined || found?.directives?.some(one => ['index', 'unique', 'relation'].includes(one.name.value)))
-      return undefined;
+    if (end === undefined || found?.directives?.some(sorts)) return undefined;
     return `${sdl.slice(0, end)} @index${sdl.slice(end)}`;
   }
   return undefined;
+}
+
+/** The schema with `@search` at those of the fields that lack it, or nothing where none does. */
+export function withSearch(sdl: string, type: string, fields: readonly string[]): string | undefined {
+  const ends = parse(sdl)
+    .definitions.filter(one => one.kind === Kind.OBJECT_TYPE_DEFINITION || one.kind === Kind.OBJECT_TYPE_EXTENSION)
+    .flatMap(one => (one.name.value === type && one.fields) || [])
+    .filter(field => fields.includes(field.name.value) && !field.directives?.some(one => one.name.value === 'search'))
+    .flatMap(field => field.loc?.end ?? []);
+  if (ends.length === 0) return undefined;
+  return ends.reduceRight((text, end) => `${text.slice(0, end)} @search${text.slice(end)}`, sdl);
 }
 
 /** The schema with a directive at a type, or nothing where there is no such type or it has the directive. */
@@ -37,7 +51,7 @@ export interface MissingIndex {
 
 /** The index that a step of a plan asks for, and the collection that it is missed on. */
 export function missingIndex(warning: string, detail: string): MissingIndex | undefined {
-  const directive = /@index\(fields: \[[^\]]*\]\)/.exec(warning)?.[0];
+  const directive = /@index\(fields: \[[^\]]*\](, kind: \w+)?\)/.exec(warning)?.[0];
   const type = /\b(?:scan of all|on) (\w+)/.exec(detail)?.[1];
   return directive && type ? { directive, type } : undefined;
 }
@@ -45,6 +59,10 @@ export function missingIndex(warning: string, detail: string): MissingIndex | un
 /** Puts an index at a field into the schema's text and shows it there. Nothing is applied. */
 export const suggestIndex = (type: string, field: string): Promise<void> =>
   write(sdl => withIndex(sdl, type, field), `Added @index to ${type}.${field}.`, type);
+
+/** Puts `@search` at fields into the schema's text and shows it there. Nothing is applied. */
+export const suggestSearch = (type: string, fields: readonly string[]): Promise<void> =>
+  write(sdl => withSearch(sdl, type, fields), `Added @search to ${type}.`, type);
 
 /** Puts a directive at a type into the schema's text and shows it there. Nothing is applied. */
 export const suggestDirective = (type: string, directive: string): Promise<void> =>
@@ -63,5 +81,7 @@ async function write(change: (sdl: string) => string | undefined, done: string, 
     return toast('Fix the errors in the schema first.');
   }
   if (next) await propose(next);
-  toast(next ? `${done} Review the cost, then apply.` : `Add an @index to ${type} for this.`);
+  toast(
+    next ? `${done} Review the cost, then apply.` : `Nothing was added to ${type}. Check its indexes in the schema.`,
+  );
 }

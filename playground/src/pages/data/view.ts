@@ -5,7 +5,7 @@ import { parse, replace } from '../../router';
 import type { View } from './browse';
 import { clausesOf, whereOf } from './clauses';
 import type { Sort } from './read';
-import { searchFilter } from './search';
+import { ID, searchFilter } from './search';
 
 export interface Query {
   where: string;
@@ -22,9 +22,14 @@ export function queryOf(parameters: URLSearchParams): Query {
   };
 }
 
-/** The search is one more condition. A filter that does not parse is refused as it is. */
+/**
+ * Where words are indexed, the search is the argument `search`. Elsewhere, and for an id, it is one more condition. A filter
+ * that does not parse is refused as it is.
+ */
 export function viewOf(collection: Collection, { where, search, sort }: Query): View {
   const word = search.trim();
+  if (word && collection.isSearchable && !ID.test(word))
+    return { collection: collection.name, filter: where, search: word, sort };
   const own = word ? clausesOf(where) : undefined;
   const filter = own ? whereOf([...own, ...(clausesOf(searchFilter(collection, word)) ?? [])]) : where;
   return { collection: collection.name, filter, sort };

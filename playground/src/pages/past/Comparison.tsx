@@ -36,7 +36,8 @@ const KINDS: Mark['kind'][] = ['added', 'changed', 'deleted'];
 export function Comparison({ collection, moment, commit, newest }: Props) {
   const [baseline, setBaseline] = useState<Baseline>('now');
   const { compared, error } = useCompared({ collection, moment, commit, newest }, baseline);
-  const isSorted = route.value.parameters.has('orderBy');
+  const { sort, search } = viewOf(collection, queryOf(route.value.parameters));
+  const isSorted = sort !== undefined || search !== undefined;
   useLayoutEffect(() => {
     overlay.value = compared && {
       rows: read => withDeleted(read, compared.deleted, isSorted),
@@ -131,8 +132,8 @@ function useCompared({ collection, moment, commit, newest }: Props, baseline: Ba
       for (const row of fresh) compared.set(row.id, compareRow(collection, baseline, row, others.get(row.id)));
       if (known || !earlier || !commit) return { key, rows: compared, deleted: known?.deleted ?? [] };
       const ids = commit.changes.filter(one => effectOf(one) === 'deleted').map(one => one.id);
-      const where = viewOf(collection, queryOf(address)).filter || undefined;
-      const deleted = await loadRows(collection, ids.slice(0, PAGE), { moment: earlier, where, signal });
+      const { filter: where, search } = viewOf(collection, queryOf(address));
+      const deleted = await loadRows(collection, ids.slice(0, PAGE), { moment: earlier, where, search, signal });
       for (const id of deleted.keys()) compared.set(id, DELETED_BY_COMMIT);
       return { key, rows: compared, deleted: [...deleted.values()] };
     };

@@ -4,7 +4,7 @@ import { dataOf } from '../../api/http';
 import type { Collection } from '../../collection';
 import { collections, schema } from '../../state/server';
 import { type Row, summary } from '../../ui/Grid';
-import { nameFieldOf, selectionOf } from '../data/read';
+import { nameFieldOf, searchArgument, selectionOf } from '../data/read';
 import { readAsOf } from './as-of';
 
 /** Of one request: parsing the answer must not stall the page, even with 500 fields. */
@@ -26,6 +26,8 @@ interface Options {
   selection?: string;
   /** A filter that the records must match as well. */
   where?: string;
+  /** Words that they must have. */
+  search?: string;
   signal?: AbortSignal;
 }
 
@@ -35,7 +37,8 @@ export async function loadRows(collection: Collection, ids: readonly string[], o
     options.selection ?? (schema.value ? selectionOf(schema.value, collection, collections.value) : 'id');
   const byId = '{ id: { in: $ids } }';
   const where = options.where ? `{ and: [${byId}, ${options.where}\n] }` : byId;
-  const query = `query Rows($ids: [ID!]!) { found: ${collection.plural}(first: ${IDS_PER_READ}, where: ${where}) { nodes { ${selection} } } }`;
+  const search = options.search ? `${searchArgument(options.search)}, ` : '';
+  const query = `query Rows($ids: [ID!]!) { found: ${collection.plural}(first: ${IDS_PER_READ}, ${search}where: ${where}) { nodes { ${selection} } } }`;
   const rows = new Map<string, Row>();
   for (const chunk of chunksOf(ids, IDS_PER_READ)) {
     const operation = { query, variables: JSON.stringify({ ids: chunk }) };

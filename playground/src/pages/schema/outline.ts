@@ -140,3 +140,7 @@ export function inverseOf(outline: Outline, owner: string, field: DeclaredField)
     one => one !== field && one.type === owner && (one.name === named(field) || named(one) === field.name),
   );
 }
+
+/** Whether it is `@index(kind: TRIGRAM)`, which serves parts of texts and nothing else. */
+export const isTrigram = (directive: ConstDirectiveNode): boolean =>
+  wordOf({ directives: [directive] }, 'index', 'kind') === 'TRIGRAM';

@@ -33,6 +33,7 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
   const { values, bind } = form;
   const named = { ...values, name: values.name || '…' };
   const relates = isRelation(outline, values);
+  const hasWords = type.isCollection && values.type === 'String';
   const inverse = field && inverseOf(outline, type.name, field);
   // What an input that is not shown holds is not written.
   const setType = (name: string) =>
@@ -76,6 +77,8 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
         {!(relates && values.list) && <Check label="Required" {...bind('required')} />}
         {type.isCollection && (!values.list || values.unique) && <Check label="Unique" {...bind('unique')} />}
         {type.isCollection && !relates && <Check label="Index" {...bind('index')} />}
+        {(hasWords || values.search) && <Check label="Search by words" {...bind('search')} />}
+        {((hasWords && !values.list) || values.trigram) && <Check label="Trigrams" {...bind('trigram')} />}
         {!relates && <Check label="Encrypted" {...bind('encrypted')} />}
       </div>
       {values.encrypted && (

@@ -1,12 +1,13 @@
 //! A field as the values of its form, and those values as changes to the text. A relation is changed on both sides.
 
-import { Kind, parseConstValue } from 'graphql';
+import { type ConstDirectiveNode, Kind, parseConstValue } from 'graphql';
 import {
   argumentOf,
   type DeclaredField,
   type DeclaredType,
   directiveOf,
   inverseOf,
+  isTrigram,
   namedTypeOf,
   namesIn,
   type Outline,
@@ -16,6 +17,7 @@ import { appliedName, nameProblem, type Problems, renameField } from './names';
 import {
   type Arguments,
   appendDefinition,
+  appendDirective,
   appendField,
   directiveText,
   quoted,
@@ -37,6 +39,8 @@ export interface FieldValues {
   required: boolean;
   unique: boolean;
   index: boolean;
+  trigram: boolean;
+  search: boolean;
   encrypted: boolean;
   /**
    * As it is typed: a text without quotes, `now` for the time of the write. Any other default is its
@@ -69,11 +73,25 @@ export const isTime = ({ type, list }: FieldValues): boolean => !list && ['Date'
 const isText = ({ type, list }: Pick<FieldValues, 'type' | 'list'>) => !list && TEXTS.includes(type);
 const enumValuesOf = ({ enumValues }: FieldValues) => enumValues.split(/[\s,]+/).filter(Boolean);
 
+/** What each checkbox writes. */
+const FLAGS = {
+  unique: '@unique',
+  index: '@index',
+  trigram: '@index(kind: TRIGRAM)',
+  search: '@search',
+  encrypted: '@encrypted',
+};
+const flags = Object.keys(FLAGS) as (keyof typeof FLAGS)[];
+
+/** The directives that a checkbox stands for. With names in SQL, a field can have several. */
+const flagged = (field: DeclaredField | undefined, flag: string): ConstDirectiveNode[] =>
+  field?.directives?.filter(one => (isTrigram(one) ? 'trigram' : one.name.value) === flag) ?? [];
+
 export const isRelation = ({ types }: Outline, { type }: { type: string }): boolean =>
   types.get(type)?.isCollection === true;
 
 export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
-  const has = (name: string) => field !== undefined && directiveOf(field, name) !== undefined;
+  const has = (flag: string) => flagged(field, flag).length > 0;
   const inverse = field && inverseOf(outline, type.name, field);
   const onDelete = [field, inverse].map(one => one && wordOf(one, 'relation', 'onDelete')).find(Boolean);
   return {
@@ -84,6 +102,8 @@ export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
     required: field?.required ?? false,
     unique: has('unique'),
     index: has('index'),
+    trigram: has('trigram'),
+    search: has('search'),
     encrypted: has('encrypted'),
     preset: field ? presetOf(field) : '',
     inverse: inverse?.name ?? '',
@@ -191,16 +211,12 @@ function relationOf(outline: Outline, values: FieldValues): Arguments | undefine
 
 export function addField(place: FieldPlace, values: FieldValues): Splice[] {
   const { outline, type } = place;
-  const directives = {
-    relation: relationOf(outline, values),
-    unique: values.unique ? {} : undefined,
-    index: values.index ? {} : undefined,
-    encrypted: values.encrypted ? {} : undefined,
-    default: defaultOf(values),
-  };
+  const [relation, preset] = [relationOf(outline, values), defaultOf(values)];
   const declaration = [
     `${values.name}: ${typeText(outline, values)}`,
-    ...Object.entries(directives).flatMap(([name, given]) => (given ? [directiveText(name, given)] : [])),
+    ...(relation ? [directiveText('relation', relation)] : []),
+    ...flags.filter(flag => values[flag]).map(flag => FLAGS[flag]),
+    ...(preset ? [directiveText('default', preset)] : []),
   ].join(' ');
   return [
     ...appendField(type, values.description ? [quoted(values.description), declaration] : [declaration]),
@@ -227,11 +243,11 @@ export function changeField(place: FieldPlace, field: DeclaredField, values: Fie
     splices.push(...setDirective(field, 'relation', relation && { ...relation, field: undefined }));
     if (inverse) splices.push(...remove(inverse.node));
   }
-  for (const flag of ['unique', 'index', 'encrypted'] as const) {
+  for (const flag of flags) {
     if (values[flag] === before[flag]) continue;
-    // With names in SQL, a field can have several.
-    const present = field.directives?.filter(one => one.name.value === flag) ?? [];
-    splices.push(...(values[flag] ? setDirective(field, flag, {}) : present.flatMap(removeDirective)));
+    splices.push(
+      ...(values[flag] ? appendDirective(field, FLAGS[flag]) : flagged(field, flag).flatMap(removeDirective)),
+    );
   }
   if (values.preset !== before.preset || isText(values) !== isText(before))
     splices.push(...setDirective(field, 'default', defaultOf(values)));

@@ -49,6 +49,7 @@ export function renameType(outline: Outline, type: DeclaredType, name: string, a
 const NAMING: Record<string, string[]> = {
   index: ['fields'],
   unique: ['fields'],
+  search: ['per'],
   table: ['key'],
   ttl: ['field'],
   account: ['login', 'subject', 'role', 'verified'],
@@ -78,7 +79,9 @@ export function renameField(
     });
   };
   // The `@check` of a field filters that field alone.
-  const ofFields = type.fields.flatMap(one => one.directives ?? []).filter(one => one.name.value === 'access');
+  const ofFields = type.fields
+    .flatMap(one => one.directives ?? [])
+    .filter(one => ['access', 'search'].includes(one.name.value));
   const inverse = inverseOf(outline, type.name, field);
   const back = inverse && directiveOf(inverse, 'relation');
   return [

@@ -112,7 +112,8 @@ function cardOf(outline: Outline, type: DeclaredType, rows: Row[]): Card {
 
 function rowOf(outline: Outline, field: DeclaredField): Row {
   const key = (['unique', 'index'] as const).find(name => directiveOf(field, name));
-  const role = outline.types.get(field.type)?.isCollection ? 'relation' : key;
+  const words = directiveOf(field, 'search') && 'index';
+  const role = outline.types.get(field.type)?.isCollection ? 'relation' : (key ?? words);
   return { name: field.name, type: sourceOf(field.node.type), role };
 }
 
