@@ -319,6 +319,7 @@ impl JsonWriter<'_> {
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
+                    EdgeField::Distance => out.distance(&out.bound.list(plan.slot).order, &level.keys[at]),
                     EdgeField::Score => out.score(level, at),
                     EdgeField::Highlights { slot, fields } => out.highlights((plan, level, at), *slot, fields),
                     EdgeField::Node { view } => {
@@ -355,6 +356,7 @@ impl JsonWriter<'_> {
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(order, &level.keys[at]),
+                    EdgeField::Distance => out.distance(order, &level.keys[at]),
                     EdgeField::Score => out.null(),
                     EdgeField::Highlights { .. } => unreachable!("a family is not searched"),
                     EdgeField::Node { view } => node(out, *view, at),
@@ -386,6 +388,14 @@ impl JsonWriter<'_> {
         self.answer.data.push(b'"');
         Cursor::write(order, version, self.bound.signature, position, &mut self.answer.data);
         self.answer.data.push(b'"');
+        Ok(())
+    }
+
+    pub(super) fn distance(&mut self, order: &Order, position: &[u8]) -> Written {
+        // It may be that of a related record.
+        self.quoted = Quoted::Any;
+        let distance = order.distance(position).map_or(ValueRef::Null, ValueRef::Float);
+        scalar::write_json(crate::catalog::Scalar::Float, distance, &mut self.answer.data);
         Ok(())
     }
 

@@ -343,6 +343,7 @@ impl MutationAttempt<'_> {
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(self.bound.order(*order), &keys[0]),
+                    EdgeField::Distance => out.distance(self.bound.order(*order), &keys[0]),
                     EdgeField::Score => out.null(),
                     EdgeField::Highlights { .. } => out.raw(b"[]"),
                     EdgeField::Node { view } => out.record(&views[*view], record, &below[*view], 0),

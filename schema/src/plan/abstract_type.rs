@@ -70,6 +70,7 @@ impl<'d> Builder<'d> {
             let kind = match field.name() {
                 "__typename" => EdgeField::Typename(json_string(&abstract_type.edge_type())),
                 "cursor" => EdgeField::Cursor,
+                "distance" => EdgeField::Distance,
                 "score" => EdgeField::Score,
                 "node" => EdgeField::Node { view: self.view(field, members, plan)? },
                 _ => return Err(unplanned(field.field())),

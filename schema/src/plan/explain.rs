@@ -268,7 +268,14 @@ impl SelectExplainer<'_> {
 
     /// How a list is read, and sorted.
     fn list(&self, list: &SelectPlan, nodes: &mut Vec<PlanNode>) {
-        self.access_path(&list.access_path, Some(&list.order), nodes);
+        if let Some(circles) = &list.circles {
+            self.access_path(&circles.access_path, None, nodes);
+            let mut otherwise = PlanNode::new("Otherwise", "if no circle holds the page:".to_owned());
+            self.access_path(&list.access_path, Some(&list.order), &mut otherwise.children);
+            nodes.push(otherwise);
+        } else {
+            self.access_path(&list.access_path, Some(&list.order), nodes);
+        }
         if let Some(plan) = &list.search {
             let fields = Vec::from_iter(plan.search.fields.iter().map(|field| field.name.as_str())).join(", ");
             let (words, source) =
@@ -381,7 +388,7 @@ impl SelectExplainer<'_> {
                 };
             }
             names.push(match key.leaf {
-                OrderLeaf::Field(id) => {
+                OrderLeaf::Field(id) | OrderLeaf::Distance(id, _) => {
                     let field = fields.iter().find(|field| field.id == id);
                     &field.expect("an order leads along fields").name
                 }
@@ -389,7 +396,8 @@ impl SelectExplainer<'_> {
                 OrderLeaf::Count(_) => "count",
                 OrderLeaf::Score => "score",
             });
-            keys.push(format!("{} {}", names.join("."), direction(key.direction)));
+            let measure = if let OrderLeaf::Distance(..) = key.leaf { "distance of " } else { "" };
+            keys.push(format!("{measure}{} {}", names.join("."), direction(key.direction)));
         }
         keys.push(format!("id {}", direction(order.ids)));
         keys.join(", ")
@@ -427,6 +435,8 @@ fn element(element: &Element) -> String {
         ElementBound::Parent => "= parent".to_owned(),
         ElementBound::Selected(_) => "= selected".to_owned(),
         ElementBound::Prefix(text) => format!("begins with {text:?}"),
+        ElementBound::Intervals(intervals) if intervals.is_empty() => "in growing circles".to_owned(),
+        ElementBound::Intervals(intervals) => format!("in {}", counted(intervals.len(), "range")),
         ElementBound::Range { lower, upper } => {
             let side = |bound: &Option<(Value, bool)>, open: &str, closed: &str| {
                 bound.as_ref().map(|(value, with)| format!("{} {}", if *with { closed } else { open }, shown(value)))

@@ -3,6 +3,7 @@
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::query::Order;
 use crate::query::order::{OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
+use crate::search::distance::Origin;
 use crate::view::IndexRef;
 use crate::{ApiError, Code, Input, PathItem};
 use vivarium_storage::CollectionId;
@@ -67,6 +68,9 @@ impl<'a> Compiler<'a> {
             Owner::Fields(fields) => *fields,
         };
         let Some(field) = fields.iter().find(|field| field.name == *name) else {
+            if *name == Field::distance_key(fields) {
+                return self.distance(fields, value);
+            }
             return Err(failure(&self.path, format!("There is no field \"{name}\" to sort by.")));
         };
         match field.kind {
@@ -94,6 +98,19 @@ impl<'a> Compiler<'a> {
                 self.leaf(OrderLeaf::Count(IndexRef::new(index, target)), true, direction)
             }
         }
+    }
+
+    fn distance(&mut self, fields: &[Field], input: &Input) -> Result<OrderKey, ApiError> {
+        let members = if let Input::Object(members) = input { members.as_slice() } else { &[] };
+        let [(name, origin)] = members else {
+            return Err(failure(&self.path, "Give one field, with the value to measure from.".to_owned()));
+        };
+        self.path.push(PathItem::Name(name.clone()));
+        let Some(field) = fields.iter().find(|field| field.name == *name && field.has_distances()) else {
+            return Err(failure(&self.path, format!("There is no field \"{name}\" with distances.")));
+        };
+        let origin = Origin::of(field, origin).map_err(|message| failure(&self.path, message))?;
+        Ok(OrderKey::distance(std::mem::take(&mut self.steps), field.id, origin))
     }
 
     fn step(&mut self, step: OrderStep, required: bool, owner: Owner<'a>, value: &Input) -> Result<OrderKey, ApiError> {

@@ -261,7 +261,8 @@ impl<'d> Builder<'d> {
                 "edges" => {
                     outputs.records = true;
                     let edges = self.edges(field, collection, views)?;
-                    outputs.cursors |= edges.iter().any(|edge| matches!(edge.kind, EdgeField::Cursor));
+                    outputs.cursors |=
+                        edges.iter().any(|edge| matches!(edge.kind, EdgeField::Cursor | EdgeField::Distance));
                     ConnectionField::Edges(edges)
                 }
                 "pageInfo" => ConnectionField::PageInfo(self.page_info(field, outputs)?),
@@ -314,6 +315,7 @@ impl<'d> Builder<'d> {
             let kind = match field.name() {
                 "__typename" => EdgeField::Typename(json_string(&collection.edge_type())),
                 "cursor" => EdgeField::Cursor,
+                "distance" => EdgeField::Distance,
                 "score" => EdgeField::Score,
                 "highlights" => self.highlights(field)?,
                 "node" => {

@@ -307,6 +307,8 @@ pub(crate) enum ConnectionField {
 /// A field of an edge.
 #[derive(Debug)]
 pub(crate) enum EdgeField {
+    /// Read from the sort key, as the cursor is.
+    Distance,
     Typename(Box<[u8]>),
     Cursor,
     Node {

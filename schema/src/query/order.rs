@@ -4,10 +4,15 @@
 
 use crate::catalog::{Catalog, Collection, FieldKind};
 use crate::search::Search;
+use crate::search::distance::Origin;
 use crate::view::IndexRef;
 use sha2::{Digest, Sha256};
+use std::sync::Arc;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value, ValueRef};
+
+/// The sign of an `f64`.
+const SIGN: u64 = 1 << 63;
 
 /// A compiled order.
 #[derive(Clone, Debug)]
@@ -58,12 +63,14 @@ pub(crate) enum OrderStep {
 }
 
 /// The value to sort by.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum OrderLeaf {
     Field(FieldId),
     Id,
     /// The number of related records.
     Count(IndexRef),
+    /// The distance of a field's value from an origin.
+    Distance(FieldId, Arc<Origin>),
     /// The score of a search. It is the only key of its order, and only the reader of searches knows it.
     Score,
 }
@@ -127,6 +134,28 @@ impl Order {
         self.keys.is_empty()
     }
 
+    /// The first key, if it is the distance of a value in the record's own document: the path of that, and the origin.
+    pub(crate) fn nearest(&self) -> Option<(Vec<FieldId>, &Origin)> {
+        let key = self.keys.first()?;
+        let OrderLeaf::Distance(field, origin) = &key.leaf else { return None };
+        Some((key.embedded_path(*field)?, origin))
+    }
+
+    /// The first distance in a sort key; `None` if it has none, or that is null.
+    pub(crate) fn distance(&self, mut bytes: &[u8]) -> Option<f64> {
+        for key in &self.keys {
+            match (&key.leaf, key.decode(&mut bytes)?) {
+                (OrderLeaf::Distance(..), Value::Bytes(sortable)) => {
+                    let bits = u64::from_be_bytes(sortable.try_into().ok()?);
+                    return Some(f64::from_bits(if bits & SIGN == 0 { !bits } else { bits ^ SIGN }));
+                }
+                (OrderLeaf::Distance(..), _) => break,
+                _ => {}
+            }
+        }
+        None
+    }
+
     /// Appends the id, which ends every sort key.
     pub(crate) fn push_id(&self, id: DocumentId, out: &mut Vec<u8>) {
         match self.ids {
@@ -148,9 +177,19 @@ impl Order {
 }
 
 impl OrderKey {
+    /// Nearest first, and nulls last.
+    pub(crate) fn distance(steps: Vec<OrderStep>, field: FieldId, origin: Origin) -> OrderKey {
+        let leaf = OrderLeaf::Distance(field, Arc::new(origin));
+        OrderKey { steps, leaf, direction: Direction::Ascending, natural_nulls: false, reordered: None }
+    }
+
     /// The field whose stored values are sorted by, if it is in the record's own document.
     pub(crate) fn own_path(&self) -> Option<Vec<FieldId>> {
-        let (OrderLeaf::Field(leaf), None) = (self.leaf, &self.reordered) else { return None };
+        let (OrderLeaf::Field(leaf), None) = (&self.leaf, &self.reordered) else { return None };
+        self.embedded_path(*leaf)
+    }
+
+    fn embedded_path(&self, leaf: FieldId) -> Option<Vec<FieldId>> {
         let embedded = |step: &OrderStep| match step {
             OrderStep::Embedded(field) => Some(*field),
             _ => None,
@@ -158,6 +197,15 @@ impl OrderKey {
         let mut path = self.steps.iter().map(embedded).collect::<Option<Vec<FieldId>>>()?;
         path.push(leaf);
         Some(path)
+    }
+
+    /// Appends what the value of its field sorts by.
+    pub(crate) fn encode_field(&self, value: ValueRef<'_>, out: &mut Vec<u8>) {
+        let OrderLeaf::Distance(_, origin) = &self.leaf else { return self.encode(value, out) };
+        let Some(bits) = origin.distance(value).map(f64::to_bits) else { return self.encode(ValueRef::Null, out) };
+        // As bytes, so that an edge gets back the very same number.
+        let sortable = if bits & SIGN == 0 { bits | SIGN } else { !bits };
+        self.encode(ValueRef::Bytes(&sortable.to_be_bytes()), out);
     }
 
     /// Appends a value, encoded so that byte order matches this key's order.
@@ -201,8 +249,12 @@ fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
                 }
             }
         }
-        match key.leaf {
+        match &key.leaf {
             OrderLeaf::Field(field) => hasher.update([4, (field.0 >> 8) as u8, field.0 as u8]),
+            OrderLeaf::Distance(field, origin) => {
+                hasher.update([8, (field.0 >> 8) as u8, field.0 as u8]);
+                hasher.update(origin.to_bytes());
+            }
             OrderLeaf::Id => hasher.update([5]),
             OrderLeaf::Score => hasher.update([7]),
             OrderLeaf::Count(index) => {

@@ -5,6 +5,8 @@
 use crate::catalog::{Catalog, Collection, ElementEncoder, ElementKind, Index, IndexElement};
 use crate::field_path::{collect, value_at};
 use crate::filter::{JSON_CONTAINER, walk};
+use crate::search::cell;
+use crate::search::point::Point;
 use crate::search::trigram;
 use crate::search::words::Counts;
 use crate::view::link_key;
@@ -98,6 +100,10 @@ impl Tuple {
                     tuple
                 };
                 words.into_iter().map(entry).collect()
+            }
+            ElementKind::Point => {
+                let points = values.iter().filter_map(|value| Point::of(*value));
+                points.map(|point| self.with(ValueRef::Bytes(&cell::of_point(point)), encoder)).collect()
             }
             ElementKind::Trigrams => {
                 texts.flat_map(trigram::of_text).map(|trigram| self.with(ValueRef::String(&trigram), encoder)).collect()

@@ -11,6 +11,7 @@ mod compare;
 mod generate;
 mod model;
 mod mutation;
+mod near;
 mod pagination;
 mod print;
 mod query;

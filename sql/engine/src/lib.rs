@@ -20,7 +20,7 @@ mod value;
 
 pub use bind::{Binder, is_default};
 pub use error::{Error, Object, Result};
-pub use function::quote_identifier;
+pub use function::{is_distance, quote_identifier};
 pub use jiff::tz::TimeZone;
 pub use parse::size::reserve_to_parse;
 pub use parse::{
@@ -28,7 +28,7 @@ pub use parse::{
     sequence_name,
 };
 pub use source::{
-    Column, Comparison, DataSource, Explained, Filter, MemoryAccount, Order, Returns, Scan, Scanned, Session,
+    Column, Comparison, DataSource, Explained, Filter, MemoryAccount, Nearest, Order, Returns, Scan, Scanned, Session,
     Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;

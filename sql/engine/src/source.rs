@@ -180,6 +180,21 @@ pub struct Scan {
     pub order: Vec<Order>,
     /// The source may stop after this many rows, if it applies all of `filter` exactly and honours `order`.
     pub limit: Option<u64>,
+    /// The source may return only these rows, in any order, if it applies all of `filter` exactly.
+    pub nearest: Option<Nearest>,
+}
+
+/// The first rows in the order of a distance, with nulls last.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Nearest {
+    /// The column of positions.
+    pub column: usize,
+    /// The function that measures: see [`crate::is_distance`].
+    pub function: String,
+    /// Its other argument, which is not null.
+    pub origin: Value,
+    /// The number of rows.
+    pub count: u64,
 }
 
 /// A condition on a row. Its values are never null and are values of the column's type, though they may be longer or
@@ -196,6 +211,8 @@ pub enum Filter {
     IsNotNull(usize),
     /// The column's text starts with this prefix.
     Prefix(usize, String),
+    /// The column's point is at most so many `meters` from this one.
+    Near(usize, Value, f64),
     /// All of two or more filters match.
     And(Vec<Filter>),
     /// At least one of two or more filters matches.
@@ -262,13 +279,13 @@ pub enum Returns {
 }
 
 impl Filter {
-    /// Whether a row matches the filter, given the value of each column of the table.
+    /// Whether a row matches the filter, given the value of each column of the table. Any point counts as near.
     pub fn matches<'a>(&self, column: &impl Fn(usize) -> &'a Value) -> bool {
         match self {
             Filter::Compare(at, comparison, value) => !column(*at).is_null() && comparison.holds(column(*at), value),
             Filter::In(at, values) => values.binary_search(column(*at)).is_ok(),
             Filter::IsNull(at) => column(*at).is_null(),
-            Filter::IsNotNull(at) => !column(*at).is_null(),
+            Filter::IsNotNull(at) | Filter::Near(at, ..) => !column(*at).is_null(),
             Filter::Prefix(at, prefix) => matches!(column(*at), Value::Text(text) if text.starts_with(prefix)),
             Filter::And(filters) => filters.iter().all(|filter| filter.matches(column)),
             Filter::Or(filters) => filters.iter().any(|filter| filter.matches(column)),

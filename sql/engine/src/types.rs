@@ -6,7 +6,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo};
+use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, GeometricTypeKind, TimezoneInfo};
 
 use crate::{Error, Result, SqlState, parse::object_name};
 
@@ -37,6 +37,8 @@ pub enum Type {
     Interval,
     Json,
     Jsonb,
+    /// Two `float8`. A place has its longitude first.
+    Point,
     Oid,
     RegClass,
     RegType,
@@ -80,7 +82,7 @@ impl EnumId {
 /// A type, its OID, the OID of its arrays, its name in `pg_type`, its name in SQL, and its length in bytes or -1.
 struct Entry(Type, u32, u32, &'static str, &'static str, i16);
 
-static ENTRIES: [Entry; 34] = [
+static ENTRIES: [Entry; 35] = [
     Entry(Type::Bool, 16, 1000, "bool", "boolean", 1),
     Entry(Type::Int2, 21, 1005, "int2", "smallint", 2),
     Entry(Type::Int4, 23, 1007, "int4", "integer", 4),
@@ -102,6 +104,7 @@ static ENTRIES: [Entry; 34] = [
     Entry(Type::Interval, 1186, 1187, "interval", "interval", 16),
     Entry(Type::Json, 114, 199, "json", "json", -1),
     Entry(Type::Jsonb, 3802, 3807, "jsonb", "jsonb", -1),
+    Entry(Type::Point, 600, 1017, "point", "point", 16),
     Entry(Type::Oid, 26, 1028, "oid", "oid", 4),
     Entry(Type::RegClass, 2205, 2210, "regclass", "regclass", 4),
     Entry(Type::RegType, 2206, 2211, "regtype", "regtype", 4),
@@ -156,6 +159,7 @@ impl Type {
             D::Date => Type::Date,
             D::JSON => Type::Json,
             D::JSONB => Type::Jsonb,
+            D::GeometricType(GeometricTypeKind::Point) => Type::Point,
             D::Regclass => Type::RegClass,
             D::Interval { fields: None, precision: None } => Type::Interval,
             D::Numeric(info) | D::Decimal(info) | D::Dec(info) => return Ok((Type::Numeric, numeric_modifier(info)?)),
@@ -226,6 +230,7 @@ impl Type {
             Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb => 'U',
             Type::Array(_) | Type::Int2Vector | Type::OidVector => 'A',
             Type::Record | Type::Numbered(_) | Type::Void => 'P',
+            Type::Point => 'G',
             Type::Unknown => 'X',
             Type::Enum(_) => 'E',
             _ => 'N',
@@ -293,6 +298,11 @@ impl Type {
         self.category() == 'S'
     }
 
+    /// Whether its values are positions. They are held as arrays of floats, but have no element type.
+    pub fn is_spatial(self) -> bool {
+        self == Type::Point
+    }
+
     /// Whether this is `oid` or a `reg*` type.
     pub(crate) fn is_oid(self) -> bool {
         (Type::Oid..=Type::RegCollation).contains(&self)
@@ -332,7 +342,7 @@ impl Type {
 /// PostgreSQL's types that values can have, and that do not exist here.
 const LACKING: &str = "aclitem bit box cid cidr circle datemultirange daterange inet int4multirange int4range \
     int8multirange int8range jsonpath line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn pg_snapshot \
-    point polygon refcursor regcollation regconfig regdictionary regoper regoperator regprocedure regrole tid timetz \
+    polygon refcursor regcollation regconfig regdictionary regoper regoperator regprocedure regrole tid timetz \
     tsmultirange tsquery tsrange tstzmultirange tstzrange tsvector txid_snapshot varbit xid xid8 xml";
 
 impl Display for Type {

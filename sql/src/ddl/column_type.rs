@@ -30,7 +30,7 @@ impl Schema {
             (element, dimensions) = (inner, dimensions + 1);
         }
         let mut found = self.element_type((table, column), element)?;
-        if dimensions > 1 || dimensions == 1 && found.is_serial {
+        if dimensions > 1 || dimensions == 1 && (found.is_serial || found.ty.is_spatial()) {
             return Err(Error::unsupported(format_args!("this array in column \"{column}\"")).with_hint("Use jsonb."));
         }
         if dimensions == 1 {

@@ -9,9 +9,9 @@ use crate::tables::deparse::{of_default as shown, parse_expression};
 use crate::tables::names::literal;
 use crate::tables::{input_json, spelling, value};
 use sqlparser::ast::{self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
-use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
 use vivarium_schema::sdl::{escaped, unescaped};
+use vivarium_schema::{Input, scalar};
 use vivarium_sql_engine::{Error, Interval, Result, SqlState, TimeZone, Type, Utc, Value, object_name};
 
 /// How deep the expression of a default, a check or a generated column nests. The SDL's parser allows little more.
@@ -217,6 +217,9 @@ impl Schema {
         let element = |input: &Input| match input {
             Input::Null => Constant::Null,
             _ if matches!(ty, Type::Json | Type::Jsonb) => Constant::Text(input_json(input).to_string()),
+            _ if let (Type::Point, Ok(point)) = (ty, scalar::point(input)) => {
+                Constant::Text(format!("({},{})", point.longitude(), point.latitude()))
+            }
             Input::Enum(name) => Constant::Text(values.iter().find(|it| it.name == *name).map_or(name.clone(), label)),
             Input::String(text) => Constant::Text(text.clone()),
             other => Constant::Text(input_json(other).to_string()),
@@ -259,7 +262,7 @@ impl Schema {
         let item = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
         let declared = item.members.iter().find(|it| it.name == field).and_then(|it| self.definition(named_type(it)));
         match (value, declared.filter(|declared| declared.keyword == "enum")) {
-            (Value::Array(array), _) => {
+            (Value::Array(array), _) if !ty.is_spatial() => {
                 let items = array.items.iter().map(|item| self.input(table, field, ty.element().unwrap_or(ty), item));
                 items.collect::<Result<_>>().map(Input::List)
             }

@@ -63,6 +63,9 @@ impl Schema {
         if create.nulls_distinct == Some(false) {
             return Err(Error::unsupported("NULLS NOT DISTINCT"));
         }
+        if !is_link_table && self.create_spatial_index(&table, create)? {
+            return Ok(());
+        }
         let method = method(create)?;
         if is_link_table && !create.unique {
             self.notices.push(format!("\"{table}\" is a many-to-many relation, and indexed from both ends already"));
@@ -238,7 +241,7 @@ impl Schema {
     pub(super) fn forget_in_text_indexes(&mut self, table: &str, field: &str) {
         let names_field = |path: &String| path.split('.').next() == Some(field);
         let item = self.item(table);
-        item.directives.retain(|it| !is_trigram(it) || !texts(it.argument("fields")).iter().any(names_field));
+        item.directives.retain(|it| !is_unlisted(it) || !texts(it.argument("fields")).iter().any(names_field));
         let directives = item.members.iter_mut().flat_map(|member| &mut member.directives);
         for search in directives.filter(|it| it.name == "search" && texts(it.argument("per")) == [field]) {
             search.set("per", None);
@@ -261,13 +264,14 @@ impl Schema {
         let of_members = item.members.iter().enumerate().flat_map(|(place, member)| {
             member.directives.iter().enumerate().map(move |(at, it)| (Some(place), at, it, vec![member.name.clone()]))
         });
-        let matching = of_type.chain(of_members).filter(|(_, _, it, _)| it.name == kind && !is_trigram(it)).filter_map(
-            |(place, at, it, fields)| {
+        let matching = of_type
+            .chain(of_members)
+            .filter(|(_, _, it, _)| it.name == kind && !is_unlisted(it))
+            .filter_map(|(place, at, it, fields)| {
                 let name = texts(it.argument("sql")).pop();
                 let fits = name.as_ref().map_or_else(|| Some(sorted(fields)) == paths, |name| *name == index.name);
                 fits.then_some((name.is_none(), place, at))
-            },
-        );
+            });
         let (_, place, at) = matching.min()?;
         Some((if let Some(place) = place { &mut item.members[place].directives } else { &mut item.directives }, at))
     }
@@ -287,7 +291,10 @@ impl Schema {
             }
             let (ty, is_unique) = (slot.sql.ty, kind != IndexKind::Plain);
             lists += usize::from(ty.element().is_some());
-            if matches!(ty.element().unwrap_or(ty), Type::Json | Type::Jsonb) || lists > usize::from(!is_unique) {
+            if matches!(ty.element().unwrap_or(ty), Type::Json | Type::Jsonb)
+                || ty.is_spatial()
+                || lists > usize::from(!is_unique)
+            {
                 let what = if is_unique { "a unique key" } else { "this index" };
                 return Err(Error::unsupported(format_args!("{what} over column \"{column}\" of type {ty}")));
             }
@@ -462,6 +469,6 @@ fn reduced(name: &str) -> String {
     name.chars().map(spell).collect()
 }
 
-fn is_trigram(directive: &Directive) -> bool {
-    matches!(directive.argument("kind"), Some(Input::Enum(kind)) if kind == "TRIGRAM")
+fn is_unlisted(directive: &Directive) -> bool {
+    matches!(directive.argument("kind"), Some(Input::Enum(kind)) if kind == "TRIGRAM" || kind == "GEO")
 }

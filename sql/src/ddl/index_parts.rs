@@ -49,8 +49,8 @@ impl Schema {
         let mut read = Vec::new();
         for element in new.elements {
             let (expr, shown) = self.index_expression(table, &element.column.expr, "expression")?;
-            if shown.ty() == Type::Json {
-                let message = "data type json has no default operator class for this access method";
+            if shown.ty() == Type::Json || shown.ty().is_spatial() {
+                let message = format!("data type {} has no default operator class for this access method", shown.ty());
                 return Err(Error::new(SqlState::UNDEFINED_OBJECT, message));
             }
             let options = options(element, shown.ty())?;

@@ -24,6 +24,7 @@ mod reference_fields;
 mod retype;
 mod schema;
 mod sequence;
+mod spatial;
 mod steps;
 mod table;
 

@@ -2,11 +2,13 @@
 //!
 //! Invariant: the queries return every row that matches the filter. They get a limit only if they return no other row.
 
+use super::distance;
 use crate::tables::{Column, Content, IndexKind, Start, Table};
 use vivarium_schema::catalog::FieldKind;
-use vivarium_schema::database::interactive::{Query, SortKey};
+use vivarium_schema::database::interactive::{Nearest, Query, SortKey};
 use vivarium_schema::filter::{Criterion, Operator, TextOperator};
 use vivarium_schema::scalar::{self, Representation};
+use vivarium_schema::search::region::Region;
 use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{Comparison, Filter, Order, Scan, Type, Value};
 use vivarium_storage::key::Direction;
@@ -21,6 +23,8 @@ pub(super) struct ScanQueries {
     pub queries: Vec<Query>,
     /// Whether the queries request the scan's order, and follow each other in it.
     pub has_order: bool,
+    /// The records of each query that are enough.
+    pub nearest: Option<Nearest>,
 }
 
 struct Translator<'a> {
@@ -50,8 +54,10 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     let query = Query { collection: table.collection, criteria, order: Vec::new(), limit: None };
     if let Some((_, parts)) = many_keys {
         let with = |part| Query { criteria: [&[part], &query.criteria[..]].concat(), ..query.clone() };
-        return ScanQueries { queries: parts.into_iter().map(with).collect(), has_order: scan.order.is_empty() };
+        let queries = parts.into_iter().map(with).collect();
+        return ScanQueries { queries, has_order: scan.order.is_empty(), nearest: None };
     }
+    let nearest = scan.nearest.as_ref().filter(|_| translator.is_exact).and_then(|it| distance::nearest(table, it));
     let order: Option<Vec<SortKey>> = scan.order.iter().map(|order| sort_key(table, order)).collect();
     let limit = scan.limit.filter(|_| translator.is_exact && order.is_some()).and_then(|limit| limit.try_into().ok());
     let (has_order, query) = (order.is_some(), Query { order: order.unwrap_or_default(), limit, ..query });
@@ -64,13 +70,14 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     let halves =
         halves.and_then(|halves| halves.iter().map(|half| translator.criterion(half)).collect::<Option<Vec<_>>>());
     let Some(mut halves) = halves else {
-        return ScanQueries { has_order, queries: vec![query] };
+        return ScanQueries { has_order, queries: vec![query], nearest };
     };
     if scan.order[0].descending {
         halves.reverse();
     }
     ScanQueries {
         has_order,
+        nearest,
         queries: halves.into_iter().map(|half| Query { criteria: vec![half], ..query.clone() }).collect(),
     }
 }
@@ -133,6 +140,7 @@ impl Translator<'_> {
             | Filter::In(at, _)
             | Filter::IsNull(at)
             | Filter::IsNotNull(at)
+            | Filter::Near(at, ..)
             | Filter::Prefix(at, _) => self.of_column(&self.table.columns[*at], filter),
         };
         self.is_exact &= criterion.is_some() || mutant("partial-pushdown-counts-as-exact");
@@ -177,6 +185,9 @@ impl Translator<'_> {
             }
             Filter::Compare(_, Comparison::Equal, value) => Operator::Equal(self.stored(column, value)?),
             Filter::Compare(_, Comparison::NotEqual, value) => Operator::NotEqual(self.stored(column, value)?),
+            Filter::Near(_, centre, meters) if *meters >= 0.0 => {
+                Operator::Within(Region::Circle(distance::point(centre).ok()?, *meters))
+            }
             // The stored numbers of an enum are not in its order.
             Filter::Compare(_, comparison, value @ Value::Enum(..)) => {
                 let numbers = self.catalog.enum_type(column.enum_type()?)?.values.iter().map(|each| each.number);
@@ -193,7 +204,7 @@ impl Translator<'_> {
                 Operator::GreaterOrEqual(self.stored(column, value)?)
             }
             Filter::Prefix(_, prefix) => Operator::Text(TextOperator::StartsWith(prefix.clone())),
-            Filter::And(_) | Filter::Or(_) => return None,
+            Filter::Near(..) | Filter::And(_) | Filter::Or(_) => return None,
         })
     }
 

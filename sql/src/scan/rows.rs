@@ -31,7 +31,10 @@ type Origin<'r> = (&'r Record, Option<DocumentId>);
 impl TableScan {
     pub fn new(source: &TableSource, table: &Table, scan: &Scan) -> Result<TableScan> {
         let pushdown = push_down(&source.schema.catalog, &*source.searchable(table)?, scan);
-        let plan = |query| source.with(|transaction| transaction.scan(query).map_err(of_failure));
+        let plan = |query| match &pushdown.nearest {
+            Some(nearest) => source.with(|transaction| transaction.scan_nearest(query, nearest).map_err(of_failure)),
+            None => source.with(|transaction| transaction.scan(query).map_err(of_failure)),
+        };
         let parts: VecDeque<_> = pushdown.queries.iter().map(plan).collect::<Result<_>>()?;
         Ok(TableScan {
             is_ordered: pushdown.has_order && parts.iter().all(interactive::Scan::is_ordered),

@@ -208,6 +208,9 @@ impl DataSource for TableSource {
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value> {
+        if vivarium_sql_engine::is_distance(name) {
+            return super::distance::call(name, arguments);
+        }
         if !sequence::signatures(name).is_empty() {
             return self.call_sequence(name, arguments);
         }

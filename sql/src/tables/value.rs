@@ -10,6 +10,7 @@ use vivarium_schema::catalog::{
     Check, ColumnType, DECIMAL_DIGITS_MAX, Default, Field, FieldKind, Precision, Scalar, TypeId,
 };
 use vivarium_schema::scalar::{self, Representation};
+use vivarium_schema::search::point::Point;
 use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{EnumId, Error, Interval, NO_MODIFIER, Numeric, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, ValueRef};
@@ -58,7 +59,7 @@ impl Column {
     pub fn to_input(&self, catalog: &Catalog, value: &Value) -> Result<Input> {
         let (Some(id), Value::Text(text) | Value::Enum(_, text)) = (self.enum_type(), value) else {
             return match value {
-                Value::Array(array) => {
+                Value::Array(array) if !self.sql.ty.is_spatial() => {
                     array.items.iter().map(|item| self.to_input(catalog, item)).collect::<Result<_>>().map(Input::List)
                 }
                 Value::Null => Ok(Input::Null),
@@ -156,6 +157,10 @@ impl Column {
             (ValueRef::Decimal(value), _) => Numeric::scaled(value.mantissa(), value.scale()).into(),
             (ValueRef::String(text), Type::Time) => Value::from_text(text, ty, &Utc)?,
             (ValueRef::String(text), _) => text.into(),
+            (_, Type::Point) => {
+                let point = Point::of(stored).ok_or_else(|| self.mistyped())?;
+                Value::position([point.longitude(), point.latitude()])
+            }
             (ValueRef::Bytes(bytes), _) => Value::Bytes(bytes.into()),
             (ValueRef::DateTime(micros), _) => Value::Timestamp(micros),
             (ValueRef::Date(days), _) => Value::Date(days),
@@ -213,6 +218,10 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
             text(Scalar::Duration, ValueRef::Duration(micros))
         }
         Value::Jsonb(json) => json_input(json),
+        Value::Array(point) if ty == Type::Point => {
+            let member = |(name, item): (&str, &Value)| Ok((name.to_owned(), to_input(Type::Float8, item)?));
+            Input::Object(["longitude", "latitude"].into_iter().zip(&point.items).map(member).collect::<Result<_>>()?)
+        }
         Value::Array(_) | Value::Record(_) => {
             return Err(Error::new(SqlState::DATATYPE_MISMATCH, "a record or an array of arrays cannot be stored"));
         }
@@ -285,6 +294,7 @@ pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Ty
         (_, Representation::Uuid) => Type::Uuid,
         (_, Representation::Bytes) => Type::Bytea,
         (_, Representation::Json) => Type::Jsonb,
+        (_, Representation::GeoPoint) => Type::Point,
     }
 }
 
@@ -293,7 +303,7 @@ pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     let Content::Value(field) = content else { return (true, false) };
     match (sql_type(content).0, field.kind) {
         (Type::Array(_) | Type::Json | Type::Jsonb | Type::Float4 | Type::Time, _) => (false, false),
-        (Type::Bool | Type::Uuid | Type::Bytea | Type::Bpchar, _)
+        (Type::Bool | Type::Uuid | Type::Bytea | Type::Bpchar | Type::Point, _)
         | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => (true, false),
         _ => (true, true),
     }

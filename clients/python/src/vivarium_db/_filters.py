@@ -12,6 +12,7 @@ OPERATORS = frozenset(
     {"eq", "ne", "gt", "gte", "lt", "lte", "in", "not_in", "is_null"}
     | {"contains", "starts_with", "ends_with", "regex", "ignore_case"}
     | {"has", "has_any", "has_all", "contained_in", "is_empty", "has_key"}
+    | {"near", "within"}
 )
 LISTS = (list, tuple, set, frozenset)
 

@@ -27,6 +27,13 @@ class Page(Generic[T]):
 
 
 @dataclass(frozen=True)
+class Neighbor(Generic[T]):
+    record: T
+    distance: float | None
+    """Metres for a place. None if the record's field is null."""
+
+
+@dataclass(frozen=True)
 class Entry:
     """A key of a bucket with its value."""
 

@@ -111,11 +111,7 @@ pub fn field_input(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> Inp
         (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
             Input::String(GlobalId { collection: target, document }.to_string())
         }
-        (FieldKind::Scalar(scalar), value) => {
-            let mut json = Vec::new();
-            scalar::write_json(scalar, value, &mut json);
-            serde_json::from_slice(&json).map_or(Input::Null, |mut json| Input::from_json(&mut json))
-        }
+        (FieldKind::Scalar(scalar), value) => scalar::to_input(scalar, value),
         _ => Input::Null,
     }
 }

@@ -26,6 +26,8 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
     }));
     let mut keys = vec![Member::new("id", "SortDirection")];
     keys.extend(shared(catalog, abstract_type, |field| field_order(catalog, field)));
+    let mut edge = edge_members(&abstract_type.name);
+    edge.extend(super::spatial::edge_field(catalog));
     vec![
         itself(catalog, abstract_type),
         declared(
@@ -33,7 +35,7 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
             abstract_type.connection_type(),
             connection_members(&abstract_type.name, &abstract_type.edge_type()),
         ),
-        declared(Form::Object(&[]), abstract_type.edge_type(), edge_members(&abstract_type.name)),
+        declared(Form::Object(&[]), abstract_type.edge_type(), edge),
         declared(Form::Input, abstract_type.where_type(), filters),
         declared(Form::OneOf, abstract_type.order_type(), keys)
             .described("One key per list element, so the order of keys is never ambiguous."),

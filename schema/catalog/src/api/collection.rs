@@ -1,7 +1,7 @@
 //! API types for reads: records, connections, filters and sort keys of collections, embedded values and enums.
 
 use super::definition::{Definition, Form, Member};
-use super::{filter, search};
+use super::{filter, search, spatial};
 use crate::catalog::limits::PAGE_DEFAULT;
 use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, Scalar};
 
@@ -33,7 +33,7 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
     vec![
         record(catalog, collection),
         connection(collection),
-        edge(collection),
+        edge(catalog, collection),
         predicate(catalog, collection),
         list_filter(&collection.list_filter_type(), &collection.where_type(), &collection.name, None),
         order(catalog, collection),
@@ -54,7 +54,7 @@ pub(super) fn embedded(catalog: &Catalog, embedded: &Embedded) -> Vec<Definition
         Definition::new(Form::Input, embedded.where_type(), members).by(&embedded.name),
         list_filter(&embedded.list_filter_type(), &embedded.where_type(), &embedded.name, Some(filter::is_null())),
     ];
-    let keys: Vec<Member> = embedded.fields.iter().filter_map(|field| field_order(catalog, field)).collect();
+    let keys = order_keys(catalog, &embedded.name, &embedded.fields);
     if !keys.is_empty() {
         definitions.push(Definition::new(Form::OneOf, embedded.order_type(), keys).by(&embedded.name));
     }
@@ -149,9 +149,10 @@ pub(super) fn connection_members(of: &str, edge_type: &str) -> Vec<Member> {
     ]
 }
 
-fn edge(collection: &Collection) -> Definition {
+fn edge(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = edge_members(&collection.name);
     search::extend_edge(collection, &mut members);
+    members.extend(spatial::edge_field(catalog));
     Definition::new(Form::Object(&[]), collection.edge_type(), members).by(&collection.name)
 }
 
@@ -230,20 +231,24 @@ fn list_filter(name: &str, where_type: &str, declared: &str, more: Option<Member
 
 fn order(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "SortDirection")];
-    members.extend(collection.fields.iter().filter_map(|field| field_order(catalog, field)));
+    members.extend(order_keys(catalog, &collection.name, &collection.fields));
     Definition::new(Form::OneOf, collection.order_type(), members)
         .described("One key per list element, so the order of keys is never ambiguous.")
         .by(&collection.name)
 }
 
+fn order_keys(catalog: &Catalog, owner: &str, fields: &[Field]) -> Vec<Member> {
+    fields.iter().filter_map(|field| field_order(catalog, field)).chain(spatial::order_key(owner, fields)).collect()
+}
+
 pub(super) fn field_order(catalog: &Catalog, field: &Field) -> Option<Member> {
     let of = match field.kind {
-        _ if !field.is_queryable() || field.list.is_some() => return None,
+        _ if !field.is_queryable() || field.list.is_some() || field.is_spatial() => return None,
         FieldKind::Scalar(Scalar::Json) => return None,
         FieldKind::Scalar(_) | FieldKind::Enum(_) => "SortDirection".to_owned(),
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
-            if !embedded.fields.iter().any(|field| field_order(catalog, field).is_some()) {
+            if order_keys(catalog, &embedded.name, &embedded.fields).is_empty() {
                 return None;
             }
             embedded.order_type()

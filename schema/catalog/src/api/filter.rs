@@ -4,11 +4,11 @@ use super::definition::{Definition, Form, Member};
 use crate::catalog::{EnumType, Scalar};
 use crate::scalar::Operators;
 
-/// The filters of all scalars and of lists of all scalars.
+/// The filters of all scalars and of lists of them, except positions.
 pub(super) fn definitions() -> Vec<Definition> {
     let mut filters = Vec::new();
     for scalar in Scalar::ALL {
-        if scalar.filtered_as() == scalar {
+        if scalar.filtered_as() == scalar && !scalar.is_spatial() {
             filters.push(Definition::new(Form::Input, single_type(scalar), single(scalar)));
             filters.push(Definition::new(Form::Input, list_type(scalar), list(scalar.name())));
         }
@@ -33,6 +33,7 @@ pub(super) fn single(scalar: Scalar) -> Vec<Member> {
         Operators::Ordered => [equality(name), comparison(name)].concat(),
         Operators::Text => [equality(name), comparison(name), patterns()].concat(),
         Operators::Json => json(),
+        Operators::Place => vec![Member::new("near", "GeoNear"), Member::new("within", "GeoShape")],
         Operators::SameAs(other) => return single(other),
     };
     members.push(is_null());

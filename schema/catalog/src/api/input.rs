@@ -219,8 +219,8 @@ fn created_field(catalog: &Catalog, field: &Field) -> Member {
     };
     // Client tools cannot parse object or list defaults of a scalar, so those go into the description.
     // Nor has a literal the spelling of the default.
-    let in_words = field.kind == FieldKind::Scalar(Scalar::Json) && literal.starts_with(['{', '['])
-        || crate::spelling::of_default(field).is_some();
+    let is_compound = field.kind == FieldKind::Scalar(Scalar::Json) || field.is_spatial();
+    let in_words = is_compound && literal.starts_with(['{', '[']) || crate::spelling::of_default(field).is_some();
     let filled_elsewhere =
         matches!(field.default, Some(Default::Now | Default::Later(_) | Default::Uuid | Default::Caller(_)))
             || field.auto_increment.is_some()

@@ -15,6 +15,7 @@ mod kv;
 mod root;
 mod search;
 mod shared;
+mod spatial;
 mod typescript;
 
 use crate::Catalog;
@@ -182,6 +183,7 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
     definitions.extend(aggregate::types());
     for collection in &catalog.collections {
         definitions.extend(collection::definitions(catalog, collection));
+        definitions.extend(spatial::order(catalog, &collection.name, &collection.fields));
         definitions.extend(aggregate::definitions(catalog, collection));
         definitions.extend(input::definitions(catalog, collection));
     }
@@ -190,6 +192,7 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
     }
     for embedded in &catalog.embedded {
         definitions.extend(collection::embedded(catalog, embedded));
+        definitions.extend(spatial::order(catalog, &embedded.name, &embedded.fields));
         definitions.push(input::embedded(catalog, embedded));
         definitions.push(input::patch(catalog, embedded));
     }
@@ -197,6 +200,7 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
         definitions.extend(collection::enumeration(each));
     }
     definitions.extend(filter::definitions());
+    definitions.extend(spatial::filters(catalog));
     definitions.extend(function::inputs(catalog));
     definitions
 }

@@ -108,7 +108,6 @@ pub(super) fn reserved(catalog: &Catalog) -> BTreeMap<String, String> {
         "CacheScope",
         "ConflictAction",
         "TextFilter",
-        "GeoPoint",
         "GeoShape",
         "Vector",
         "GeoPointFilter",

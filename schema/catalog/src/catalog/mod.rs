@@ -17,6 +17,7 @@ mod lookup;
 mod names;
 mod natural_key;
 mod search;
+mod spatial;
 mod table;
 
 pub use crate::scalar::{Precision, Scalar};

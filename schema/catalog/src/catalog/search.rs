@@ -16,6 +16,9 @@ pub enum ElementKind {
     /// Each word of a text, followed by its count and the length class of the text.
     #[serde(rename = "Words1")]
     Words,
+    /// The key of a point on the map, unless it is null.
+    #[serde(rename = "Point1")]
+    Point,
 }
 
 /// What `@search` says about the queries of a field. Changing it rebuilds nothing.
@@ -40,7 +43,7 @@ impl Index {
         self.elements.last().map_or(ElementKind::Value, |element| element.kind)
     }
 
-    /// Whether it holds parts of a text, and so serves no equality, range or order.
+    /// Whether it holds parts of a text or the keys of points, and so serves no equality, range or order.
     pub fn is_text(&self) -> bool {
         !self.kind().is_value()
     }

@@ -389,7 +389,8 @@ fn type_of(scalar: Scalar) -> Type {
         | Representation::Duration
         | Representation::Uuid
         | Representation::Bytes
-        | Representation::Json => Type::Other(scalar),
+        | Representation::Json
+        | Representation::GeoPoint => Type::Other(scalar),
     }
 }
 

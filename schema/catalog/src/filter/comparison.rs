@@ -2,6 +2,8 @@
 
 use super::case_fold::fold;
 use super::predicate::Truth;
+use crate::search::point::Point;
+use crate::search::region::Region;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use vivarium_pattern::Pattern;
@@ -39,6 +41,8 @@ pub enum Operator {
     IsNull(bool),
     /// A match on a string.
     Text(TextOperator),
+    /// A point is in a region.
+    Within(Region),
 }
 
 /// A string-only operator.
@@ -101,6 +105,7 @@ impl Operator {
             Operator::Greater(operand) => operand.compare_ref(value) == Ordering::Less,
             Operator::GreaterOrEqual(operand) => operand.compare_ref(value) != Ordering::Greater,
             Operator::IsNull(_) => unreachable!("answered above"),
+            Operator::Within(region) => Point::of(*value).is_some_and(|point| region.contains(point)),
             Operator::Text(operator) => match value {
                 ValueRef::String(text) => operator.holds(text),
                 _ => false,

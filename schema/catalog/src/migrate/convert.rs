@@ -102,6 +102,7 @@ fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
         (FieldKind::Scalar(Scalar::Json), ValueRef::Bytes(digits)) => {
             Input::Number(String::from_utf8_lossy(digits).into_owned())
         }
+        (FieldKind::Scalar(scalar), ValueRef::Bytes(_)) if scalar.is_spatial() => scalar::to_input(scalar, value),
         (FieldKind::Enum(id), ValueRef::Int(number)) => {
             let value = catalog.enum_type(id).and_then(|each| each.value(number));
             value.map_or(Input::Int(number), |value| Input::Enum(value.name.clone()))
@@ -208,7 +209,7 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
             }
         }
         // Not stringified: numbers and enum names can look like base64 by accident.
-        Representation::Bytes => coerce(input),
+        Representation::Bytes | Representation::GeoPoint => coerce(input),
         Representation::String
         | Representation::DateTime
         | Representation::Date

@@ -5,12 +5,14 @@
 mod bucket;
 mod json;
 mod number;
+mod place;
 mod table;
 mod text;
 mod time;
 
 use crate::Input;
 use crate::input::CoercedScalar;
+use crate::search::point::Point;
 use std::sync::Arc;
 use vivarium_storage::{Value, ValueRef, Version};
 
@@ -20,6 +22,8 @@ pub use json::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
 pub use json::{json_null, json_text};
 pub use number::Precision;
 pub use number::{exact, is_integer as is_whole};
+pub use place::point;
+pub(crate) use place::shape;
 pub use table::{Definition, Operators};
 pub use table::{Representation, Scalar};
 pub use text::write_utf8;
@@ -102,6 +106,10 @@ pub fn write_json(scalar: Scalar, value: ValueRef<'_>, out: &mut Vec<u8>) {
             text::write_uuid(value.0, out);
             out.push(b'"');
         }
+        ValueRef::Bytes(_) if scalar == Scalar::GeoPoint => match Point::of(value) {
+            Some(point) => place::write_point(point, out),
+            None => out.extend_from_slice(b"null"),
+        },
         ValueRef::Bytes(value) => {
             out.push(b'"');
             text::write_bytes(value, out);
@@ -110,6 +118,13 @@ pub fn write_json(scalar: Scalar, value: ValueRef<'_>, out: &mut Vec<u8>) {
         // Only JSON holds these. A mismatch with the catalog is reported by verification, not by readers.
         value @ (ValueRef::List(_) | ValueRef::Record(_) | ValueRef::Map(_)) => json::write(value, out),
     }
+}
+
+/// A stored value as the input that a client would write for it.
+pub fn to_input(scalar: Scalar, value: ValueRef<'_>) -> Input {
+    let mut json = Vec::new();
+    write_json(scalar, value, &mut json);
+    serde_json::from_slice(&json).map_or(Input::Null, |mut json| Input::from_json(&mut json))
 }
 
 /// Appends a string as JSON.

@@ -3,8 +3,9 @@
 //! Other code dispatches on a row's properties with exhaustive matches, so a new [`Representation`] does not compile until
 //! it is handled. Only opt-in features, such as `@precision` and `@autoIncrement`, name particular scalars.
 
-use super::{json, number, text, time};
+use super::{json, number, place, text, time};
 use crate::Input;
+use crate::search::point::Point;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{Value, ValueRef};
 
@@ -64,6 +65,8 @@ pub enum Representation {
     Bytes,
     /// A tree of maps, lists and primitive values.
     Json,
+    /// `Value::Bytes` with a latitude and a longitude.
+    GeoPoint,
 }
 
 /// The operators of a scalar's filter type.
@@ -77,6 +80,8 @@ pub enum Operators {
     Text,
     /// Comparisons at a path, and containment.
     Json,
+    /// `near` and `within`.
+    Place,
     /// The filter type of another scalar, whose values are the operands: a fragment of an Email is not an Email.
     SameAs(Scalar),
 }
@@ -266,6 +271,18 @@ scalars! {
         incrementable: false,
         widens_to: &[Scalar::String, Scalar::Id],
     }
+    GeoPoint {
+        name: "GeoPoint",
+        definition: Definition::Custom {
+            description: "A place in degrees: { latitude: 50.73, longitude: 7.1 }. A GeoJSON Point is taken too.",
+            specified_by: None,
+        },
+        representation: Representation::GeoPoint,
+        coerce: place::coerce_point,
+        operators: Operators::Place,
+        incrementable: false,
+        widens_to: &[],
+    }
 }
 
 // Rejects inconsistent rows at compile time.
@@ -316,8 +333,13 @@ impl Scalar {
     pub fn filtered_as(self) -> Scalar {
         match self.info().operators {
             Operators::SameAs(other) => other,
-            Operators::Equality | Operators::Ordered | Operators::Text | Operators::Json => self,
+            Operators::Equality | Operators::Ordered | Operators::Text | Operators::Json | Operators::Place => self,
         }
+    }
+
+    /// Whether its values are positions: they have distances and no order, and a field holds at most one.
+    pub fn is_spatial(self) -> bool {
+        matches!(self, Scalar::GeoPoint)
     }
 
     /// Whether every stored value of this scalar is also a stored value of `other`.
@@ -341,6 +363,7 @@ impl Representation {
             Self::Duration => matches!(value, ValueRef::Duration(_)),
             Self::Uuid => matches!(value, ValueRef::Uuid(_)),
             Self::Bytes => matches!(value, ValueRef::Bytes(_)),
+            Self::GeoPoint => Point::of(value).is_some(),
             Self::Json => !matches!(value, ValueRef::Record(members) if members.iter().next().is_some()),
         }
     }
@@ -360,7 +383,8 @@ impl Representation {
             | Self::Duration
             | Self::Uuid
             | Self::Bytes
-            | Self::Json => false,
+            | Self::Json
+            | Self::GeoPoint => false,
         }
     }
 }

@@ -63,14 +63,19 @@ fn the_docs_and_the_playground_list_exactly_the_scalars_of_the_table() {
 fn every_row_coerces_to_its_representation_and_widens_without_conversion() {
     let texts =
         ["ann@example.com", "DE", "2026-01-31", "2026-01-31T00:00:00Z", "PT1H", "0190163d8694739baea5966c26f8ad91"];
-    let inputs =
-        [&texts.map(string)[..], &[Input::Bool(true), Input::Int(7), Input::Int(i64::MAX), number("1.5")]].concat();
+    let point = Input::Object(vec![("latitude".into(), Input::Int(1)), ("longitude".into(), Input::Int(2))]);
+    let others = [Input::Bool(true), Input::Int(7), Input::Int(i64::MAX), number("1.5"), point];
+    let inputs = [&texts.map(string)[..], &others].concat();
     for scalar in Scalar::ALL {
         let values: Vec<Value> = inputs.iter().filter_map(|input| coerce(scalar, None, input).ok()).collect();
         assert!(!values.is_empty(), "add an input that {scalar:?} accepts");
         for wider in Scalar::ALL.into_iter().filter(|wider| scalar.widens_to(*wider)) {
             for value in &values {
-                assert!(wider.representation().admits(value.scalar().unwrap()), "{scalar:?} as {wider:?}: {value:?}");
+                let Some(stored) = value.scalar() else {
+                    assert_eq!(scalar, Scalar::Json);
+                    continue;
+                };
+                assert!(wider.representation().admits(stored), "{scalar:?} as {wider:?}: {value:?}");
             }
         }
     }

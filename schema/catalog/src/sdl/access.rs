@@ -233,6 +233,7 @@ pub(super) fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
             Representation::Duration => ValueRef::Duration(0),
             Representation::Uuid => ValueRef::Uuid(id),
             Representation::Bytes => ValueRef::Bytes(b"a"),
+            Representation::GeoPoint => ValueRef::Bytes(&[0; 16]),
         },
         _ => {
             return Err(format!(

@@ -69,6 +69,9 @@ fn follow(shapes: &Shapes<'_>, numbers: &Ids, object: ObjectAt, path: &[String])
         match field.kind {
             Shape::Embedded(inner) => inside = inner,
             Shape::Scalar(Scalar::Json) => return Err(format!("{name} is JSON, whose types are not known in advance")),
+            Shape::Scalar(scalar) if scalar.is_spatial() => {
+                return Err(format!("{name} is a {}, which cannot be used in an expression", scalar.name()));
+            }
             Shape::Scalar(_) if !last => return Err(format!("{name} has no fields inside")),
             Shape::Scalar(scalar) => found.holds = PathTarget::Scalar(scalar),
             Shape::Enum(_) => return Err(format!("{name} is an enum, which cannot be used in an expression")),

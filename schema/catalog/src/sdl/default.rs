@@ -22,6 +22,7 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
     let name = shapes.coordinate(at);
     let uses = field.uses;
     let single = field.list.is_none();
+    super::spatial::check(shapes, at, report);
     if matches!(field.kind, Shape::Record(_)) {
         let fillers = ["default", "updatedAt", "autoIncrement", "computed", "precision", "check"];
         let has_key = uses.one("default").is_some_and(|each| each.value("key").is_some() || is_sql(each));

@@ -81,7 +81,9 @@ fn exposures(
         found.push((vec![ttl.field], "is encrypted, and @ttl needs its order: expire by another field"));
     }
     for element in collection.indexes.iter().flat_map(|index| &index.elements) {
-        if element.blind.is_some() && !element.kind.is_value() {
+        if element.blind.is_some() && element.kind == crate::catalog::ElementKind::Point {
+            found.push((element.path.clone(), "is encrypted, and a GEO index would reveal it: remove that index"));
+        } else if element.blind.is_some() && !element.kind.is_value() {
             let problem = "is encrypted, and an index of its words or trigrams would reveal it: remove that index";
             found.push((element.path.clone(), problem));
         }

@@ -66,7 +66,7 @@ pub(super) fn declared(
     for directive in ["unique", "index"] {
         for each in shape.object.uses.all(directive) {
             let Some(fields) = each.texts("fields").filter(|fields| !fields.is_empty()) else {
-                if directive == "index" && each.value("expressions").is_some() && !search::is_trigram(each) {
+                if directive == "index" && each.value("expressions").is_some() && !search::is_unlisted(each) {
                     found.mappings.push((Vec::new(), index_mapping(directive, each, report)));
                     continue;
                 }
@@ -76,7 +76,7 @@ pub(super) fn declared(
                 continue;
             };
             match read((shapes, relations), object, directive, each, &fields, report) {
-                Some(index) if search::is_trigram(each) => texts.extend(search::trigrams(shapes, index, each, report)),
+                Some(index) if search::is_unlisted(each) => texts.extend(search::of_kind(shapes, index, each, report)),
                 Some(index) => add(shapes, object, index, each, &mut found, report),
                 None => {}
             }
@@ -92,8 +92,8 @@ pub(super) fn declared(
                 }
                 let fields = [(field.name.as_str(), each.place(""))];
                 match read((shapes, relations), object, directive, each, &fields, report) {
-                    Some(index) if search::is_trigram(each) => {
-                        texts.extend(search::trigrams(shapes, index, each, report))
+                    Some(index) if search::is_unlisted(each) => {
+                        texts.extend(search::of_kind(shapes, index, each, report))
                     }
                     Some(index) => add(shapes, object, index, each, &mut found, report),
                     None => {}
@@ -121,7 +121,7 @@ fn read(
 ) -> Option<IndexDeclaration> {
     let before = report.count();
     let unique = directive == "unique";
-    if let Some(kind @ ("HASH" | "GEO")) = each.name("kind") {
+    if let Some(kind @ "HASH") = each.name("kind") {
         let message = format!(
             "@index(kind: {kind}) is not supported yet by this release: remove \"kind\", which makes it BTREE."
         );
@@ -162,7 +162,11 @@ fn read(
         let message = format!("\"{name}\" cannot be the name of an index: use letters, digits and \"_\".");
         report.add(each.place("name"), "index-name", message);
     }
-    (report.count() == before).then_some(IndexDeclaration { name, elements, unique })
+    let index = IndexDeclaration { name, elements, unique };
+    if report.count() == before {
+        super::spatial::check_index(shapes, &index, each, report);
+    }
+    (report.count() == before).then_some(index)
 }
 
 /// Adds a directive. With a name in SQL it may repeat the fields of another, whose stored index it then shares.

@@ -36,6 +36,7 @@ mod relation;
 mod report;
 mod search;
 mod shape;
+mod spatial;
 mod sql_schema;
 mod table;
 

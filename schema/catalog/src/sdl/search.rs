@@ -4,6 +4,7 @@ use super::directive::{DirectiveUse, Directives};
 use super::index::{Element, IndexDeclaration, Model, resolve};
 use super::report::Report;
 use super::shape::{ObjectAt, Shape, Shapes};
+use super::spatial::is_geo;
 use crate::catalog::{ElementKind, Scalar, Searchable};
 use crate::search::Language;
 
@@ -16,38 +17,40 @@ const WEIGHT_MAX: u16 = 1_000;
 /// An index over the parts of a text, with its directive.
 pub(super) type TextIndex<'a> = (IndexDeclaration, DirectiveUse<'a>);
 
-pub(super) fn is_trigram(each: DirectiveUse<'_>) -> bool {
-    each.name("kind") == Some("TRIGRAM")
+/// Whether an `@index` has a kind that SQL does not list.
+pub(super) fn is_unlisted(each: DirectiveUse<'_>) -> bool {
+    matches!(each.name("kind"), Some("TRIGRAM" | "GEO"))
 }
 
-/// Makes the last element of an index hold trigrams.
-pub(super) fn trigrams<'a>(
+/// Makes the last element of an index hold trigrams, or the keys of points.
+pub(super) fn of_kind<'a>(
     shapes: &Shapes<'_>,
     mut index: IndexDeclaration,
     each: DirectiveUse<'a>,
     report: &mut Report<'_>,
 ) -> Option<TextIndex<'a>> {
     let before = report.count();
+    let (kind, word) = if is_geo(each) { (ElementKind::Point, "GEO") } else { (ElementKind::Trigrams, "TRIGRAM") };
     let (last, leading) = index.elements.split_last_mut()?;
     let at = *last.path.last()?;
     let field = shapes.field(at);
     let is_text = matches!(field.kind, Shape::Scalar(scalar) if scalar.filtered_as() == Scalar::String);
-    if !is_text || field.list.is_some() {
+    if kind == ElementKind::Trigrams && (!is_text || field.list.is_some()) {
         let name = shapes.coordinate(at);
         let message = format!("{name} has no contains or endsWith for trigrams to serve: index a single String.");
         report.add(each.place("kind"), "index-kind", message);
     }
     if leading.iter().any(|element| element.each) {
-        let message = "Only the last field of a TRIGRAM index may be in a list: remove the list from this one.";
-        report.add(each.place("fields"), "index-fields", message.to_owned());
+        let message = format!("Only the last field of a {word} index may be in a list: remove the list from this one.");
+        report.add(each.place("fields"), "index-fields", message);
     }
     if let Some(argument) = SQL_ARGUMENTS.into_iter().find(|argument| each.value(argument).is_some()) {
-        let message = format!("SQL does not list a TRIGRAM index: remove \"{argument}\".");
+        let message = format!("SQL does not list a {word} index: remove \"{argument}\".");
         report.add(each.place(argument), "index-kind", message);
     }
-    (last.kind, last.each) = (ElementKind::Trigrams, true);
+    (last.kind, last.each) = (kind, true);
     if each.text("name").is_none() {
-        index.name.push_str("_trigram");
+        index.name = format!("{}_{}", index.name, word.to_ascii_lowercase());
     }
     (report.count() == before).then_some((index, each))
 }

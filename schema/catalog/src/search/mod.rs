@@ -1,13 +1,18 @@
-//! Text search as pure functions.
+//! Search as pure functions.
 //!
-//! What `trigram` and `words` return for a record is stored in indexes, and so is part of the format. The rest belongs
+//! What `trigram`, `words` and `cell` return for a record is stored in indexes, and so is part of the format. The rest belongs
 //! to queries, and may change between releases.
 
 mod argument;
+pub mod cell;
 mod characters;
+pub mod distance;
 mod highlight;
 mod language;
+pub mod point;
+pub mod polygon;
 mod query;
+pub mod region;
 mod score;
 pub mod trigram;
 mod typo;

@@ -20,7 +20,7 @@ pub use crate::sequence::SequenceState;
 pub use aggregate::{Grouped, GroupedQuery};
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use locks::{AdvisoryLock, LockHolder, LockOwner};
-pub use scan::{Query, Scan, SortKey};
+pub use scan::{Nearest, Query, Scan, SortKey};
 pub use write::Inserted;
 
 use super::Database;

@@ -10,6 +10,7 @@ use crate::plan::variables::Variables;
 use crate::query::order::{OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
+use crate::search::distance::Origin;
 use crate::view::{IndexRef, Record, Statistics};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
@@ -44,6 +45,17 @@ pub struct SortKey {
     pub nulls_first: bool,
 }
 
+/// The records whose positions are nearest to an origin, and after those the ones with null.
+#[derive(Clone, Debug)]
+pub struct Nearest {
+    /// The path from the record through embedded values.
+    pub path: Vec<FieldId>,
+    /// What distances are measured from.
+    pub origin: Origin,
+    /// How many are needed.
+    pub count: u32,
+}
+
 /// A planned scan and its position. It belongs to the transaction that made it.
 pub struct Scan {
     /// Read one after the other.
@@ -71,13 +83,29 @@ impl Interactive {
     /// `FORBIDDEN` for a collection that the caller may not list, or a field that it may not filter or sort by;
     /// `QUERY_TOO_COMPLEX` for a full scan that `limits.refuse_scans` forbids.
     pub fn scan(&self, query: &Query) -> Result<Scan, ApiError> {
+        self.scan_from(query, None)
+    }
+
+    /// As [`Interactive::scan`] of a query without an order. It may leave out all but the nearest records.
+    ///
+    /// # Errors
+    /// As [`Interactive::scan`].
+    pub fn scan_nearest(&self, query: &Query, nearest: &Nearest) -> Result<Scan, ApiError> {
+        self.scan_from(query, Some(nearest).filter(|nearest| nearest.count <= TOP_MAX))
+    }
+
+    fn scan_from(&self, query: &Query, nearest: Option<&Nearest>) -> Result<Scan, ApiError> {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
         binder.planner.lists_are_keys = !mutant("join-keys-scan-the-table");
         binder.planner.policy.take_if(|_| mutant("sql-scan-ignores-rules"));
         let planner = ScanPlanner { binder, collection, limit: query.limit.filter(|limit| *limit <= TOP_MAX) };
-        let scan = match planner.ordered(&query.criteria, &query.order)? {
+        let parts = match nearest {
+            Some(nearest) => Some([planner.nearest(&query.criteria, nearest)?].into()),
+            None => planner.ordered(&query.criteria, &query.order)?,
+        };
+        let scan = match parts {
             Some(parts) => {
                 Scan { parts, is_ordered: true, left: query.limit.map_or(usize::MAX, |limit| limit as usize) }
             }
@@ -218,6 +246,15 @@ impl ScanPlanner<'_> {
             }
         }
         Ok(self.limit.map(|_| [whole].into()))
+    }
+
+    fn nearest(&self, criteria: &[Criterion], nearest: &Nearest) -> Result<Batches, ApiError> {
+        let by_value = SortKey { path: nearest.path.clone(), direction: Direction::Ascending, nulls_first: false };
+        let OrderKey { steps, leaf: OrderLeaf::Field(field), .. } = self.order_key(&by_value, criteria)? else {
+            unreachable!("a sort key ends with a field")
+        };
+        let planner = ScanPlanner { binder: Binder { ..self.binder }, limit: Some(nearest.count), ..*self };
+        planner.part(criteria, vec![OrderKey::distance(steps, field, nearest.origin.clone())])
     }
 
     fn is_indexed(&self, path: &[FieldId]) -> bool {

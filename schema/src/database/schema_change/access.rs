@@ -32,6 +32,10 @@ pub(super) async fn check_applicable(
         let reason = "Older releases would write without running the triggers.";
         feature_level::require(node, transaction, FeatureLevel::FUNCTIONS, reason).await.map_err(refused)?;
     }
+    if target.has_positions() {
+        let reason = "Older releases cannot read a schema that has a GeoPoint.";
+        feature_level::require(node, transaction, FeatureLevel::SEARCH, reason).await.map_err(refused)?;
+    }
     if target.has_text_index() {
         let reason = "Older releases would write wrong entries into an index of words or trigrams.";
         feature_level::require(node, transaction, FeatureLevel::SEARCH, reason).await.map_err(refused)?;

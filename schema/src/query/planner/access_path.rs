@@ -100,6 +100,8 @@ pub(crate) enum ElementBound {
     Range { lower: Option<(Value, bool)>, upper: Option<(Value, bool)> },
     /// Strings with this prefix.
     Prefix(String),
+    /// In one of these inclusive intervals, which are disjoint.
+    Intervals(Vec<[Value; 2]>),
 }
 
 impl AccessPath {
@@ -181,7 +183,7 @@ impl Element {
             ElementBound::Values(values) => values.len() == 1,
             ElementBound::Parent => true,
             ElementBound::Selected(access_path) => access_path.is_point(),
-            ElementBound::Range { .. } | ElementBound::Prefix(_) => false,
+            ElementBound::Range { .. } | ElementBound::Prefix(_) | ElementBound::Intervals(_) => false,
         }
     }
 

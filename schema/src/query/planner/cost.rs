@@ -129,6 +129,7 @@ pub(super) fn selectivity(bound: &ElementBound, first: bool) -> f64 {
             RANGE_SELECTIVITY.powi(i32::from(lower.is_some()) + i32::from(upper.is_some()))
         }
         ElementBound::Prefix(_) => PREFIX_SELECTIVITY,
+        ElementBound::Intervals(_) => equal,
     };
     selectivity.min(1.0)
 }

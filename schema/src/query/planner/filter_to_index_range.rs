@@ -47,6 +47,7 @@ pub(super) fn extract_indexable(
     match predicate {
         Predicate::Value { field, test } => {
             indexable.extend(text::of_patterns(test, &path(*field), conjunct));
+            indexable.extend(super::place::of_regions(test, &path(*field), conjunct));
             if let Some((bound, whole)) = bound_of(test) {
                 indexable.push(IndexablePredicate {
                     path: path(*field),

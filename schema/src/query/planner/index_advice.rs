@@ -6,6 +6,7 @@ use super::text;
 use crate::catalog::{Catalog, Collection, ElementKind, Field, FieldKind, Index};
 use crate::filter::{JsonTest, ListTest, Operator, Predicate, Quantifier, Test, TextOperator};
 use crate::query::order::{Order, OrderKey};
+use crate::search::distance::Origin;
 use vivarium_storage::FieldId;
 
 /// The most elements of a suggested index. Further ones add little selectivity.
@@ -28,6 +29,9 @@ pub(crate) fn suggestion(
     order: Option<&Order>,
 ) -> Option<String> {
     let suggest = IndexAdvisor { catalog, collection };
+    if let Some(places) = suggest.of_places(access_path, order) {
+        return Some(places);
+    }
     let Some(filter) = &access_path.residual else { return suggest.of_order(order?) };
     if let Some(fields) = suggest.of_all(&conjuncts(&filter.root)) {
         return (!suggest.has(&fields)).then(|| directive(&fields));
@@ -75,6 +79,22 @@ impl IndexAdvisor<'_> {
         (!fields.is_empty()).then_some(fields)
     }
 
+    /// The index of points for a region or an order by distance, unless it exists.
+    fn of_places(&self, access_path: &AccessPath, order: Option<&Order>) -> Option<String> {
+        let conjuncts = access_path.residual.iter().flat_map(|filter| conjuncts(&filter.root));
+        let in_region = conjuncts.filter_map(|conjunct| match conjunct {
+            Predicate::Value { field, test } if test.operators.iter().any(|it| matches!(it, Operator::Within(_))) => {
+                Some(vec![*field])
+            }
+            _ => None,
+        });
+        let nearest = order.and_then(Order::nearest).filter(|(_, origin)| matches!(origin, Origin::Place(_)));
+        let path = in_region.chain(nearest.map(|(path, _)| path)).next()?;
+        let name = self.path(&path, &[]).filter(|name| self.can_serve(Use::Range, name))?;
+        let is_there = |index: &Index| matches!(&index.elements[..], [only] if only.path == path);
+        (!self.collection.indexes.iter().any(is_there)).then(|| format!("@index(fields: [\"{name}\"], kind: GEO)"))
+    }
+
     /// The trigram index for a pattern in a field of the collection itself, unless it exists.
     fn of_pattern(&self, predicate: &Predicate) -> Option<String> {
         let Predicate::Value { field, test } = predicate else { return None };
@@ -89,7 +109,7 @@ impl IndexAdvisor<'_> {
         let named = |id: &FieldId| fields.iter().find(|field| field.id == *id);
         let path = |id: &FieldId| Some(format!("{within}{}", named(id)?.name));
         let use_of = match predicate {
-            Predicate::Value { field, test } => test_use(test).zip(path(field)),
+            Predicate::Value { field, test } if !named(field)?.is_spatial() => test_use(test).zip(path(field)),
             Predicate::List { field, test: ListTest::HasAll(_) | ListTest::HasAny(_) } => {
                 path(field).map(|path| (Use::Each, path))
             }

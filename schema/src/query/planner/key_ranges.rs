@@ -31,6 +31,16 @@ pub(crate) fn key_ranges(prefix: Vec<u8>, elements: &[Element], parent: Option<D
                 ranges.sort_by(|one, other| one.start.cmp(&other.start));
                 return ranges;
             }
+            ElementBound::Intervals(intervals) => {
+                let mut ranges = Vec::with_capacity(prefixes.len() * intervals.len());
+                for [first, last] in intervals {
+                    let (lower, upper) = (Some((first.clone(), true)), Some((last.clone(), true)));
+                    let one = Element { encoder: element.encoder.clone(), bound: ElementBound::Range { lower, upper } };
+                    ranges.extend(prefixes.iter().map(|prefix| bounded(prefix, &one)));
+                }
+                ranges.sort_by(|one, other| one.start.cmp(&other.start));
+                return ranges;
+            }
             ElementBound::Selected(_) => unreachable!("selections are resolved before"),
         }
     }

@@ -12,6 +12,7 @@ mod filter_to_index_range;
 pub(crate) mod index_advice;
 pub(super) mod key_ranges;
 mod optimizer;
+pub(crate) mod place;
 pub(super) mod text;
 
 use super::order::Order;
@@ -23,6 +24,7 @@ use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
 use optimizer::Requirements;
+use place::Circles;
 use std::sync::Arc;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId};
@@ -50,6 +52,8 @@ pub struct Planner<'a> {
 #[derive(Debug)]
 pub struct SelectPlan {
     pub(crate) access_path: AccessPath,
+    /// Tried before the access path, which remains for pages that no circle holds.
+    pub(crate) circles: Option<Box<Circles>>,
     pub(crate) via: Option<RelationPath>,
     pub(crate) order: Order,
     pub(crate) window: Window,
@@ -83,17 +87,19 @@ impl Planner<'_> {
             let aggregates =
                 aggregates.into_iter().map(|each| AggregatePlan::of_records(access_path.clone(), each)).collect();
             let search = Some(SearchPlan { search, is_indexed });
-            return SelectPlan { access_path, via, order, window, outputs, aggregates, search };
+            return SelectPlan { access_path, circles: None, via, order, window, outputs, aggregates, search };
         }
         // One extra record shows whether there is a next page.
         let limit = Some(window.offset + window.count + 1);
         let page = Requirements { filter, order: &order, limit, passed: window.offset, counted: outputs.total, via };
         let planner = Planner { policy: self.policy.filter(|_| !mutant("page-plan-ignores-rules")), ..*self };
-        let access_path = AccessPath::of(&planner, collection, &page);
+        let mut access_path = AccessPath::of(&planner, collection, &page);
+        let circles = Circles::of(&planner, collection, &page, &access_path).filter(|_| !window.backward).map(Box::new);
+        access_path.scans &= circles.is_none();
         let all = Requirements::unordered(filter, via);
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
-        SelectPlan { access_path, via, order, window, outputs, aggregates, search: None }
+        SelectPlan { access_path, circles, via, order, window, outputs, aggregates, search: None }
     }
 
     /// As [`Planner::plan`], for a select without aggregates whose windows are read one after the other to the end.
@@ -103,7 +109,7 @@ impl Planner<'_> {
         let collection = self.catalog.collection(collection).expect("a select is planned with its own catalog");
         let all = Requirements { order: &order, ..Requirements::unordered(predicate.as_ref(), via) };
         let access_path = AccessPath::of(self, collection, &all);
-        SelectPlan { access_path, via, order, window, outputs, aggregates: Vec::new(), search: None }
+        SelectPlan { access_path, circles: None, via, order, window, outputs, aggregates: Vec::new(), search: None }
     }
 
     /// Whether some records of the collection may be hidden.
@@ -128,6 +134,7 @@ impl SelectPlan {
         let mut found = Vec::new();
         if self.reads_window() {
             add_indexes(&self.access_path, &mut found);
+            self.circles.iter().for_each(|circles| add_indexes(&circles.access_path, &mut found));
         }
         self.aggregates.iter().for_each(|aggregate| add_indexes(&aggregate.access_path, &mut found));
         found
@@ -143,6 +150,7 @@ impl SelectPlan {
         let (access_path, order) = (self.access_path.clone(), self.order.clone());
         SelectPlan {
             access_path,
+            circles: self.circles.clone(),
             order,
             window: Window { count, ..self.window.clone() },
             aggregates: Vec::new(),

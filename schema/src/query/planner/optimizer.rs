@@ -138,7 +138,7 @@ impl AccessPath {
 }
 
 /// The caller's filter, followed by the rules that its records must satisfy.
-fn with_rules<'a>(
+pub(super) fn with_rules<'a>(
     planner: &Planner<'a>,
     collection: CollectionId,
     given: Option<&'a Filter>,

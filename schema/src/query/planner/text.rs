@@ -48,7 +48,7 @@ pub(super) fn of_patterns(test: &Test, path: &[FieldId], conjunct: usize) -> Vec
     bounds.map(|bound| part(ElementKind::Trigrams, bound, path, conjunct)).collect()
 }
 
-fn part(kind: ElementKind, bound: ElementBound, path: &[FieldId], conjunct: usize) -> IndexablePredicate {
+pub(super) fn part(kind: ElementKind, bound: ElementBound, path: &[FieldId], conjunct: usize) -> IndexablePredicate {
     IndexablePredicate { path: path.to_vec(), json: Vec::new(), each: true, bound, kind, conjunct, whole: false }
 }
 
@@ -109,7 +109,7 @@ impl PathEnumerator<'_> {
     }
 
     /// The bounds on the elements before the text, if each of them has an equality.
-    fn leading(&self, index: &Index) -> Option<KnownPrefix> {
+    pub(super) fn leading(&self, index: &Index) -> Option<KnownPrefix> {
         let known = self.known_prefix(index)?;
         (known.elements.len() + 1 == index.elements.len() && known.elements.iter().all(Element::is_equal))
             .then_some(known)

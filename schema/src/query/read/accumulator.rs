@@ -365,7 +365,8 @@ pub(super) fn typed(scalar: Scalar, scale: Option<u32>, value: &Value) -> Value 
         | R::Duration
         | R::Uuid
         | R::Bytes
-        | R::Json => value.clone(),
+        | R::Json
+        | R::GeoPoint => value.clone(),
     }
 }
 

@@ -68,7 +68,7 @@ impl Reader<'_> {
 }
 
 fn own_field(key: &OrderKey) -> Option<FieldId> {
-    if let (OrderLeaf::Field(field), []) = (key.leaf, &key.steps[..]) { Some(field) } else { None }
+    if let (OrderLeaf::Field(field), []) = (&key.leaf, &key.steps[..]) { Some(*field) } else { None }
 }
 
 /// Offers the rows whose first key may put them on the page, and counts the others.

@@ -12,6 +12,7 @@ pub(crate) mod groups;
 mod index_ids;
 pub(crate) mod memory;
 pub(crate) mod merge;
+mod nearest;
 mod ordered_ids;
 mod ordered_range;
 pub(crate) mod page;

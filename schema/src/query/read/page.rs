@@ -277,6 +277,11 @@ impl Reader<'_> {
         list: &SelectPlan,
         outputs: Outputs,
     ) -> Result<(Vec<Record>, Page), TransactionError> {
+        if let Some(circles) = list.circles.as_deref().filter(|_| !outputs.total)
+            && let Some(found) = Box::pin(self.page_by_circles(list, circles)).await?
+        {
+            return Ok(found);
+        }
         let access_path = &list.access_path;
         let mut top_k = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {

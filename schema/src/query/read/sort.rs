@@ -21,9 +21,9 @@ impl Reader<'_> {
         let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(KEY_BYTES)).collect();
         for key in &order.keys {
             match own_steps(key) {
-                Some(embedded) => {
+                Some((embedded, field)) => {
                     for (record, bytes) in records.iter().zip(&mut keys) {
-                        key.encode(own_value(record.document(), &embedded, key.leaf), bytes);
+                        key.encode_field(own_value(record.document(), &embedded, field), bytes);
                     }
                 }
                 None => self.append_related_key(key, records, &mut keys).await?,
@@ -52,7 +52,7 @@ impl Reader<'_> {
                     let path = std::mem::take(&mut embedded);
                     let reference = |record: &Option<Record>| {
                         let scope = record.as_ref().map(Record::document)?;
-                        match own_value(scope, &path, OrderLeaf::Field(field)) {
+                        match own_value(scope, &path, field) {
                             ValueRef::Uuid(id) => Some(id),
                             _ => None,
                         }
@@ -77,9 +77,12 @@ impl Reader<'_> {
         for (record, bytes) in at.iter().zip(keys) {
             let value = record.as_ref().map_or(ValueRef::Null, |record| match key.leaf {
                 OrderLeaf::Id => ValueRef::Uuid(record.id),
-                leaf => own_value(record.document(), &embedded, leaf),
+                OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
+                    own_value(record.document(), &embedded, field)
+                }
+                OrderLeaf::Count(_) | OrderLeaf::Score => unreachable!("counts and scores are in no record"),
             });
-            key.encode(value, bytes);
+            key.encode_field(value, bytes);
         }
         Ok(())
     }
@@ -123,21 +126,22 @@ impl Reader<'_> {
     }
 }
 
-/// The embedded values that a key leads through, when it stays in the record's own document.
-fn own_steps(key: &OrderKey) -> Option<Vec<FieldId>> {
+/// The embedded values that a key leads through and its field, when it stays in the record's own document.
+fn own_steps(key: &OrderKey) -> Option<(Vec<FieldId>, FieldId)> {
     let embedded = |step: &OrderStep| match step {
         OrderStep::Embedded(field) => Some(*field),
         _ => None,
     };
     match key.leaf {
-        OrderLeaf::Field(_) => key.steps.iter().map(embedded).collect(),
+        OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
+            Some((key.steps.iter().map(embedded).collect::<Option<_>>()?, field))
+        }
         OrderLeaf::Id | OrderLeaf::Count(_) => None,
         OrderLeaf::Score => unreachable!("a record does not have its score"),
     }
 }
 
-fn own_value<'a>(document: Document<'a>, embedded: &[FieldId], leaf: OrderLeaf) -> ValueRef<'a> {
-    let OrderLeaf::Field(leaf) = leaf else { unreachable!("ids and counts are no values of a document") };
+fn own_value<'a>(document: Document<'a>, embedded: &[FieldId], leaf: FieldId) -> ValueRef<'a> {
     let Some((first, rest)) = embedded.split_first() else { return document.field(leaf) };
     let mut value = document.field(*first);
     for field in rest {

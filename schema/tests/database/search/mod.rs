@@ -1,6 +1,7 @@
 //! Indexes of trigrams and words, and where they meet other features. `worlds` compares their answers with the oracle.
 
 mod matches;
+mod places;
 mod ranking;
 mod trigrams;
 

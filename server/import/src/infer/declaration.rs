@@ -100,6 +100,7 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
 fn field_type(values: &Values, of: u64, name: &str, embedded: &mut String) -> String {
     let ty = match (&values.form, values.scalar()) {
         (_, Some(scalar)) => scalar.name().to_owned(),
+        (Form::List(elements, _), _) if elements.scalar().is_some_and(Scalar::is_spatial) => Scalar::Json.name().into(),
         (Form::List(elements, count), _) if is_typed(elements) && !matches!(elements.form, Form::List(..)) => {
             format!("[{}]", field_type(elements, *count, name, embedded))
         }

@@ -41,6 +41,8 @@ pub struct Values {
     pub notations: Notations,
     /// A number has more digits than any scalar can store.
     pub is_rounded: bool,
+    /// How many of the values are GeoJSON points.
+    points: u64,
 }
 
 /// The common form of the values.
@@ -108,6 +110,7 @@ impl Values {
     /// The narrowest scalar that holds all values, if they are scalars.
     pub fn scalar(&self) -> Option<Scalar> {
         match &self.form {
+            Form::Object(_) if self.points == self.count => Some(Scalar::GeoPoint),
             Form::Scalars(_) if self.notations.are_codes() => Some(Scalar::String),
             Form::Scalars(fitting) if self.has_decimals && fitting.contains(&Scalar::Decimal) => Some(Scalar::Decimal),
             Form::Scalars(fitting) if self.count > 0 => SCALARS.into_iter().find(|scalar| fitting.contains(scalar)),
@@ -129,6 +132,7 @@ impl Values {
 
     fn add_object(&mut self, given: Map<String, Value>, options: &ReadOptions, depth: usize) {
         self.count += 1;
+        self.points += u64::from(is_point(&given));
         if let Form::Unknown = self.form {
             self.form = Form::Object(Vec::new());
         }
@@ -202,6 +206,13 @@ pub fn member<'m>(members: &'m mut Vec<(String, Values)>, name: &str) -> &'m mut
         members.len() - 1
     });
     &mut members[at].1
+}
+
+/// Whether an object is a GeoJSON point that a `GeoPoint` holds exactly.
+fn is_point(object: &Map<String, Value>) -> bool {
+    let is_float = |it: &Value| it.as_number().is_some_and(|it| of_number(it.as_str()).contains(&Scalar::Float));
+    object.get("coordinates").and_then(Value::as_array).is_some_and(|all| all.len() == 2 && all.iter().all(is_float))
+        && scalar::point(&Input::from_json(&mut object.clone().into())).is_ok()
 }
 
 /// A cell in JSON's syntax, if it is a number and not a code: `007`, `+49` and `1.` are codes.

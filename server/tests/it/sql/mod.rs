@@ -12,6 +12,7 @@ mod declarations;
 pub mod fixture;
 mod memory_figure;
 mod migrations;
+mod places;
 mod protocol;
 mod reads;
 mod schema_transactions;

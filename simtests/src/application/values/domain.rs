@@ -81,6 +81,7 @@ impl<'c> Domain<'c> {
             Scalar::Uuid => format!("00000000-0000-4000-8000-{number:012}").into(),
             Scalar::Bytes => typed(Value::Bytes(number.to_string().into_bytes())),
             Scalar::Json => json!({ "n": number }),
+            Scalar::GeoPoint => json!({ "latitude": number % 90, "longitude": (number / 90) as f64 / 1e6 % 180.0 }),
         }
     }
 
@@ -145,6 +146,7 @@ impl<'c> Domain<'c> {
             Scalar::Date => vec![json!("1970-01-01"), json!("9999-12-31")],
             Scalar::Duration => vec![json!("PT0S")],
             Scalar::Json => vec![json!({})],
+            Scalar::GeoPoint => vec![json!({ "latitude": 90, "longitude": 180 })],
             Scalar::Boolean | Scalar::Uuid | Scalar::Email | Scalar::CountryCode => Vec::new(),
         };
         edges.retain(|edge| self.accepts(edge));

@@ -196,7 +196,10 @@ impl Binder<'_> {
         if let ast::DataType::Interval { fields: None, precision: Some(places) } = data_type {
             return Ok((Type::Interval, INTERVAL_ALL_FIELDS | (*places).min(6) as i32));
         }
-        Type::from_ast(data_type).or_else(|error| {
+        // An enum of the host may have the name of a position.
+        let is_shadowed = |ty: Type| ty.is_spatial().then(|| hosted(data_type)).flatten();
+        let own = Type::from_ast(data_type).map(|own| is_shadowed(own.0).map_or(own, |ty| (ty, NO_MODIFIER)));
+        own.or_else(|error| {
             let ty = match data_type {
                 ast::DataType::Array(ast::ArrayElemTypeDef::SquareBracket(element, _)) => {
                     hosted(element).and_then(Type::array)
@@ -302,6 +305,7 @@ impl Binder<'_> {
             ast::Subscript::Index { index } if typed.ty == Type::Name => {
                 ("name[]", vec![typed, bound(Some(index), 0)?])
             }
+            ast::Subscript::Index { index } if typed.ty == Type::Point => ("[]", vec![typed, bound(Some(index), 0)?]),
             _ if typed.ty.element().is_none() => {
                 return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot subscript type {}", typed.ty)));
             }

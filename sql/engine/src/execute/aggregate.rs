@@ -128,6 +128,7 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
         (plan.aggregates.len() == 1 || table.indexed.contains(&column)).then(|| Pushdown {
             filters: Vec::new(),
             order: vec![Order { column: slot, descending, nulls_first: false }],
+            nearest: None,
             limit: Some(1),
         })
     };

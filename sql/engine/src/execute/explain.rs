@@ -39,7 +39,7 @@ impl Explainer<'_> {
             Node::Nested(input, _) => self.node(input, pushdown, depth),
             Node::Place(input, places, _) => self.node(input, pushdown.through_place(places), depth),
             Node::Project(input, _, outputs) => {
-                let ordered = self.node(input, pushdown.through_project(outputs), depth)?;
+                let ordered = self.node(input, pushdown.through_project(outputs, self.env), depth)?;
                 self.subqueries(outputs, depth + 1).map(|()| ordered)
             }
             Node::Filter(input, conditions) => {
@@ -163,6 +163,9 @@ impl Explainer<'_> {
             Filter::IsNull(column) => format!("{} IS NULL", name(column)),
             Filter::IsNotNull(column) => format!("{} IS NOT NULL", name(column)),
             Filter::Prefix(column, prefix) => format!("{} ^@ {}", name(column), text(column, &prefix.as_str().into())),
+            Filter::Near(column, centre, meters) => {
+                format!("meters({}, {}) <= {meters}", name(column), text(column, centre))
+            }
             Filter::And(filters) => all(filters, " AND "),
             Filter::Or(filters) => all(filters, " OR "),
         }

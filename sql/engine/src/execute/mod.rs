@@ -74,7 +74,7 @@ impl Env {
                 Ok(plain(input)?.expand(move |row| env.expand(&calls, row)))
             }
             Node::Project(input, width, outputs) => {
-                let rows = self.open(input, &vec![Value::Null; *width], pushdown.through_project(outputs))?;
+                let rows = self.open(input, &vec![Value::Null; *width], pushdown.through_project(outputs, self))?;
                 let (rows, outputs) = (self.prefetching(rows, outputs), outputs.clone());
                 Ok(rows.select(move |row| env.evaluate_all(&outputs, &row).map(Some)))
             }

@@ -3,8 +3,8 @@
 
 use super::Env;
 use crate::{
-    Comparison, Filter, NO_MODIFIER, Order, Row, Scan, Table, Type, Value,
-    function::like_prefix,
+    Comparison, Filter, NO_MODIFIER, Nearest, Order, Row, Scan, Table, Type, Value,
+    function::{is_distance, like_prefix},
     plan::{Expr, Join, JoinKind, Op, Probe, Quantified, Term},
     value::{
         cast::{Coercion, checked_int, fit},
@@ -25,6 +25,8 @@ pub(crate) struct Pushdown {
     pub order: Vec<Order>,
     /// The number of rows needed, after applying `filters` and `order`.
     pub limit: Option<u64>,
+    /// The rows needed, after applying `filters`. It replaces an order and a limit, and is dropped where that would be.
+    pub nearest: Option<Nearest>,
 }
 
 impl Pushdown {
@@ -34,26 +36,37 @@ impl Pushdown {
         let order: Option<Vec<Order>> =
             self.order.iter().map(|key| Some(Order { column: input(key.column)?, ..*key })).collect();
         let limit = self.limit.filter(|_| order.is_some() && filters.len() == self.filters.len());
-        Pushdown { filters, order: order.unwrap_or_default(), limit }
+        let nearest = self.nearest.clone().filter(|_| filters.len() == self.filters.len());
+        let nearest = nearest.and_then(|nearest| Some(Nearest { column: input(nearest.column)?, ..nearest }));
+        Pushdown { filters, order: order.unwrap_or_default(), limit, nearest }
     }
 
     pub fn through_place(&self, places: &[(usize, usize)]) -> Pushdown {
         self.mapped(|slot| Some(places.iter().find(|place| place.1 == slot)?.0))
     }
 
-    pub fn through_project(&self, outputs: &[Expr]) -> Pushdown {
-        self.mapped(|column| outputs.get(column)?.as_slot())
+    pub fn through_project(&self, outputs: &[Expr], env: &Env) -> Pushdown {
+        let mapped = self.mapped(|column| outputs.get(column)?.as_slot());
+        let nearest = match (&self.order[..], self.limit) {
+            ([Order { column, descending: false, nulls_first: false }], Some(count)) if self.filters.is_empty() => {
+                let distance = outputs.get(*column).and_then(|output| Translator { env, exact: true }.distance(output));
+                distance.map(|(column, function, origin)| Nearest { column, function, origin, count })
+            }
+            _ => None,
+        };
+        Pushdown { nearest: nearest.or(mapped.nearest), ..mapped }
     }
 
     pub fn through_sort(&self, order: &[Order]) -> Pushdown {
         let limit = self.limit.filter(|_| self.order.is_empty() && self.filters.is_empty());
-        Pushdown { filters: self.filters.clone(), order: order.to_vec(), limit }
+        Pushdown { filters: self.filters.clone(), order: order.to_vec(), limit, nearest: None }
     }
 
     /// Returns the pushdowns for the two sides of a join. A join preserves the order of its left side.
     pub fn through_join(&self, join: &Join) -> (Pushdown, Pushdown) {
         let side = |right: bool| Pushdown {
             limit: None,
+            nearest: None,
             ..self.mapped(|slot| (join.slots.contains(&slot) == right).then_some(slot))
         };
         match join.kind {
@@ -79,18 +92,20 @@ impl Pushdown {
                 None => translator.exact = false,
             }
             self.limit = self.limit.filter(|_| translator.exact);
+            self.nearest.take_if(|_| !translator.exact);
         }
         Some(self)
     }
 
     /// Returns the request to the source for a scan of these columns.
     pub fn scan(&self, table: &Table, columns: &[usize]) -> Scan {
-        let Pushdown { mut filters, order, limit } = self.mapped(|at| columns.get(at).copied());
+        let Pushdown { mut filters, order, limit, nearest } = self.mapped(|at| columns.get(at).copied());
         let count = filters.len();
         filters.retain_mut(|filter| fits(filter, table));
         let limit = limit.filter(|_| filters.len() == count);
+        let nearest = nearest.filter(|_| filters.len() == count);
         let filter = if filters.len() > 1 { Some(Filter::And(filters)) } else { filters.pop() };
-        Scan { columns: columns.to_vec(), filter, order, limit }
+        Scan { columns: columns.to_vec(), filter, order, limit, nearest }
     }
 }
 
@@ -126,10 +141,9 @@ impl Translator<'_> {
             (Op::IsNotNull, _) if truth => Some(Filter::IsNotNull(column?)),
             (Op::Compare(comparison), [left, right]) => {
                 let comparison = if truth { *comparison } else { comparison.negated() };
-                match left.is_fixed() {
-                    true => compared(right, comparison.mirrored(), || self.value(left)),
-                    false => compared(left, comparison, || self.value(right)),
-                }
+                let (operand, comparison, fixed) =
+                    if left.is_fixed() { (right, comparison.mirrored(), left) } else { (left, comparison, right) };
+                self.near(operand, comparison, fixed).or_else(|| compared(operand, comparison, || self.value(fixed)))
             }
             (Op::Compare(comparison), operands) => {
                 self.rows(if truth { *comparison } else { comparison.negated() }, operands)
@@ -176,6 +190,24 @@ impl Translator<'_> {
                 (bound, decides) => Filter::And(vec![bound, Filter::Or(vec![decides, later])]),
             })
         })
+    }
+
+    /// Translates an upper bound on `meters`.
+    fn near(&mut self, operand: &Expr, comparison: Comparison, bound: &Expr) -> Option<Filter> {
+        let (column, _, centre) = self.distance(operand).filter(|(_, function, _)| function == "meters")?;
+        match (comparison, self.value(bound)?) {
+            (Comparison::LessOrEqual, Value::Float(meters)) => Some(Filter::Near(column, centre, meters)),
+            (Comparison::Less, Value::Float(meters)) => Some(Filter::Near(column, centre, meters.next_down())),
+            _ => None,
+        }
+    }
+
+    /// Splits the distance of a column from a fixed position into the column, the function and the position.
+    fn distance(&self, expr: &Expr) -> Option<(usize, String, Value)> {
+        let (Op::Call(callee), [left, right]) = (&expr.op, &expr.args[..]) else { return None };
+        let (column, origin) = if left.is_fixed() { (right, left) } else { (left, right) };
+        let column = column.as_slot().filter(|_| is_distance(&callee.name))?;
+        Some((column, callee.name.clone(), self.value(origin).filter(|origin| !origin.is_null())?))
     }
 
     /// Ignores an evaluation error: it is raised later, only if a row reaches the expression.
@@ -245,6 +277,7 @@ fn map_columns(filter: &Filter, input: &impl Fn(usize) -> Option<usize>) -> Opti
         Filter::IsNull(column) => Filter::IsNull(input(*column)?),
         Filter::IsNotNull(column) => Filter::IsNotNull(input(*column)?),
         Filter::Prefix(column, prefix) => Filter::Prefix(input(*column)?, prefix.clone()),
+        Filter::Near(column, centre, meters) => Filter::Near(input(*column)?, centre.clone(), *meters),
         Filter::And(filters) => Filter::And(all(filters)?),
         Filter::Or(filters) => Filter::Or(all(filters)?),
     })

@@ -11,6 +11,7 @@ mod lacking;
 mod number;
 mod overload;
 mod pattern;
+mod spatial;
 mod spread;
 mod string;
 
@@ -19,6 +20,7 @@ use std::sync::Arc;
 pub(crate) use aggregate::{Accumulator, Fold};
 pub(crate) use overload::resolve;
 pub(crate) use pattern::like_prefix;
+pub use spatial::is_distance;
 pub use string::quote_identifier;
 
 use crate::{
@@ -38,6 +40,7 @@ static TABLES: &[&[Definition]] = &[
     json_text::FUNCTIONS,
     number::FUNCTIONS,
     pattern::FUNCTIONS,
+    spatial::FUNCTIONS,
     string::FUNCTIONS,
 ];
 

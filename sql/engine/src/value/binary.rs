@@ -59,6 +59,7 @@ impl Value {
                 out.push(JSONB_VERSION);
                 out.extend(json::text(value).as_bytes());
             }
+            Value::Array(_) if ty == Type::Point => out.extend(self.coordinates().flat_map(f64::to_be_bytes)),
             Value::Array(array) => {
                 let element = ty.element().ok_or_else(|| Error::mistyped(ty))?;
                 let (dimensions, nulls) = (!array.items.is_empty(), array.items.iter().any(Value::is_null));
@@ -113,6 +114,7 @@ impl Reader<'_> {
             Type::Numeric => self.numeric()?.into(),
             Type::Bytea => Value::Bytes(std::mem::take(&mut self.0).into()),
             Type::Uuid => Value::Uuid(self.take()?),
+            Type::Point => Value::position([self.take()?, self.take()?].map(f64::from_be_bytes)),
             Type::Date => match self.int()? {
                 days @ (i32::MIN | i32::MAX) => Value::Date(days),
                 days => datetime::checked_date(i64::from(days) + i64::from(EPOCH_DAYS))?,

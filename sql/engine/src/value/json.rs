@@ -132,7 +132,7 @@ pub(crate) fn from_value(value: &Value, ty: Type, session: &dyn Session) -> Resu
         Value::Bool(bool) => Json::Bool(*bool),
         Value::Jsonb(json) => Json::clone(json),
         Value::Text(text) if ty == Type::Json => parse(text)?,
-        Value::Array(array) => {
+        Value::Array(array) if !ty.is_spatial() => {
             let element = ty.element().ok_or_else(|| Error::mistyped(ty))?;
             array.items.iter().map(|item| from_value(item, element, session)).collect::<Result<_>>()?
         }

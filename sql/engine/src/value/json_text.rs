@@ -12,7 +12,7 @@ pub(crate) fn write(out: &mut String, value: &Value, ty: Type, session: &dyn Ses
     match value {
         Value::Text(text) if ty == Type::Json => *out += text,
         Value::Jsonb(document) => *out += &json::text(document),
-        Value::Array(array) => {
+        Value::Array(array) if !ty.is_spatial() => {
             let element = ty.element().ok_or_else(|| Error::mistyped(ty))?;
             out.push('[');
             for (at, item) in array.items.iter().enumerate() {

@@ -9,6 +9,7 @@ pub(crate) mod json;
 pub(crate) mod json_text;
 mod logarithm;
 mod numeric;
+pub(crate) mod spatial;
 mod style;
 pub(crate) mod text;
 
@@ -64,7 +65,7 @@ pub enum Value {
     Interval(Interval),
     /// `jsonb`, as [`Value::jsonb`] makes it.
     Jsonb(Arc<serde_json::Value>),
-    /// An array or a vector.
+    /// An array, a vector, or the coordinates of a position.
     Array(Arc<Array>),
     /// `record`.
     Record(Arc<Record>),

@@ -2,7 +2,7 @@
 
 use std::{num::IntErrorKind, sync::Arc};
 
-use super::{Array, cast::checked_int, check_size, datetime, json, style};
+use super::{Array, cast::checked_int, check_size, datetime, json, spatial, style};
 use crate::{Error, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
 impl Value {
@@ -37,6 +37,7 @@ impl Value {
             Type::Interval => Value::Interval(text.parse()?),
             Type::Json => json::parse(text).map(|_| text.into())?,
             Type::Jsonb => Value::jsonb(json::parse(text)?)?,
+            Type::Point => spatial::parse_point(text)?,
             Type::Int2Vector | Type::OidVector => {
                 let element = if ty == Type::OidVector { Type::Oid } else { Type::Int2 };
                 let items = text.split_whitespace().map(|item| Value::from_text(item, element, session)?.as_int());
@@ -87,6 +88,7 @@ impl Value {
             Value::Interval(interval) if session.style().has_iso_intervals => style::iso_interval_text(*interval),
             Value::Interval(interval) => interval.to_string(),
             Value::Jsonb(value) => json::text(value),
+            Value::Array(_) if ty == Type::Point => spatial::point_text(self),
             Value::Array(array) => array_text(array, ty, session)?,
             Value::Record(record) => {
                 let fields = record.values.iter().zip(record.columns.iter()).map(|(value, column)| {
@@ -135,7 +137,7 @@ fn parse_bool(text: &str) -> Option<bool> {
     }
 }
 
-fn parse_float(text: &str, ty: Type) -> Result<Value> {
+pub(super) fn parse_float(text: &str, ty: Type) -> Result<Value> {
     let float = if ty == Type::Float4 { text.trim().parse::<f32>().map(f64::from) } else { text.trim().parse() };
     let float = float.map_err(|_| Error::invalid_text(ty, text))?;
     let mantissa = text.split(['e', 'E']).next().unwrap_or(text);
@@ -149,7 +151,7 @@ fn parse_float(text: &str, ty: Type) -> Result<Value> {
 }
 
 /// Returns the shortest text that reads back as the same float.
-fn float_text(float: f64, ty: Type) -> String {
+pub(super) fn float_text(float: f64, ty: Type) -> String {
     if !float.is_finite() {
         return float.to_string().replace("inf", "Infinity");
     }

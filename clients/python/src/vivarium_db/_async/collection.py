@@ -9,7 +9,7 @@ from .._call import Call, graphql_call, if_match, json_body, segment
 from .._codec import Codec
 from .._filters import filter_params, order_params
 from .._relations import Ref, id_of
-from .._results import Change, ChangeBatch
+from .._results import Change, ChangeBatch, Neighbor
 from ..errors import NetworkError, ResponseError
 from .query import AsyncQuery
 from .reader import AsyncReader
@@ -53,6 +53,20 @@ class AsyncCollection(Generic[T]):
         reading = order_params(self._codec, order_by) | ({"consistency": consistency} if consistency else {})
         params = filter_params(self._codec, where, filters)
         return AsyncQuery(self._reader, params, reading, limit, page_size)
+
+    async def nearest(
+        self, field: str, origin: Any, where: Mapping[str, Any] | None = None, /, *, limit: int = 10, **filters: Any
+    ) -> list[Neighbor[T]]:
+        """The matching records whose `field` is nearest to `origin`, the nearest first. Filters are those of `find`."""
+        *parents, name = self._codec.path(field.split("__"))
+        order: dict[str, Any] = {"distance": {name: origin}}
+        for parent in reversed(parents):
+            order = {parent: order}
+        params = filter_params(self._codec, where, filters) | self._codec.params
+        body = json_body({**params, "orderBy": order, "first": limit})
+        page = (await self._transport.send(Call("POST", f"{self._path}/search", "read", body))).json()
+        found = zip(page["nodes"], page["edges"], strict=True)
+        return [Neighbor(await self._reader.read(node), edge["distance"]) for node, edge in found]
 
     async def create(self, record: T | Mapping[str, Any], *, idempotency_key: str | None = None) -> T:
         """Returns the new record, with its id and its defaults."""

@@ -44,6 +44,7 @@ fn scalar(scalar: Option<Scalar>, direction: Direction) -> &'static str {
     match (scalar.map(Scalar::name), direction) {
         (Some("Int" | "Float"), _) => "number",
         (Some("Boolean"), _) => "boolean",
+        (Some("GeoPoint"), _) => "{ latitude: number; longitude: number }",
         (Some("JSON"), Direction::Gets) => "any",
         (Some("JSON"), Direction::Gives) => "unknown",
         (Some("Decimal" | "BigInt"), Direction::Gives) => "string | number | bigint",

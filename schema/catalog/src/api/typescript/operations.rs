@@ -12,6 +12,9 @@ use apollo_compiler::{ExecutableDocument, Name, Schema};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+const SHAPE: &str =
+    r#"{ type: "Polygon"; coordinates: number[][][] } | { type: "MultiPolygon"; coordinates: number[][][][] }"#;
+
 /// The members of the interface `Operations`, by the text of each operation.
 pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Result<String, Vec<SchemaError>> {
     let schema = crate::api::compile(&crate::api::generate(catalog));
@@ -85,6 +88,7 @@ impl<'a> Types<'a> {
     fn leaf(&mut self, name: &Name, direction: Direction) -> String {
         match self.schema.types.get(name) {
             Some(ExtendedType::Enum(each)) => enumeration(name, each.values.keys().map(Name::as_str), self.named),
+            _ if name == "GeoShape" => SHAPE.to_owned(),
             _ => scalar(Scalar::named(name), direction).to_owned(),
         }
     }

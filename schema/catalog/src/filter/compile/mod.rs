@@ -1,6 +1,7 @@
 //! Compiles an input to a predicate: resolves names, coerces operands to their stored types, and locates errors.
 
 mod operators;
+mod spatial;
 
 use super::Filter;
 use super::comparison::{Operator, Test};
@@ -154,6 +155,7 @@ impl<'a> Compiler<'a> {
         let id = field.id;
         match (&field.kind, field.list.is_some()) {
             (FieldKind::Scalar(Scalar::Json), false) => self.json(field, input),
+            (FieldKind::Scalar(_), false) if field.is_spatial() => self.spatial(field, input),
             (FieldKind::Scalar(_) | FieldKind::Enum(_), false) => {
                 Ok(self.test(&Operand::Field(field), input)?.map(|test| Predicate::Value { field: id, test }))
             }

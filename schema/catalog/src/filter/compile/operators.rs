@@ -290,7 +290,7 @@ impl Compiler<'_> {
         operand.coerce(self.catalog, input).map_err(|message| self.failure(message))
     }
 
-    fn is_any_claim(&self, input: &Input) -> bool {
+    pub(super) fn is_any_claim(&self, input: &Input) -> bool {
         self.source == FilterOrigin::RuleTemplate && matches!(input, Input::String(text) if text == ANY_CLAIM)
     }
 

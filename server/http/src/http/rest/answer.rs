@@ -49,6 +49,9 @@ struct Page<'a> {
     page_info: PageInfo,
     #[serde(skip_serializing_if = "Option::is_none")]
     total_count: Option<u64>,
+    /// The distance of each node, if the order has one.
+    #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
+    edges: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -144,7 +147,7 @@ fn page(request: &RestRequest, page: &Page<'_>) -> Answer {
     ];
     let links = Vec::from_iter(links.into_iter().flatten()).join(", ");
     let answer = Answer::new(StatusCode::OK, serde_json::to_vec(page).expect("a page has a JSON form"));
-    if links.is_empty() { answer } else { answer.with(header::LINK, &links) }
+    if links.is_empty() || request.is_search { answer } else { answer.with(header::LINK, &links) }
 }
 
 /// The payload decides the status, not the action: a replayed `PUT` may have taken the other branch (insert or

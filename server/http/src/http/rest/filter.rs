@@ -5,7 +5,7 @@
 use super::parameters::{PARAMETERS_MAX, Parameters, RESERVED, SEARCH, invalid, steps};
 use super::shape::Shape;
 use crate::http::response::HttpError;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Number, Value, json};
 use vivarium_schema::api::{list_operators, operators};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
 use vivarium_schema::{Catalog, did_you_mean};
@@ -230,6 +230,10 @@ impl<'a> Resolver<'a> {
         }
         self.path.push(operator);
         Ok(Leaf::Operand(match (Operand::of(operator), self.given) {
+            (_, Given::Text(text)) if operator == "near" => {
+                circle(text).ok_or_else(|| invalid(self.parameter, "must be latitude,longitude,meters."))?
+            }
+            (_, Given::Text(text)) if operator == "within" => typed(Scalar::Json, text),
             (Operand::Values, Given::Text("")) => json!([]),
             (Operand::Values, Given::Text(text)) => text.split(',').map(|text| typed(scalar, text)).collect(),
             (_, given) => given.into_json(scalar),
@@ -260,6 +264,12 @@ impl<'a> Resolver<'a> {
         }
         Ok(Leaf::Conjunct(json!({ &field.name: condition })))
     }
+}
+
+/// `50.7,7.1,5000` as the operand of `near`.
+fn circle(text: &str) -> Option<Value> {
+    let [latitude, longitude, meters]: [Number; 3] = serde_json::from_str(&format!("[{text}]")).ok()?;
+    Some(json!({ "point": { "latitude": latitude, "longitude": longitude }, "meters": meters }))
 }
 
 fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, HttpError> {
@@ -295,11 +305,14 @@ pub fn typed(scalar: Scalar, text: &str) -> Value {
     serde_json::from_str(text).ok().filter(fits).unwrap_or_else(|| text.into())
 }
 
-/// `-total,customer.name` as sort keys. The database checks the names against the caller's API.
+/// `-total,customer.name` as sort keys, or GraphQL's `orderBy` as JSON. The database checks the names against the caller's API.
 ///
 /// # Errors
 /// 400 for a malformed path.
 pub fn order(text: &str) -> Result<Value, HttpError> {
+    if text.starts_with(['{', '[']) {
+        return serde_json::from_str(text).map_err(|error| invalid("orderBy", &format!("is not JSON: {error}.")));
+    }
     let key = |key: &str| {
         // An unescaped `+` arrives as a space.
         let key = key.trim().trim_start_matches('+');
@@ -307,4 +320,22 @@ pub fn order(text: &str) -> Result<Value, HttpError> {
         Ok(steps("orderBy", path)?.into_iter().rfold(json!(direction), |inner, step| json!({ step: inner })))
     };
     text.split(',').map(key).collect()
+}
+
+/// Whether GraphQL's `orderBy` has a key that is a distance.
+pub fn has_distance(catalog: &Catalog, collection: &Collection, order: &Value) -> bool {
+    let is_distance = |mut key: &Value| {
+        let mut fields = &collection.fields;
+        while let Some((name, inner)) = key.as_object().and_then(|members| members.iter().next()) {
+            fields = match fields.iter().find(|field| field.name == *name).map(|field| Shape::of(catalog, field)) {
+                Some(Shape::Record(target)) => &target.fields,
+                Some(Shape::Embedded(embedded)) => &embedded.fields,
+                Some(Shape::Plain) => break,
+                None => return *name == Field::distance_key(fields) && fields.iter().any(Field::has_distances),
+            };
+            key = inner;
+        }
+        false
+    };
+    order.as_array().map_or(std::slice::from_ref(order), Vec::as_slice).iter().any(is_distance)
 }

@@ -191,12 +191,19 @@ impl<'a> Target<'a> {
         if let Some(filter) = Filter::of(self.catalog, collection, others.as_ref().unwrap_or(parameters))? {
             builder.filter(collection, filter);
         }
-        if let Some(text) = search {
+        if let Some(members) = search.and(self.request.search.as_ref()) {
+            builder.search(members)?;
+        } else if let Some(text) = search {
             builder.variable(SEARCH, "String!", text.into());
             builder.arguments.push(format!("search: {{ text: ${SEARCH} }}"));
         }
+        let mut edges = "";
         if let Some(text) = parameters.get("orderBy") {
-            builder.argument("orderBy", &format!("[{}!]", collection.order_type()), filter::order(text)?);
+            let order = filter::order(text)?;
+            if filter::has_distance(self.catalog, collection, &order) {
+                edges = " edges { distance }";
+            }
+            builder.argument("orderBy", &format!("[{}!]", collection.order_type()), order);
         }
         let (number, cursor) = (Scalar::Int, Scalar::String);
         for (name, scalar) in
@@ -212,7 +219,7 @@ impl<'a> Target<'a> {
             Some(_) => return Err(invalid("totalCount", "must be true or false.")),
         };
         let record = selection::of(self.catalog, collection, parameters.get("fields"))?;
-        Ok(format!("nodes {{ {record} }} {PAGE_INFO}{count}"))
+        Ok(format!("nodes {{ {record} }} {PAGE_INFO}{count}{edges}"))
     }
 
     fn get(&self) -> Result<Operation, HttpError> {
@@ -409,6 +416,28 @@ impl Builder {
     fn filter(&mut self, collection: &Collection, filter: Filter) {
         self.argument("where", &format!("{}!", collection.where_type()), filter.conditions.into());
         self.origins = filter.origins;
+    }
+
+    /// Each member is a variable of its own, because the name of their input type depends on the schema.
+    fn search(&mut self, members: &Map<String, Value>) -> Result<(), HttpError> {
+        let mut given = Vec::new();
+        for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
+            let of = match (name.as_str(), value.as_str()) {
+                ("words", Some(words @ ("ANY" | "ALL"))) => {
+                    given.push(format!("words: {words}"));
+                    continue;
+                }
+                ("words", _) => return Err(invalid(SEARCH, "takes ANY or ALL as words.")),
+                ("text", _) => "String!",
+                ("prefix" | "typos", _) => "Boolean",
+                ("fields", _) => "[String!]",
+                _ => return Err(invalid(SEARCH, &format!("has no member {name}."))),
+            };
+            self.variable(name, of, value.clone());
+            given.push(format!("{name}: ${name}"));
+        }
+        self.arguments.push(format!("search: {{ {} }}", given.join(", ")));
+        Ok(())
     }
 
     fn finish(self, kind: &str, alias: &str, field: &str, selection: &str) -> Operation {

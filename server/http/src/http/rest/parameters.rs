@@ -3,6 +3,7 @@
 use crate::http::credential::percent_decode;
 use crate::http::response::HttpError;
 use poem::http::StatusCode;
+use serde_json::{Map, Value};
 use std::fmt::Write;
 use vivarium_schema::{Code, did_you_mean};
 
@@ -62,6 +63,28 @@ impl Parameters {
             parameters.0.push((name, value));
         }
         Ok(parameters)
+    }
+
+    /// Adds the members of a body. Strings stand for themselves, other values for their JSON, and null for nothing.
+    ///
+    /// # Errors
+    /// 400.
+    pub fn extend(&mut self, members: Map<String, Value>) -> Result<(), HttpError> {
+        if self.0.len() + members.len() > PARAMETERS_MAX {
+            return Err(HttpError::bad_request(format!("There are more than {PARAMETERS_MAX} parameters.")));
+        }
+        for (name, value) in members {
+            match value {
+                _ if self.get(&name).is_some() => {
+                    return Err(invalid(&name, "is in the query string and in the body."));
+                }
+                Value::Null if RESERVED.contains(&name.as_str()) || name == SEARCH => {}
+                Value::Null => return Err(invalid(&name, "is null. Test for null with isNull.")),
+                Value::String(text) => self.0.push((name, text)),
+                value => self.0.push((name, value.to_string())),
+            }
+        }
+        Ok(())
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {

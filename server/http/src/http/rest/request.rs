@@ -1,6 +1,6 @@
 //! A request to `/rest`, decoded as far as possible without a catalog.
 
-use super::parameters::Parameters;
+use super::parameters::{Parameters, SEARCH};
 use crate::http::body;
 use crate::http::context::RequestContext;
 use crate::http::credential::percent_decode;
@@ -10,7 +10,7 @@ use crate::http::response::HttpError;
 use bytes::Bytes;
 use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use vivarium_schema::Code;
 use vivarium_storage::Version;
@@ -19,8 +19,12 @@ static PREFER: HeaderName = HeaderName::from_static("prefer");
 
 /// A request for a collection or one record.
 pub struct RestRequest {
-    /// `GET` stands for `HEAD` too.
+    /// `GET` stands for `HEAD` too, and for a search.
     pub method: Method,
+    /// `POST` to `search`: a list whose parameters are in the body.
+    pub is_search: bool,
+    /// The member `search` of its body, if that is an object.
+    pub search: Option<Map<String, Value>>,
     pub path: String,
     /// The path up to the collection.
     pub collection_path: String,
@@ -67,6 +71,8 @@ impl RestRequest {
         let headers = request.headers();
         let mut read = RestRequest {
             method: if is_get(request) { Method::GET } else { request.method().clone() },
+            is_search: request.method() == Method::POST && id == Some("search") && relation.is_none(),
+            search: None,
             path: context.public_path(request.uri().path()),
             collection_path: context.public_path(&format!("{base}/{plural}")),
             relation: relation.map(str::to_owned),
@@ -83,6 +89,12 @@ impl RestRequest {
         };
         if read.method != Method::GET {
             read.body = read_body(context, request).await?;
+        }
+        if read.is_search {
+            let members: Map<String, Value> = parse_object(&read.body)?;
+            read.search = members.get(SEARCH).and_then(Value::as_object).cloned();
+            read.parameters.extend(members)?;
+            (read.method, read.id, read.idempotency_key) = (Method::GET, None, None);
         }
         Ok(read)
     }

@@ -91,6 +91,7 @@ pub fn filters<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> Vec
 fn plain(schemas: &mut Schemas<'_>, name: &str, field: &Field) -> Vec<Value> {
     let operand = match field.kind {
         FieldKind::Scalar(Scalar::Json) => return Vec::new(),
+        FieldKind::Scalar(Scalar::GeoPoint) => scalar(Scalar::String),
         FieldKind::Scalar(kind) => scalar(kind.filtered_as()),
         FieldKind::Enum(_) => schemas.plain(field),
         _ => return Vec::new(),

@@ -21,6 +21,9 @@ pub fn of<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> impl Ite
     let mut writer = Writer { schemas, collection, offers: Offers::of(collection) };
     let path = format!("/rest/{}", collection.plural);
     let mut items = vec![(path.clone(), writer.of_collection()), (format!("{path}/{{id}}"), writer.of_record())];
+    if writer.offers.list && writer.schemas.catalog.has_distances() {
+        items.push((format!("{path}/search"), Map::from_iter([("post".to_owned(), writer.search())])));
+    }
     for (field, target) in listed_relations(writer.schemas.catalog, collection) {
         // The `-` distinguishes it from the list operation of a collection called OrderItem.
         let id = format!("list{}-of-{}", capitalize(&field.name), collection.name);
@@ -68,6 +71,14 @@ impl<'a> Writer<'_, 'a> {
         let parameters = [named(&LIST_PARAMETERS), named(&["Prefer-Version"]), search(listed), parameters].concat();
         let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(listed)), &["Link"]) });
         self.operation(id, "Lists records, page by page", parameters, page)
+    }
+
+    fn search(&mut self) -> Value {
+        let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(self.collection)), &[]) });
+        let id = format!("search{}", capitalize(&self.collection.plural));
+        let summary = "Lists records, with the parameters of the list in the body";
+        let search = self.operation(&id, summary, named(&["Prefer-Version"]), page);
+        with_body(search, json!({ "type": "object", "additionalProperties": true }))
     }
 
     fn create(&mut self) -> Value {

@@ -101,15 +101,18 @@ impl<'a> Schemas<'a> {
                 self.add_outputs(&mut value, &embedded.fields);
                 described(value.open(), embedded.description.as_deref())
             }
-            Component::Page(collection) => json!({
-                "type": "object",
-                "properties": {
+            Component::Page(collection) => {
+                let mut properties = json!({
                     "nodes": list(self.refer(Component::Record(collection))),
                     "pageInfo": reference("PageInfo"),
                     "totalCount": { "type": "integer" },
-                },
-                "required": ["nodes", "pageInfo"],
-            }),
+                });
+                if self.catalog.has_distances() {
+                    let distance = nullable(scalar(Scalar::Float));
+                    properties["edges"] = list(json!({ "type": "object", "properties": { "distance": distance } }));
+                }
+                json!({ "type": "object", "properties": properties, "required": ["nodes", "pageInfo"] })
+            }
             Component::Key(collection) => self.key(collection),
             Component::Create(collection, without) => self.create(collection, without),
             Component::Patch(collection) => self.patch(collection),
@@ -309,6 +312,11 @@ pub fn scalar(scalar: Scalar) -> Value {
         Representation::Uuid => text("uuid"),
         Representation::Bytes => json!({ "type": "string", "contentEncoding": "base64" }),
         Representation::Json => json!({}),
+        Representation::GeoPoint => {
+            let degrees = |limit: i32| json!({ "type": "number", "minimum": -limit, "maximum": limit });
+            let properties = json!({ "latitude": degrees(90), "longitude": degrees(180) });
+            json!({ "type": "object", "properties": properties, "required": ["latitude", "longitude"] })
+        }
     }
 }
 

@@ -1,0 +1,45 @@
+//! API types for positions: their filters, and the order by distance.
+//!
+//! Invariant: a schema without positions gets none of them, so they take no name from it.
+
+use super::definition::{Definition, Form, Member};
+use super::filter;
+use crate::catalog::{Catalog, Field, FieldKind, Scalar};
+
+/// The filters of the positions that the catalog has, and their operands.
+pub(super) fn filters(catalog: &Catalog) -> Vec<Definition> {
+    let has = |scalar: &Scalar| catalog.all_fields().any(|field| field.kind == FieldKind::Scalar(*scalar));
+    let scalars = Scalar::ALL.into_iter().filter(|scalar| scalar.is_spatial()).filter(has);
+    let of = |scalar| Definition::new(Form::Input, filter::single_type(scalar), filter::single(scalar));
+    let mut definitions = Vec::from_iter(scalars.map(of));
+    if has(&Scalar::GeoPoint) {
+        let circle = vec![Member::new("point", "GeoPoint!"), Member::new("meters", "Float!")];
+        definitions.push(Definition::new(Form::Input, "GeoNear", circle).described("At most so far from a point."));
+        let shape = Definition::new(Form::Scalar(Some("https://www.rfc-editor.org/rfc/rfc7946")), "GeoShape", vec![]);
+        definitions.push(shape.described("A GeoJSON Polygon or MultiPolygon. Positions are [longitude, latitude]."));
+    }
+    definitions
+}
+
+/// `PostDistanceOrder`, if one of the type's fields has distances.
+pub(super) fn order(catalog: &Catalog, owner: &str, fields: &[Field]) -> Option<Definition> {
+    let member = |field: &Field| Member::of_field(field, super::collection::value_type(catalog, field));
+    let members = Vec::from_iter(fields.iter().filter(|field| field.has_distances()).map(member));
+    (!members.is_empty()).then(|| Definition::new(Form::OneOf, order_type(owner), members).by(owner))
+}
+
+/// The sort key of that type.
+pub(super) fn order_key(owner: &str, fields: &[Field]) -> Option<Member> {
+    let key = || Member::new(Field::distance_key(fields), order_type(owner)).described("Nearest first, nulls last.");
+    fields.iter().any(Field::has_distances).then(key)
+}
+
+/// The field of edges. Any list may be sorted by the distance of a related record.
+pub(super) fn edge_field(catalog: &Catalog) -> Option<Member> {
+    let description = "The value of the first `distance` in `orderBy`: metres for a place. Null without one.";
+    catalog.has_distances().then(|| Member::new("distance", "Float").described(description))
+}
+
+fn order_type(owner: &str) -> String {
+    format!("{owner}DistanceOrder")
+}

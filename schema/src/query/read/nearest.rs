@@ -1,0 +1,104 @@
+//! The page of an order by distance, from the records that are near enough to be on it.
+//!
+//! Invariant: reading stops only when the page, and one more record, are nearer than every record that was not read.
+
+use super::index_ids::CandidateIds;
+use super::selection::Page;
+use super::top_k::TopK;
+use super::{BATCH, Reader};
+use crate::TransactionError;
+use crate::filter::Filter;
+use crate::query::planner::SelectPlan;
+use crate::query::planner::place::Circles;
+use crate::search::point::METERS_MAX;
+use crate::view::Record;
+use std::collections::BTreeSet;
+use vivarium_storage::DocumentId;
+use vivarium_storage::runtime::mutant;
+
+/// A circle that is too small costs one batch of seeks, and one that is too large all of its records.
+const FIRST_METERS: f64 = 100.0;
+const GROWTH: f64 = 4.0;
+
+/// The matching records that have been read so far.
+pub(super) struct Neighbours<'a> {
+    list: &'a SelectPlan,
+    top_k: TopK<'a>,
+    /// The least distances behind the cursor `after`, ascending: those of the page, and one more.
+    distances: Vec<f64>,
+}
+
+impl<'a> Neighbours<'a> {
+    pub(super) fn new(list: &'a SelectPlan) -> Neighbours<'a> {
+        Neighbours { list, top_k: TopK::new(list), distances: Vec::new() }
+    }
+
+    /// The distance beyond which no record matters; infinite until there are enough.
+    pub(super) fn reach(&self) -> f64 {
+        self.distances.get(self.top_k.wanted()).copied().unwrap_or(f64::INFINITY)
+    }
+}
+
+impl Reader<'_> {
+    /// Reads ever larger circles. `None` if the page may have nulls, or the plan's own access path reads less.
+    pub(super) async fn page_by_circles(
+        &mut self,
+        list: &SelectPlan,
+        circles: &Circles,
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+        let (mut neighbours, mut read, mut meters) = (Neighbours::new(list), BTreeSet::new(), FIRST_METERS);
+        let most = list.access_path.rows as usize;
+        loop {
+            let (circle, began) = (circles.within(meters), self.start_step());
+            // An analysis knows a step by its address, and this one is temporary.
+            let analysis = self.analysis.take();
+            let found = self.candidate_ids(&circle, most).await;
+            self.analysis = analysis;
+            let Some(CandidateIds { mut ids, .. }) = found? else { return Ok(None) };
+            ids.retain(|id| read.insert(*id));
+            self.add_neighbours(&mut neighbours, circle.residual.as_ref(), &ids).await?;
+            self.record_step(&circles.access_path, ids.len(), began);
+            let reach = neighbours.reach();
+            if reach <= meters || reach.is_finite() && mutant("nearest-stops-at-the-cover") {
+                return self.page_of_neighbours(neighbours).await.map(Some);
+            }
+            if meters >= METERS_MAX {
+                return Ok(None);
+            }
+            meters = reach.min(meters * GROWTH);
+        }
+    }
+
+    /// Reads records, and keeps those that match.
+    pub(super) async fn add_neighbours(
+        &mut self,
+        neighbours: &mut Neighbours<'_>,
+        filter: Option<&Filter>,
+        ids: &[DocumentId],
+    ) -> Result<(), TransactionError> {
+        let Neighbours { list, top_k, distances } = neighbours;
+        for ids in ids.chunks(BATCH) {
+            self.check_deadline()?;
+            let found = self.records(list.access_path.collection, ids).await?;
+            let records = self.matching(filter, found).await?;
+            let keys = self.sort_keys(&list.order, &records).await?;
+            let later = keys.iter().filter(|key| list.window.after.as_ref().is_none_or(|after| **key > after.position));
+            distances.extend(later.filter_map(|key| list.order.distance(key)).filter(|distance| !distance.is_nan()));
+            distances.sort_by(f64::total_cmp);
+            distances.truncate(top_k.wanted() + 1);
+            top_k.add(records, keys);
+            self.memory.check(top_k.bytes())?;
+        }
+        Ok(())
+    }
+
+    /// The page, whose total counts only what was read.
+    pub(super) async fn page_of_neighbours(
+        &mut self,
+        neighbours: Neighbours<'_>,
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
+        let mut records = Vec::new();
+        let page = neighbours.top_k.page(&mut records);
+        Ok((self.with_documents(neighbours.list.access_path.collection, records).await?, page))
+    }
+}
