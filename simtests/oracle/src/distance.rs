@@ -18,3 +18,20 @@ pub fn is_within(rings: &[Vec<[f64; 2]>], [x, y]: [f64; 2]) -> bool {
     (outline.iter().all(|turn| *turn >= 0.0) || outline.iter().all(|turn| *turn <= 0.0))
         && !rings[1..].iter().any(|hole| is_inside(turns(hole)))
 }
+
+/// The distance of two vectors by the metric of this name.
+pub fn between(metric: &str, one: &[f32], other: &[f32]) -> f64 {
+    let dot = |one: &[f32], other: &[f32]| in_lanes(one.len(), |at| f64::from(one[at]) * f64::from(other[at]));
+    let difference = |at: usize| f64::from(one[at]) - f64::from(other[at]);
+    match metric {
+        "COSINE" => 1.0 - (dot(one, other) / (dot(one, one) * dot(other, other)).sqrt()).clamp(-1.0, 1.0),
+        "EUCLIDEAN" => in_lanes(one.len(), |at| difference(at) * difference(at)).sqrt(),
+        "DOT" => 0.0 - dot(one, other),
+        _ => panic!("there is no metric {metric}"),
+    }
+}
+
+/// Adds every 16th term, and then these 16 sums.
+fn in_lanes(count: usize, term: impl Fn(usize) -> f64) -> f64 {
+    (0..16).map(|lane| (lane..count).step_by(16).map(&term).sum::<f64>()).sum()
+}

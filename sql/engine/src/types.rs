@@ -39,6 +39,8 @@ pub enum Type {
     Jsonb,
     /// Two `float8`. A place has its longitude first.
     Point,
+    /// pgvector's type: finite `float4`s.
+    Vector,
     Oid,
     RegClass,
     RegType,
@@ -82,7 +84,7 @@ impl EnumId {
 /// A type, its OID, the OID of its arrays, its name in `pg_type`, its name in SQL, and its length in bytes or -1.
 struct Entry(Type, u32, u32, &'static str, &'static str, i16);
 
-static ENTRIES: [Entry; 35] = [
+static ENTRIES: [Entry; 36] = [
     Entry(Type::Bool, 16, 1000, "bool", "boolean", 1),
     Entry(Type::Int2, 21, 1005, "int2", "smallint", 2),
     Entry(Type::Int4, 23, 1007, "int4", "integer", 4),
@@ -105,6 +107,8 @@ static ENTRIES: [Entry; 35] = [
     Entry(Type::Json, 114, 199, "json", "json", -1),
     Entry(Type::Jsonb, 3802, 3807, "jsonb", "jsonb", -1),
     Entry(Type::Point, 600, 1017, "point", "point", 16),
+    // An extension has no fixed OIDs. PostgreSQL keeps these free for development.
+    Entry(Type::Vector, 8100, 8101, "vector", "vector", -1),
     Entry(Type::Oid, 26, 1028, "oid", "oid", 4),
     Entry(Type::RegClass, 2205, 2210, "regclass", "regclass", 4),
     Entry(Type::RegType, 2206, 2211, "regtype", "regtype", 4),
@@ -180,6 +184,10 @@ impl Type {
                 let (element, modifier) = crate::deeper(|| Self::from_ast(element))?;
                 return Ok((element.array_or_error()?, modifier));
             }
+            // An extension's type may be in any schema.
+            D::Custom(name, modifiers) if object_name(name)?.last().is_some_and(|last| last == "vector") => {
+                return Ok((Type::Vector, crate::value::spatial::vector_modifier(modifiers)?));
+            }
             D::Custom(name, modifiers) if modifiers.is_empty() => Self::from_path(&object_name(name)?)?,
             other => return Err(Error::unsupported(format_args!("type {}", other.to_string().to_lowercase()))),
         };
@@ -206,6 +214,7 @@ impl Type {
         match self {
             Type::Array(element) => format!("{}[]", element.with_modifier(modifier)),
             Type::Varchar | Type::Bpchar if modifier >= 4 => format!("{self}({})", modifier - 4),
+            Type::Vector if modifier >= 0 => format!("vector({modifier})"),
             Type::Numeric if modifier >= 4 => format!("numeric({},{})", (modifier - 4) >> 16, (modifier - 4) & 0xffff),
             Type::Time | Type::Timestamp | Type::TimestampTz if modifier >= 0 => {
                 self.to_string().replacen(' ', &format!("({modifier}) "), 1)
@@ -227,7 +236,7 @@ impl Type {
             Type::Char => 'Z',
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => 'D',
             Type::Interval => 'T',
-            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb => 'U',
+            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Vector => 'U',
             Type::Array(_) | Type::Int2Vector | Type::OidVector => 'A',
             Type::Record | Type::Numbered(_) | Type::Void => 'P',
             Type::Point => 'G',
@@ -300,7 +309,7 @@ impl Type {
 
     /// Whether its values are positions. They are held as arrays of floats, but have no element type.
     pub fn is_spatial(self) -> bool {
-        self == Type::Point
+        matches!(self, Type::Point | Type::Vector)
     }
 
     /// Whether this is `oid` or a `reg*` type.

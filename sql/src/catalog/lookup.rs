@@ -37,6 +37,7 @@ impl SystemCatalog {
         let objects = self.objects();
         match ty {
             Type::RegClass => objects.relations.get(&oid).map(|relation| self.reference(relation)),
+            Type::RegType if oid == super::pg_type::BIT_OID => Some("bit".to_owned()),
             Type::RegType => match objects.types.get(&oid)? {
                 HostType { shape: Shape::Array { element }, .. } => Some(self.object_name(ty, *element)? + "[]"),
                 found => Some(written(&found.schema, &found.name, self.is_type_visible(oid)?)),
@@ -105,7 +106,10 @@ impl SystemCatalog {
 
     fn resolve(&self, search_path: &SearchPath, ty: Type, name: &str) -> Result<u32> {
         if ty == Type::RegType {
-            if let Ok((found, _)) = parse_type(name) {
+            let is_shadowed = |ty: Type| {
+                ty.is_spatial() && search_path.find(None, |schema| self.objects().type_named(schema, name)).is_some()
+            };
+            if let Some((found, _)) = parse_type(name).ok().filter(|(found, _)| !is_shadowed(*found)) {
                 return Ok(found.oid());
             }
             let element = name.strip_suffix("[]").and_then(|element| self.resolve(search_path, ty, element).ok());
@@ -141,7 +145,9 @@ impl SystemCatalog {
 
     fn type_named(&self, schema: &str, name: &str) -> Option<u32> {
         if schema == PG_CATALOG {
-            Type::from_name(name).map(Type::oid)
+            // A declared type takes the name of a position.
+            let own = Type::from_name(name).filter(|ty| !ty.is_spatial());
+            own.map(Type::oid).or((name == "bit").then_some(super::pg_type::BIT_OID))
         } else {
             self.objects().type_named(schema, name)
         }

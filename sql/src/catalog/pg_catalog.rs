@@ -5,7 +5,7 @@ use super::functions::Style;
 use super::layout::Rows;
 use super::objects::{
     DATABASE_OID, DATABASE_OWNER, EXTENSION_OID, Kind, Objects, PG_CATALOG_OID, PUBLIC_OID, Relation, Rule, Shape,
-    USER_OID,
+    USER_OID, VECTOR_EXTENSION_OID,
 };
 use super::operator_class::{self, HEAP, method_oid};
 use super::pg_type::{self, DEFAULT_COLLATION, collation, is_by_value, procedures, storage};
@@ -67,11 +67,19 @@ fn namespaces(objects: &Objects, rows: &mut Rows) {
     }
 }
 
-/// `uuid_generate_v4` is built in here. PostgreSQL needs an extension for it, which `pg_dump` must therefore find.
+/// `uuid_generate_v4` and `vector` are built in here. PostgreSQL needs extensions for them, which `pg_dump` must therefore find.
 fn extensions(objects: &Objects, rows: &mut Rows) {
     let mut defaults = objects.tables().flat_map(Relation::columns).filter_map(|attribute| attribute.default.as_ref());
     if defaults.any(|default| default.text.contains("uuid_generate_v4()")) {
         rows.add().set("oid", EXTENSION_OID).set("extname", "uuid-ossp").set("extversion", "1.1");
+        rows.set("extowner", USER_OID).set("extnamespace", PG_CATALOG_OID).set("extrelocatable", true);
+    }
+    if objects
+        .tables()
+        .flat_map(Relation::columns)
+        .any(|attribute| attribute.sql.ty == vivarium_sql_engine::Type::Vector)
+    {
+        rows.add().set("oid", VECTOR_EXTENSION_OID).set("extname", "vector").set("extversion", "0.8.0");
         rows.set("extowner", USER_OID).set("extnamespace", PG_CATALOG_OID).set("extrelocatable", true);
     }
 }

@@ -6,6 +6,8 @@ use super::objects::{PG_CATALOG_OID, Shape};
 use vivarium_sql_engine::Type;
 
 pub(super) const DEFAULT_COLLATION: u32 = 100;
+/// No value has the type `bit`, but pgvector's clients look it up when they connect.
+pub(super) const BIT_OID: u32 = 1560;
 /// Nothing refers to a label by OID. Their OIDs are above all others.
 const FIRST_LABEL_OID: u32 = 7 << 28;
 
@@ -32,6 +34,8 @@ pub(super) fn types(catalog: &SystemCatalog, rows: &mut Rows) {
         rows.set("typtype", if matches!(ty.category(), 'P' | 'X') { "p" } else { "b" });
         read_by(rows, &if let Type::Array(_) = ty { "array_".to_owned() } else { ty.name() });
     }
+    rows.add().set("oid", BIT_OID).set("typname", "bit").set("typnamespace", PG_CATALOG_OID).set("typtype", "b");
+    rows.set("typlen", -1).set("typcategory", "V").set("typstorage", "x");
     for (oid, each) in &objects.types {
         rows.add().set("oid", *oid).set("typname", &*each.name).set("typnamespace", objects.namespaces[&each.schema]);
         rows.set("typlen", -1).set("typstorage", "x");

@@ -94,6 +94,16 @@ impl FieldType {
             None => format!("{}{mark}", self.name),
         };
         member.remove_directive("precision");
+        let is_sized = self.ty == Type::Vector && self.modifier != NO_MODIFIER;
+        if !is_sized {
+            member.remove_directive("vector");
+        } else if member.argument("vector", "dimensions").is_some() {
+            member.set_argument("vector", "dimensions", Some(Input::Int(self.modifier.into())));
+        } else {
+            // A column of pgvector takes a vector of zeros, which the default metric would refuse.
+            let vector = Directive::new("vector").with("dimensions", Input::Int(self.modifier.into()));
+            member.directives.push(vector.with("metric", Input::Enum("EUCLIDEAN".to_owned())));
+        }
         let (element, modifiers) = (self.ty.element().unwrap_or(self.ty), self.modifiers());
         let declared = match (element, &modifiers[..]) {
             _ if self.is_enum => Some(ColumnType::Enum),

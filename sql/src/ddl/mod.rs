@@ -218,6 +218,10 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
         {
             Ok("CREATE EXTENSION")
         }
+        Statement::CreateExtension(create) if vivarium_sql_engine::identifier(&create.name) == "vector" => {
+            schema.notices.push("the type vector and its distances are built in".to_owned());
+            Ok("CREATE EXTENSION")
+        }
         other => Err(match advice(other) {
             Some((what, hint)) => Error::unsupported(what).with_hint(hint),
             None => Error::unsupported("this statement"),
@@ -244,7 +248,9 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     Some(match statement {
         S::CreateView(_) | S::AlterView { .. } => ("a view", "Put its query into a WITH clause."),
         S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
-        S::CreateExtension(_) => ("CREATE EXTENSION", "Only pgcrypto and uuid-ossp are accepted, for UUIDs."),
+        S::CreateExtension(_) => {
+            ("CREATE EXTENSION", "Only vector, and for UUIDs pgcrypto and uuid-ossp, are accepted.")
+        }
         S::CreateFunction(_) | S::CreateProcedure { .. } | S::CreateTrigger(_) => {
             ("a function or a trigger", "The SDL has @computed and @updatedAt, and a change stream reports writes.")
         }

@@ -16,6 +16,9 @@ impl Schema {
         let slot = self.column(table, column)?.clone();
         match (slot.sql.ty, method.to_string().to_lowercase().as_str()) {
             (Type::Point, "gist" | "spgist") => self.add_geo_index(table, &slot.path),
+            (Type::Vector, "hnsw" | "ivfflat") => {
+                self.notices.push("no index is created: the nearest vectors are found exactly without one".to_owned());
+            }
             _ => return Ok(false),
         }
         Ok(true)

@@ -11,6 +11,7 @@ use vivarium_schema::catalog::{
 };
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::search::point::Point;
+use vivarium_schema::search::vector;
 use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{EnumId, Error, Interval, NO_MODIFIER, Numeric, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, ValueRef};
@@ -161,6 +162,7 @@ impl Column {
                 let point = Point::of(stored).ok_or_else(|| self.mistyped())?;
                 Value::position([point.longitude(), point.latitude()])
             }
+            (ValueRef::Bytes(bytes), Type::Vector) => Value::position(vector::components(bytes).map(f64::from)),
             (ValueRef::Bytes(bytes), _) => Value::Bytes(bytes.into()),
             (ValueRef::DateTime(micros), _) => Value::Timestamp(micros),
             (ValueRef::Date(days), _) => Value::Date(days),
@@ -222,6 +224,9 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
             let member = |(name, item): (&str, &Value)| Ok((name.to_owned(), to_input(Type::Float8, item)?));
             Input::Object(["longitude", "latitude"].into_iter().zip(&point.items).map(member).collect::<Result<_>>()?)
         }
+        Value::Array(vector) if ty == Type::Vector => {
+            Input::List(vector.items.iter().map(|item| to_input(Type::Float4, item)).collect::<Result<_>>()?)
+        }
         Value::Array(_) | Value::Record(_) => {
             return Err(Error::new(SqlState::DATATYPE_MISMATCH, "a record or an array of arrays cannot be stored"));
         }
@@ -267,7 +272,7 @@ pub(super) fn sql_type(content: &Content) -> (Type, i32) {
         }
         (_, &[length]) if ty.category() == 'S' => length.cast_signed() + MODIFIER_OFFSET,
         (_, &[places]) => places.cast_signed(),
-        _ => NO_MODIFIER,
+        _ => field.vector.map_or(NO_MODIFIER, |space| space.dimensions as i32),
     };
     (field.list.and_then(|_| ty.array()).unwrap_or(ty), modifier)
 }
@@ -295,6 +300,7 @@ pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Ty
         (_, Representation::Bytes) => Type::Bytea,
         (_, Representation::Json) => Type::Jsonb,
         (_, Representation::GeoPoint) => Type::Point,
+        (_, Representation::Vector) => Type::Vector,
     }
 }
 
@@ -303,7 +309,7 @@ pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     let Content::Value(field) = content else { return (true, false) };
     match (sql_type(content).0, field.kind) {
         (Type::Array(_) | Type::Json | Type::Jsonb | Type::Float4 | Type::Time, _) => (false, false),
-        (Type::Bool | Type::Uuid | Type::Bytea | Type::Bpchar | Type::Point, _)
+        (Type::Bool | Type::Uuid | Type::Bytea | Type::Bpchar | Type::Point | Type::Vector, _)
         | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => (true, false),
         _ => (true, true),
     }

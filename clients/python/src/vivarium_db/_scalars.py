@@ -38,6 +38,9 @@ def encode(value: object) -> Any:
         return list(value)
     if isinstance(value, Mapping):
         return dict(value)
+    # The arrays and numbers of NumPy and PyTorch.
+    if to_list := getattr(value, "tolist", None):
+        return to_list()
     # `str()` of a pydantic secret returns asterisks.
     if reveal := getattr(value, "get_secret_value", None):
         return reveal()

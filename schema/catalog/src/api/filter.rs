@@ -34,6 +34,7 @@ pub(super) fn single(scalar: Scalar) -> Vec<Member> {
         Operators::Text => [equality(name), comparison(name), patterns()].concat(),
         Operators::Json => json(),
         Operators::Place => vec![Member::new("near", "GeoNear"), Member::new("within", "GeoShape")],
+        Operators::Presence => Vec::new(),
         Operators::SameAs(other) => return single(other),
     };
     members.push(is_null());

@@ -109,7 +109,6 @@ pub(super) fn reserved(catalog: &Catalog) -> BTreeMap<String, String> {
         "ConflictAction",
         "TextFilter",
         "GeoShape",
-        "Vector",
         "GeoPointFilter",
         "GeoNear",
         "Boolean",

@@ -49,7 +49,7 @@ impl Aggregation {
             Representation::String | Representation::Boolean | Representation::Uuid | Representation::Bytes => {
                 Some(Aggregation::Count)
             }
-            Representation::Json | Representation::GeoPoint => None,
+            Representation::Json | Representation::GeoPoint | Representation::Vector => None,
         }
     }
 
@@ -135,7 +135,7 @@ impl KeyForm {
             | Representation::Duration
             | Representation::Uuid
             | Representation::Bytes => Some(KeyForm::Same),
-            Representation::Json | Representation::GeoPoint => None,
+            Representation::Json | Representation::GeoPoint | Representation::Vector => None,
         }
     }
 

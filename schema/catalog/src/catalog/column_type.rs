@@ -126,6 +126,7 @@ impl Field {
     pub fn coerce(&self, scalar: Scalar, input: &Input) -> Result<Value, String> {
         match self.column_type() {
             Some((ColumnType::Jsonb, _)) => scalar::coerce_exact_json(input),
+            _ if self.vector.is_some() => self.fit(scalar::coerce(scalar, None, input)?),
             _ => scalar::coerce(scalar, self.precision, input),
         }
     }
@@ -136,6 +137,9 @@ impl Field {
     /// # Errors
     /// A message, if it is too long, has too many digits, or is none that SQL could read or load.
     pub fn fit(&self, value: Value) -> Result<Value, String> {
+        if let (Some(space), Value::Bytes(bytes)) = (self.vector, &value) {
+            space.check(bytes)?;
+        }
         let Some((ty, modifiers)) = self.column_type().filter(|_| !mutant("column-type-not-enforced")) else {
             return Ok(value);
         };

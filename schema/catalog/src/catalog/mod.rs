@@ -39,6 +39,7 @@ pub use search::{ElementKind, Searchable};
 pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;
+use crate::search::vector::VectorSpace;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::cipher::Generation;
 use vivarium_storage::key::Direction;
@@ -275,6 +276,9 @@ pub struct Field {
     pub encrypted: bool,
     /// `@precision`: digits and scale of a Decimal.
     pub precision: Option<Precision>,
+    /// `@vector`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vector: Option<VectorSpace>,
     /// `@computed`: an expression over the record's other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,

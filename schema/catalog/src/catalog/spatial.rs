@@ -1,4 +1,4 @@
-//! Fields that hold positions.
+//! Fields that hold positions: places and vectors.
 
 use super::{ArgumentKind, Catalog, Field, FieldKind, Scalar};
 
@@ -10,7 +10,7 @@ impl Field {
 
     /// Whether the caller may sort by its distance.
     pub fn has_distances(&self) -> bool {
-        self.is_queryable() && self.kind == FieldKind::Scalar(Scalar::GeoPoint)
+        self.is_queryable() && (self.kind == FieldKind::Scalar(Scalar::GeoPoint) || self.vector.is_some())
     }
 
     /// The sort key for the distances among these fields: `distance`, with underscores while a field has that name.

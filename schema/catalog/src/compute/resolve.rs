@@ -390,7 +390,8 @@ fn type_of(scalar: Scalar) -> Type {
         | Representation::Uuid
         | Representation::Bytes
         | Representation::Json
-        | Representation::GeoPoint => Type::Other(scalar),
+        | Representation::GeoPoint
+        | Representation::Vector => Type::Other(scalar),
     }
 }
 

@@ -24,6 +24,11 @@ pub(crate) fn value(
     let one = |item: ValueRef<'_>| element((previous, old), (next, new), item);
     match (value, new.list) {
         (ValueRef::Null, _) => Ok(Value::Null),
+        // A vector is one value, and a list to every other type.
+        (value, None) if new.kind == FieldKind::Scalar(Scalar::Vector) => one(value),
+        (ValueRef::Bytes(_), Some(_)) if old.kind == FieldKind::Scalar(Scalar::Vector) => {
+            member(next, new, &to_input(previous, old.kind, value))
+        }
         (ValueRef::List(items), None) if old.list.is_some() && !is_json(new) => match items.len() {
             0 => Ok(Value::Null),
             1 => items.iter().next().map_or(Ok(Value::Null), one),
@@ -208,6 +213,11 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
                 input => coerce(input),
             }
         }
+        Representation::Vector => {
+            let parsed = text(input).and_then(|text| Some(Input::from_json(&mut serde_json::from_str(&text).ok()?)));
+            let input = parsed.as_ref().unwrap_or(input);
+            check_components(coerce(input)?, input)
+        }
         // Not stringified: numbers and enum names can look like base64 by accident.
         Representation::Bytes | Representation::GeoPoint => coerce(input),
         Representation::String
@@ -259,6 +269,17 @@ fn text(input: &Input) -> Option<String> {
 /// Follows JSON's number grammar, so "007" is rejected: it would lose its zeros.
 fn is_number(text: &str) -> bool {
     serde_json::from_str::<serde_json::Number>(text).is_ok() && text.trim() == text
+}
+
+/// Refuses a vector that has rounded a number. An `f32` may have been written with its own digits or with a double's.
+fn check_components(vector: Value, input: &Input) -> Result<Value, String> {
+    let (Value::Bytes(bytes), Input::List(items)) = (&vector, input) else { return Ok(vector) };
+    let is_kept = |(component, item): &(f32, &Input)| {
+        let given = text(item).and_then(|digits| digits.parse::<f64>().ok());
+        given == Some(f64::from(*component)) || given == component.to_string().parse().ok()
+    };
+    let rounded = crate::search::vector::components(bytes).zip(items).find(|each| !is_kept(each));
+    rounded.map_or(Ok(vector), |(_, item)| Err(format!("A Vector would lose digits of {}.", scalar::found(item))))
 }
 
 /// Refuses a double that has lost digits of a number.

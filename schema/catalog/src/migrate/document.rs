@@ -344,7 +344,10 @@ impl<'a> DocumentMigrator<'a> {
                 }
                 Ok(None)
             }
-            (FieldKind::Scalar(_), _) if field.column_type().is_some_and(|(_, modifiers)| !modifiers.is_empty()) => {
+            (FieldKind::Scalar(_), _)
+                if field.vector.is_some()
+                    || field.column_type().is_some_and(|(_, modifiers)| !modifiers.is_empty()) =>
+            {
                 let fits = field.fit(value.to_value());
                 let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
                 Ok((!is_identical(value, &fits)).then_some(fits))

@@ -40,7 +40,7 @@ impl Transfer<'_> {
                 self.embedded(types.expect("a field's type is in the catalog"), value)
             }
             (FieldKind::ToOne { .. }, FieldKind::ToOne { .. }) => Ok(value.to_value()),
-            (from, to) if from == to && has_same_shape => Ok(value.to_value()),
+            (from, to) if from == to && has_same_shape && old.vector == new.vector => Ok(value.to_value()),
             _ => convert::value((self.then, old), (self.today, new), value),
         }
     }

@@ -9,6 +9,7 @@ mod place;
 mod table;
 mod text;
 mod time;
+mod vector;
 
 use crate::Input;
 use crate::input::CoercedScalar;
@@ -110,6 +111,7 @@ pub fn write_json(scalar: Scalar, value: ValueRef<'_>, out: &mut Vec<u8>) {
             Some(point) => place::write_point(point, out),
             None => out.extend_from_slice(b"null"),
         },
+        ValueRef::Bytes(bytes) if scalar == Scalar::Vector => vector::write(bytes, out),
         ValueRef::Bytes(value) => {
             out.push(b'"');
             text::write_bytes(value, out);

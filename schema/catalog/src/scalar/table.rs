@@ -3,7 +3,7 @@
 //! Other code dispatches on a row's properties with exhaustive matches, so a new [`Representation`] does not compile until
 //! it is handled. Only opt-in features, such as `@precision` and `@autoIncrement`, name particular scalars.
 
-use super::{json, number, place, text, time};
+use super::{json, number, place, text, time, vector};
 use crate::Input;
 use crate::search::point::Point;
 use serde::{Deserialize, Serialize};
@@ -67,6 +67,8 @@ pub enum Representation {
     Json,
     /// `Value::Bytes` with a latitude and a longitude.
     GeoPoint,
+    /// `Value::Bytes` with components of `f32`.
+    Vector,
 }
 
 /// The operators of a scalar's filter type.
@@ -82,6 +84,8 @@ pub enum Operators {
     Json,
     /// `near` and `within`.
     Place,
+    /// Only `isNull`.
+    Presence,
     /// The filter type of another scalar, whose values are the operands: a fragment of an Email is not an Email.
     SameAs(Scalar),
 }
@@ -283,6 +287,18 @@ scalars! {
         incrementable: false,
         widens_to: &[],
     }
+    Vector {
+        name: "Vector",
+        definition: Definition::Custom {
+            description: "A list of numbers, each kept as the nearest float of 32 bits.",
+            specified_by: None,
+        },
+        representation: Representation::Vector,
+        coerce: vector::coerce_vector,
+        operators: Operators::Presence,
+        incrementable: false,
+        widens_to: &[],
+    }
 }
 
 // Rejects inconsistent rows at compile time.
@@ -333,13 +349,14 @@ impl Scalar {
     pub fn filtered_as(self) -> Scalar {
         match self.info().operators {
             Operators::SameAs(other) => other,
-            Operators::Equality | Operators::Ordered | Operators::Text | Operators::Json | Operators::Place => self,
+            Operators::Equality | Operators::Ordered | Operators::Text | Operators::Json => self,
+            Operators::Place | Operators::Presence => self,
         }
     }
 
     /// Whether its values are positions: they have distances and no order, and a field holds at most one.
     pub fn is_spatial(self) -> bool {
-        matches!(self, Scalar::GeoPoint)
+        matches!(self, Scalar::GeoPoint | Scalar::Vector)
     }
 
     /// Whether every stored value of this scalar is also a stored value of `other`.
@@ -364,6 +381,7 @@ impl Representation {
             Self::Uuid => matches!(value, ValueRef::Uuid(_)),
             Self::Bytes => matches!(value, ValueRef::Bytes(_)),
             Self::GeoPoint => Point::of(value).is_some(),
+            Self::Vector => matches!(value, ValueRef::Bytes(bytes) if crate::search::vector::is_valid(bytes)),
             Self::Json => !matches!(value, ValueRef::Record(members) if members.iter().next().is_some()),
         }
     }
@@ -384,7 +402,8 @@ impl Representation {
             | Self::Uuid
             | Self::Bytes
             | Self::Json
-            | Self::GeoPoint => false,
+            | Self::GeoPoint
+            | Self::Vector => false,
         }
     }
 }

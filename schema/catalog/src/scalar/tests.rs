@@ -64,7 +64,14 @@ fn every_row_coerces_to_its_representation_and_widens_without_conversion() {
     let texts =
         ["ann@example.com", "DE", "2026-01-31", "2026-01-31T00:00:00Z", "PT1H", "0190163d8694739baea5966c26f8ad91"];
     let point = Input::Object(vec![("latitude".into(), Input::Int(1)), ("longitude".into(), Input::Int(2))]);
-    let others = [Input::Bool(true), Input::Int(7), Input::Int(i64::MAX), number("1.5"), point];
+    let others = [
+        Input::Bool(true),
+        Input::Int(7),
+        Input::Int(i64::MAX),
+        number("1.5"),
+        point,
+        Input::List(vec![Input::Int(1)]),
+    ];
     let inputs = [&texts.map(string)[..], &others].concat();
     for scalar in Scalar::ALL {
         let values: Vec<Value> = inputs.iter().filter_map(|input| coerce(scalar, None, input).ok()).collect();

@@ -234,6 +234,7 @@ pub(super) fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
             Representation::Uuid => ValueRef::Uuid(id),
             Representation::Bytes => ValueRef::Bytes(b"a"),
             Representation::GeoPoint => ValueRef::Bytes(&[0; 16]),
+            Representation::Vector => ValueRef::Bytes(&[0; 4]),
         },
         _ => {
             return Err(format!(

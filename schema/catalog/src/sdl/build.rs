@@ -355,6 +355,7 @@ impl Builder<'_, '_> {
             hidden: uses.one("hidden").is_some(),
             encrypted: encryption::is_encrypted(self.shapes, self.numbers, at),
             precision: default::precision(field),
+            vector: super::spatial::vector(field),
             computed: self.numbers.computed.get(&at).cloned(),
             search: search::searchable(uses, report),
             column: None,

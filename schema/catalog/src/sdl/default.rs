@@ -267,7 +267,11 @@ fn check_element(shapes: &Shapes<'_>, at: FieldAt, written: &Node<Value>, report
     let input = caller_value::unescaped(&input(written));
     match field.kind {
         Shape::Scalar(scalar) => {
-            if let Err(sentence) = scalar::coerce(scalar, precision(field), &input) {
+            let fits = |value| match (super::spatial::vector(field), value) {
+                (Some(space), vivarium_storage::Value::Bytes(bytes)) => space.check(&bytes),
+                _ => Ok(()),
+            };
+            if let Err(sentence) = scalar::coerce(scalar, precision(field), &input).and_then(fits) {
                 report.add(written.location(), "default", format!("The default of {name} does not fit: {sentence}"));
                 return None;
             }

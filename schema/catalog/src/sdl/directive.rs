@@ -1,4 +1,4 @@
-//! The SDL directives: their locations and arguments, and which are reserved for future releases.
+//! The SDL directives: their locations and arguments.
 
 use super::report::Report;
 use crate::convert::advice;
@@ -62,8 +62,6 @@ struct Rule {
     repeatable: bool,
     /// Name, type, required.
     arguments: &'static [(&'static str, ArgumentType, bool)],
-    /// Reserved for a future release.
-    later: bool,
 }
 
 const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "UPSERT", "DELETE", "SUBSCRIBE"];
@@ -74,6 +72,7 @@ const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const ON_UPDATE: &[&str] = &["NO_ACTION", "RESTRICT", "CASCADE", "SET_NULL"];
 const DEFERRALS: &[&str] = &["IMMEDIATE", "DEFERRED"];
 const KEY_CONSTRAINTS: &[&str] = &["PRIMARY", "UNIQUE", "NONE"];
+const METRICS: &[&str] = &["COSINE", "EUCLIDEAN", "DOT"];
 const INDEX_KINDS: &[&str] = &["BTREE", "TRIGRAM", "HASH", "GEO"];
 
 const fn now(
@@ -81,7 +80,7 @@ const fn now(
     on: &'static [Location],
     arguments: &'static [(&'static str, ArgumentType, bool)],
 ) -> Rule {
-    Rule { name, on, repeatable: false, arguments, later: false }
+    Rule { name, on, repeatable: false, arguments }
 }
 
 const fn repeatable(
@@ -89,11 +88,7 @@ const fn repeatable(
     on: &'static [Location],
     arguments: &'static [(&'static str, ArgumentType, bool)],
 ) -> Rule {
-    Rule { name, on, repeatable: true, arguments, later: false }
-}
-
-const fn later(name: &'static str) -> Rule {
-    Rule { name, on: &[], repeatable: true, arguments: &[], later: true }
+    Rule { name, on, repeatable: true, arguments }
 }
 
 const RULES: &[Rule] = &[
@@ -317,7 +312,11 @@ const RULES: &[Rule] = &[
             ("per", ArgumentType::Text, false),
         ],
     ),
-    later("vector"),
+    now(
+        "vector",
+        &[Location::Field],
+        &[("dimensions", ArgumentType::Number, true), ("metric", ArgumentType::Name(METRICS), false)],
+    ),
 ];
 
 /// The directives on one definition. Invalid ones were reported and are omitted.
@@ -415,11 +414,8 @@ pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut
             continue;
         }
         let Some(rule) = RULES.iter().find(|rule| rule.name == directive.name.as_str()) else {
-            let known: Vec<String> = RULES
-                .iter()
-                .filter(|rule| !rule.later && rule.on.contains(&on))
-                .map(|rule| format!("@{}", rule.name))
-                .collect();
+            let known: Vec<String> =
+                RULES.iter().filter(|rule| rule.on.contains(&on)).map(|rule| format!("@{}", rule.name)).collect();
             let message = format!(
                 "There is no directive @{}. On {} these are allowed: {}.",
                 directive.name,
@@ -429,11 +425,6 @@ pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut
             report.add(directive.location(), "unknown-directive", message);
             continue;
         };
-        if rule.later {
-            let message = format!("@{} is not supported yet by this release: remove it for now.", rule.name);
-            report.add(directive.location(), "not-supported-yet", message);
-            continue;
-        }
         if !rule.on.contains(&on) {
             let is_implied = |place: &&Location| **place == Location::RootField && rule.on.contains(&Location::Field);
             let places = Vec::from_iter(rule.on.iter().filter(|place| !is_implied(place)).map(|place| place.words()));

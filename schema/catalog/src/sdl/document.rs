@@ -388,7 +388,7 @@ fn root_name(name: &str) -> String {
 pub(crate) const ROOT_TYPES: [&str; 3] = ["Query", "Mutation", "Subscription"];
 
 /// Scalar names reserved for future releases.
-pub(super) const RESERVED_SCALARS: [&str; 2] = ["GeoShape", "Vector"];
+pub(super) const RESERVED_SCALARS: [&str; 1] = ["GeoShape"];
 
 fn refuse(definition: &Definition, report: &mut Report<'_>) {
     let at = definition.name().and_then(Name::location).or_else(|| definition.location());

@@ -104,6 +104,7 @@ impl Resolver<'_> {
             hidden: false,
             encrypted: false,
             precision: None,
+            vector: None,
             computed: None,
             search: None,
             column: None,

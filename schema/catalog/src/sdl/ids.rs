@@ -214,12 +214,15 @@ fn take(next: &mut u32) -> u32 {
 }
 
 /// Whether the backfill replaces values of the old field: nulls by a default, or Decimals by those of another scale.
+/// Vectors that may no longer fit are treated alike.
 fn is_rewritten(field: &FieldShape<'_>, known: &catalog::Field) -> bool {
     let has_default = field.uses.one("default").is_some() || field.uses.one("updatedAt").is_some();
     let is_filled = field.required && !known.required && has_default;
     let is_rescaled =
         super::default::precision(field).is_some_and(|new| known.precision.is_none_or(|old| old.scale != new.scale));
-    (is_filled || is_rescaled || is_refitted(field, known)) && !mutant("backfill-overwrites-served-values")
+    let is_narrowed = super::spatial::vector(field).is_some_and(|new| new.narrows(known.vector));
+    (is_filled || is_rescaled || is_narrowed || is_refitted(field, known))
+        && !mutant("backfill-overwrites-served-values")
 }
 
 /// Whether a new `@column(type:)` rounds, trims or rescales values of the old field.

@@ -3,12 +3,24 @@
 use super::directive::DirectiveUse;
 use super::index::IndexDeclaration;
 use super::report::Report;
-use super::shape::{FieldAt, Shape, Shapes};
+use super::shape::{FieldAt, FieldShape, Shape, Shapes};
 use crate::catalog::Scalar;
+use crate::search::vector::{DIMENSIONS_MAX, Metric, VectorSpace};
 
 /// Checks what a field of positions may be.
 pub(super) fn check(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) {
     let (field, name) = (shapes.field(at), shapes.coordinate(at));
+    match field.uses.one("vector") {
+        Some(each) if field.kind != Shape::Scalar(Scalar::Vector) => {
+            let message = format!("@vector is for a Vector, but {name} is not one: change its type.");
+            report.add(each.place(""), "behaviour-type", message);
+        }
+        Some(each) if vector(field).is_none() => {
+            let message = format!("\"dimensions\" of {name} must be from 1 to {DIMENSIONS_MAX}.");
+            report.add(each.place("dimensions"), "limit", message);
+        }
+        _ => {}
+    }
     let Some(scalar) = scalar_of(shapes, at) else { return };
     if field.list.is_some() {
         let message = format!("{name} is a list of {}: use a list of an embedded type that has one.", scalar.name());
@@ -17,6 +29,14 @@ pub(super) fn check(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) {
     if let Some(each) = field.uses.one("computed") {
         report.add(each.place(""), "behaviour-type", format!("@computed cannot give a {}.", scalar.name()));
     }
+}
+
+/// A field's `@vector`, if it is valid.
+pub(super) fn vector(field: &FieldShape<'_>) -> Option<VectorSpace> {
+    let each = field.uses.one("vector")?;
+    let dimensions = usize::try_from(each.number("dimensions")?).ok().filter(|it| (1..=DIMENSIONS_MAX).contains(it))?;
+    let named = Metric::ALL.into_iter().find(|(_, name)| each.name("metric") == Some(*name));
+    Some(VectorSpace { dimensions, metric: named.map_or(Metric::Cosine, |(metric, _)| metric) })
 }
 
 pub(super) fn is_geo(each: DirectiveUse<'_>) -> bool {
@@ -37,8 +57,12 @@ pub(super) fn check_index(
         let message = format!("{} is not a GeoPoint, which a GEO index ends with.", shapes.coordinate(last));
         report.add(each.place("kind"), "index-kind", message);
     }
-    for at in fields.into_iter().filter(|at| scalar_of(shapes, *at).is_some()) {
-        let advice = "a GeoPoint, which can only be the last field of an @index(kind: GEO)";
+    for at in fields {
+        let advice = match scalar_of(shapes, at) {
+            Some(Scalar::GeoPoint) => "a GeoPoint, which can only be the last field of an @index(kind: GEO)",
+            Some(_) => "a Vector, which no index holds: @vector is enough to find the nearest",
+            None => continue,
+        };
         report.add(each.place(""), "index-kind", format!("{} is {advice}.", shapes.coordinate(at)));
     }
 }

@@ -16,6 +16,7 @@ pub mod region;
 mod score;
 pub mod trigram;
 mod typo;
+pub mod vector;
 pub mod words;
 
 pub use argument::{Search, SearchedField, Vocabulary};

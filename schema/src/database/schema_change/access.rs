@@ -33,7 +33,7 @@ pub(super) async fn check_applicable(
         feature_level::require(node, transaction, FeatureLevel::FUNCTIONS, reason).await.map_err(refused)?;
     }
     if target.has_positions() {
-        let reason = "Older releases cannot read a schema that has a GeoPoint.";
+        let reason = "Older releases cannot read a schema that has a GeoPoint or a Vector.";
         feature_level::require(node, transaction, FeatureLevel::SEARCH, reason).await.map_err(refused)?;
     }
     if target.has_text_index() {

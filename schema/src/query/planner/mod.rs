@@ -20,6 +20,7 @@ use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
 use crate::catalog::Catalog;
 use crate::search::Search;
+use crate::search::distance::Origin;
 use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
@@ -95,7 +96,9 @@ impl Planner<'_> {
         let planner = Planner { policy: self.policy.filter(|_| !mutant("page-plan-ignores-rules")), ..*self };
         let mut access_path = AccessPath::of(&planner, collection, &page);
         let circles = Circles::of(&planner, collection, &page, &access_path).filter(|_| !window.backward).map(Box::new);
-        access_path.scans &= circles.is_none();
+        // No index could serve the nearest of all vectors, so that scan is not due to a missing one.
+        let is_intended = access_path.residual.is_none() && matches!(order.nearest(), Some((_, Origin::Vector(_))));
+        access_path.scans &= circles.is_none() && !is_intended;
         let all = Requirements::unordered(filter, via);
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();

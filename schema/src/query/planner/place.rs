@@ -50,7 +50,7 @@ impl Circles {
         otherwise: &AccessPath,
     ) -> Option<Circles> {
         let (path, origin) = requirements.order.nearest()?;
-        let Origin::Place(centre) = *origin;
+        let Origin::Place(centre) = *origin else { return None };
         let rows = requirements.limit? as f64 * CIRCLE_ROWS;
         if requirements.via.is_some() || requirements.counted || !otherwise.scans && otherwise.rows <= rows {
             return None;

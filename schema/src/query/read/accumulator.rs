@@ -366,7 +366,8 @@ pub(super) fn typed(scalar: Scalar, scale: Option<u32>, value: &Value) -> Value 
         | R::Uuid
         | R::Bytes
         | R::Json
-        | R::GeoPoint => value.clone(),
+        | R::GeoPoint
+        | R::Vector => value.clone(),
     }
 }
 

@@ -4,6 +4,7 @@ mod matches;
 mod places;
 mod ranking;
 mod trigrams;
+mod vectors;
 
 use crate::live::fixture::*;
 use vivarium_schema::sdl;

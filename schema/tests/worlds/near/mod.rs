@@ -2,6 +2,7 @@
 
 mod places;
 mod spots;
+mod vectors;
 
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 

@@ -103,7 +103,7 @@ impl CellType {
             Representation::Boolean => CellType::Boolean,
             Representation::Date => CellType::Date,
             Representation::DateTime => CellType::Instant,
-            Representation::Json | Representation::GeoPoint => CellType::Json,
+            Representation::Json | Representation::GeoPoint | Representation::Vector => CellType::Json,
         }
     }
 

@@ -23,6 +23,7 @@ mod sign_in;
 mod transactions;
 mod undrop;
 pub mod values;
+mod vectors;
 mod write_statements;
 mod writes;
 

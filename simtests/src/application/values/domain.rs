@@ -81,6 +81,10 @@ impl<'c> Domain<'c> {
             Scalar::Uuid => format!("00000000-0000-4000-8000-{number:012}").into(),
             Scalar::Bytes => typed(Value::Bytes(number.to_string().into_bytes())),
             Scalar::Json => json!({ "n": number }),
+            Scalar::Vector => {
+                let dimensions = self.field.and_then(|field| field.vector).map_or(3, |space| space.dimensions);
+                (0..dimensions as u32).map(|at| 1 + (number >> (20 * (at % 3))) % (1 << 20)).collect()
+            }
             Scalar::GeoPoint => json!({ "latitude": number % 90, "longitude": (number / 90) as f64 / 1e6 % 180.0 }),
         }
     }
@@ -147,7 +151,7 @@ impl<'c> Domain<'c> {
             Scalar::Duration => vec![json!("PT0S")],
             Scalar::Json => vec![json!({})],
             Scalar::GeoPoint => vec![json!({ "latitude": 90, "longitude": 180 })],
-            Scalar::Boolean | Scalar::Uuid | Scalar::Email | Scalar::CountryCode => Vec::new(),
+            Scalar::Boolean | Scalar::Uuid | Scalar::Email | Scalar::CountryCode | Scalar::Vector => Vec::new(),
         };
         edges.retain(|edge| self.accepts(edge));
         edges

@@ -78,6 +78,16 @@ impl Dialect for BoundedDialect {
         })
     }
 
+    /// The parser takes these operators for comparisons.
+    fn get_next_precedence(&self, parser: &Parser) -> Option<Result<u8, ParserError>> {
+        match parser.peek_token_ref().token {
+            Token::Spaceship | Token::TwoWayArrow | Token::CustomBinaryOperator(_) => {
+                Some(Ok(self.prec_value(Precedence::Pipe)))
+            }
+            _ => PostgreSqlDialect {}.get_next_precedence(parser),
+        }
+    }
+
     forward! {
         dialect() -> TypeId;
         identifier_quote_style(identifier: &str) -> Option<char>;
@@ -87,7 +97,6 @@ impl Dialect for BoundedDialect {
         is_custom_operator_part(character: char) -> bool;
         is_reserved_for_identifier(keyword: Keyword) -> bool;
         is_table_alias(keyword: &Keyword, parser: &mut Parser) -> bool;
-        get_next_precedence(parser: &Parser) -> Option<Result<u8, ParserError>>;
         prec_value(precedence: Precedence) -> u8;
     }
 

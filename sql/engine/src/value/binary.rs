@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{
     Array, bounded,
     datetime::{self, DAY},
-    json,
+    json, spatial,
 };
 use crate::{Error, Interval, Numeric, Result, SqlState, Type, Utc, Value};
 
@@ -60,6 +60,10 @@ impl Value {
                 out.extend(json::text(value).as_bytes());
             }
             Value::Array(_) if ty == Type::Point => out.extend(self.coordinates().flat_map(f64::to_be_bytes)),
+            Value::Array(array) if ty == Type::Vector => {
+                out.extend([array.items.len() as u16, 0].into_iter().flat_map(u16::to_be_bytes));
+                out.extend(self.coordinates().flat_map(|float| (float as f32).to_be_bytes()));
+            }
             Value::Array(array) => {
                 let element = ty.element().ok_or_else(|| Error::mistyped(ty))?;
                 let (dimensions, nulls) = (!array.items.is_empty(), array.items.iter().any(Value::is_null));
@@ -115,6 +119,10 @@ impl Reader<'_> {
             Type::Bytea => Value::Bytes(std::mem::take(&mut self.0).into()),
             Type::Uuid => Value::Uuid(self.take()?),
             Type::Point => Value::position([self.take()?, self.take()?].map(f64::from_be_bytes)),
+            Type::Vector => match [self.take()?, self.take()?].map(u16::from_be_bytes) {
+                [length, 0] => spatial::vector((0..length).map(|_| self.take().map(f32::from_be_bytes)))?,
+                _ => return Err(malformed()),
+            },
             Type::Date => match self.int()? {
                 days @ (i32::MIN | i32::MAX) => Value::Date(days),
                 days => datetime::checked_date(i64::from(days) + i64::from(EPOCH_DAYS))?,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{
     Array, bounded,
     datetime::{self, DAY},
-    json,
+    json, spatial,
 };
 use crate::{Column, Error, Interval, Numeric, Result, Session, SqlState, Type, Value};
 
@@ -75,6 +75,8 @@ pub(crate) fn coercion(from: Type, to: Type) -> Option<Coercion> {
         (TimestampTz, Timestamp) | (Timestamp | TimestampTz, Date | Time) | (Interval, Time) => Assignment,
         (Json, Jsonb) | (Jsonb, Json) | (Text | Varchar | Bpchar, Char) => Assignment,
         (Bool, Int4) | (Int4, Bool) | (Jsonb, Bool) => Explicit,
+        (Array(Int4 | Float4 | Float8 | Numeric), Vector) => Assignment,
+        (Vector, Array(Float4)) => Implicit,
         (Jsonb, _) if to.is_number() => Explicit,
         (Array(_) | Int2Vector | OidVector, Array(element)) => coercion(from.element()?, *element)?,
         _ if to.is_string() => Assignment,
@@ -152,6 +154,13 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
             (_, Some(number)) if to != Type::Bool => convert(number.into(), Type::Numeric, to, session)?,
             _ => return Err(Error::invalid_argument(format!("cannot cast jsonb {} to type {to}", json::kind(&value)))),
         },
+        (vector, _) if from == Type::Vector => vector,
+        (Value::Array(array), Type::Vector) => spatial::vector(array.items.iter().map(|item| match item {
+            Value::Int(int) => Ok(*int as f32),
+            Value::Float(float) => Ok(*float as f32),
+            Value::Numeric(number) => Ok(number.to_f64() as f32),
+            _ => Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "array must not contain nulls")),
+        }))?,
         (Value::Array(array), Type::Array(element)) => {
             let from = from.element().ok_or_else(|| Error::mistyped(from))?;
             map_items(&array, |item| convert(item, from, *element, session))?
@@ -169,6 +178,7 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
     };
     Ok(match (value, ty) {
         (value, _) if modifier < 0 => value,
+        (vector @ Value::Array(_), Type::Vector) => spatial::fit_vector(vector, modifier)?,
         (Value::Array(array), Type::Array(element)) => {
             map_items(&array, |item| fit(item, *element, modifier, coercion))?
         }

@@ -38,6 +38,7 @@ impl Value {
             Type::Json => json::parse(text).map(|_| text.into())?,
             Type::Jsonb => Value::jsonb(json::parse(text)?)?,
             Type::Point => spatial::parse_point(text)?,
+            Type::Vector => spatial::parse_vector(text)?,
             Type::Int2Vector | Type::OidVector => {
                 let element = if ty == Type::OidVector { Type::Oid } else { Type::Int2 };
                 let items = text.split_whitespace().map(|item| Value::from_text(item, element, session)?.as_int());
@@ -89,6 +90,7 @@ impl Value {
             Value::Interval(interval) => interval.to_string(),
             Value::Jsonb(value) => json::text(value),
             Value::Array(_) if ty == Type::Point => spatial::point_text(self),
+            Value::Array(_) if ty == Type::Vector => spatial::vector_text(self),
             Value::Array(array) => array_text(array, ty, session)?,
             Value::Record(record) => {
                 let fields = record.values.iter().zip(record.columns.iter()).map(|(value, column)| {

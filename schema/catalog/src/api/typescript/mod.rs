@@ -45,6 +45,7 @@ fn scalar(scalar: Option<Scalar>, direction: Direction) -> &'static str {
         (Some("Int" | "Float"), _) => "number",
         (Some("Boolean"), _) => "boolean",
         (Some("GeoPoint"), _) => "{ latitude: number; longitude: number }",
+        (Some("Vector"), _) => "number[]",
         (Some("JSON"), Direction::Gets) => "any",
         (Some("JSON"), Direction::Gives) => "unknown",
         (Some("Decimal" | "BigInt"), Direction::Gives) => "string | number | bigint",

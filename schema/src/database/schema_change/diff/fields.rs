@@ -262,6 +262,16 @@ impl Differ<'_> {
             }
             _ => {}
         }
+        if old.vector != field.vector {
+            let (safety, text) = match field.vector {
+                Some(new) if new.narrows(old.vector) => {
+                    (Safety::NeedsBackfill, "Changes @vector; refused if a value does not fit.")
+                }
+                Some(_) => (Safety::Safe, "Changes the metric of @vector, and with it distances and their order."),
+                None => (Safety::Breaking, "Removes @vector: clients can no longer sort by its distance."),
+            };
+            self.add(coordinate, safety, text);
+        }
         if old.precision != field.precision {
             let narrower = field.precision.is_some_and(|new| {
                 old.precision.is_none_or(|old| new.scale < old.scale || new.digits - new.scale < old.digits - old.scale)

@@ -312,6 +312,7 @@ pub fn scalar(scalar: Scalar) -> Value {
         Representation::Uuid => text("uuid"),
         Representation::Bytes => json!({ "type": "string", "contentEncoding": "base64" }),
         Representation::Json => json!({}),
+        Representation::Vector => list(json!({ "type": "number", "format": "float" })),
         Representation::GeoPoint => {
             let degrees = |limit: i32| json!({ "type": "number", "minimum": -limit, "maximum": limit });
             let properties = json!({ "latitude": degrees(90), "longitude": degrees(180) });

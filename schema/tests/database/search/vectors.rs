@@ -1,0 +1,98 @@
+//! Vectors: bad input, and the features that they meet.
+
+use super::{assert_refused, read};
+use crate::fixtures::server::run;
+use crate::live::fixture::*;
+use serde_json::json;
+use vivarium_schema::database::ApplyOptions;
+use vivarium_schema::plan::Limits;
+
+pub fn docs(of: &str) -> String {
+    format!(r#"type Doc @collection @history(retain: "P1D") {{ id: ID! name: String! @unique tag: String v: {of} }}"#)
+}
+
+pub fn nearest(vector: &str) -> String {
+    format!("docs(orderBy: {{ distance: {{ v: {vector} }} }}, first: 1) {{ nodes {{ name }} }}")
+}
+
+#[test]
+fn declarations_that_cannot_work_are_refused() {
+    assert_refused("", "v: [Vector!]", "behaviour-type");
+    assert_refused("", "v: [Float!] @vector(dimensions: 2)", "behaviour-type");
+    assert_refused("", "v: Vector @vector(dimensions: 0)", "limit");
+    assert_refused("", "v: Vector @vector(dimensions: 4097)", "limit");
+    assert_refused("", "v: Vector @vector(dimensions: 2) @index", "index-kind");
+    assert_refused("", "v: Vector @vector(dimensions: 2) @unique", "index-kind");
+    assert_refused("", "v: Vector @vector(dimensions: 2) @default(value: [1])", "default");
+}
+
+#[test]
+fn an_earlier_schema_keeps_the_names_that_only_positions_need() {
+    let schema = "type A @collection { id: ID! distance: Int f: VectorFilter } type VectorFilter { a: Int }";
+    let api = vivarium_schema::api::generate(&vivarium_schema::sdl::declare(schema, None).unwrap());
+    assert!(api.contains("type VectorFilter {") && !api.contains("distance: Float"), "{api}");
+}
+
+#[test]
+fn bad_input_is_refused_where_it_stands() {
+    run(async {
+        let Server { database, .. } = &Server::open(&docs("Vector @vector(dimensions: 2)")).await;
+        for (vector, words) in [
+            ("[1, 2, 3]", "has 3 dimensions, but the field has 2"),
+            ("[]", "1 to 4096 dimensions"),
+            ("[1, 1e39]", "element 1 is 1e39"),
+            ("[true, 1]", "element 0 is true"),
+            ("[0, 1e-50]", "no direction"),
+            (r#""[1,2]""#, "a list of numbers"),
+        ] {
+            let create = format!(r#"mutation {{ createDoc(data: {{ name: "a", v: {vector} }}) {{ __typename }} }}"#);
+            let order = format!("{{ {} }}", nearest(vector));
+            for (operation, path) in [(create, json!(["data", "v"])), (order, json!(["orderBy", 0, "distance", "v"]))] {
+                let response = ask(database, &Session::admin(), &operation).await;
+                assert_eq!(assert_error(&response, "BAD_USER_INPUT", words)["inputPath"], path);
+            }
+        }
+        create(database, "Doc", "a", "v: [0.1, 0.123456789]").await;
+        assert_eq!(read(database, "docs { nodes { v } }").await, "0.1 0.12345679");
+    });
+}
+
+#[test]
+fn the_nearest_are_live_and_need_no_index_where_scans_are_refused() {
+    run(async {
+        let limits = Limits { refuse_scans: true, ..Limits::default() };
+        let Server { database, .. } = &Server::with(&docs("Vector @vector(dimensions: 2)"), limits).await;
+        create(database, "Doc", "north", "v: [0, 1]").await;
+        let mut live = subscribe(database, &nearest("[1, 0]"), "north").await;
+        create(database, "Doc", "east", "v: [5, 0]").await;
+        assert_eq!(live.next().await, "east");
+        let filtered = nearest("[1, 0]").replace("first: 1", r#"where: { tag: { eq: "a" } }"#);
+        let refused = ask(database, &Session::admin(), &format!("{{ {filtered} }}")).await;
+        assert_error(&refused, "QUERY_TOO_COMPLEX", r#"@index(fields: ["tag"])"#);
+    });
+}
+
+#[test]
+fn a_schema_change_converts_what_fits_and_refuses_the_rest() {
+    run(async {
+        let Server { database, .. } = &Server::open(&docs("[Float!]")).await;
+        let apply = async |of: &str| {
+            let options = ApplyOptions { accept: vec!["Doc.v".to_owned()], ..ApplyOptions::default() };
+            database.apply_schema(&docs(of), options).await.map(drop).map_err(|error| error.to_string())
+        };
+        create(database, "Doc", "a", "v: [0.1, 0.123456789]").await;
+        create(database, "Doc", "zero", "v: [0, 0]").await;
+        assert!(apply("Vector").await.unwrap_err().contains("lose digits"));
+        update(database, "Doc", "a", "v: [0.1, 2]").await;
+        for of in ["Vector", "JSON", "Vector @vector(dimensions: 2, metric: DOT)", "[Float!]", "Vector"] {
+            apply(of).await.unwrap();
+            assert_eq!(read(database, r#"doc(by: { name: "a" }) { v }"#).await, "0.1 2.0", "{of}");
+        }
+        assert!(apply("Vector @vector(dimensions: 3, metric: DOT)").await.unwrap_err().contains("has 2 dimensions"));
+        assert!(apply("Vector @vector(dimensions: 2)").await.unwrap_err().contains("no direction"));
+        for (metric, name) in [("EUCLIDEAN", "zero"), ("DOT", "a")] {
+            apply(&format!("Vector @vector(dimensions: 2, metric: {metric})")).await.unwrap();
+            assert_eq!(read(database, &nearest("[0.1, 0.1]")).await, name);
+        }
+    });
+}
