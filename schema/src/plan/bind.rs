@@ -197,6 +197,9 @@ impl Binder<'_> {
         } else if plan.reads_window() {
             self.warn_of_scans(&plan.access_path, Some(&plan.order), name, warnings)?;
         }
+        if let Some(nearest) = plan.nearest() {
+            self.warn_of_scans(&nearest.access_path, Some(&nearest.order), name, warnings)?;
+        }
         Ok(plan)
     }
 

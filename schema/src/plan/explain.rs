@@ -282,6 +282,11 @@ impl SelectExplainer<'_> {
                 (counted(plan.search.terms(), "word"), if plan.is_indexed { "entries" } else { "records" });
             nodes.push(PlanNode::new("Search", format!("search for {words} in {fields}, scored from {source}")));
         }
+        if let Some(nearest) = list.nearest() {
+            let mut fusion = PlanNode::new("Fuse", format!("fuse with the nearest {}:", nearest.window.count));
+            self.list(nearest, &mut fusion.children);
+            nodes.push(fusion);
+        }
         if !list.access_path.ordered {
             let order = self.order(self.collection(list.access_path.collection), &list.order);
             nodes.push(PlanNode::new("Sort", format!("sort by {order}")));

@@ -101,16 +101,9 @@ impl<'a> Compiler<'a> {
     }
 
     fn distance(&mut self, fields: &[Field], input: &Input) -> Result<OrderKey, ApiError> {
-        let members = if let Input::Object(members) = input { members.as_slice() } else { &[] };
-        let [(name, origin)] = members else {
-            return Err(failure(&self.path, "Give one field, with the value to measure from.".to_owned()));
-        };
-        self.path.push(PathItem::Name(name.clone()));
-        let Some(field) = fields.iter().find(|field| field.name == *name && field.has_distances()) else {
-            return Err(failure(&self.path, format!("There is no field \"{name}\" with distances.")));
-        };
-        let origin = Origin::of(field, origin).map_err(|message| failure(&self.path, message))?;
-        Ok(OrderKey::distance(std::mem::take(&mut self.steps), field.id, origin))
+        let path = [&[PathItem::Name("orderBy".to_owned())], &self.path[..]].concat();
+        let (field, origin) = Origin::with_field(fields, input, &path)?;
+        Ok(OrderKey::distance(std::mem::take(&mut self.steps), field, origin))
     }
 
     fn step(&mut self, step: OrderStep, required: bool, owner: Owner<'a>, value: &Input) -> Result<OrderKey, ApiError> {

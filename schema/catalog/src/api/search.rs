@@ -3,7 +3,7 @@
 //! Until [`add`] runs, other definitions refer to them by [`provisional`] names.
 
 use super::definition::{Definition, Form, Member, TypeNames};
-use super::filter;
+use super::{filter, spatial};
 use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
 use crate::catalog::{Catalog, Collection, Field, Scalar};
 
@@ -77,7 +77,7 @@ fn types() -> Vec<Definition> {
 
 fn input(collection: &Collection) -> Option<Definition> {
     let names = Vec::from_iter(collection.searchable_fields().map(|field| field.name.as_str()));
-    let members = vec![
+    let mut members = vec![
         Member::new("text", "String!").described("Words. Quotes require a phrase, and a minus excludes a word."),
         Member::new("words", provisional("SearchWords")).or("ANY").described("How many of the words a record needs."),
         Member::new("prefix", "Boolean").or("false").described("The last word also matches what begins with it."),
@@ -85,6 +85,7 @@ fn input(collection: &Collection) -> Option<Definition> {
         Member::new("fields", "[String!]")
             .described(format!("Some of {}: all when nothing is said.", names.join(", "))),
     ];
+    members.extend(spatial::search_member(collection));
     (!names.is_empty()).then(|| Definition::new(Form::Input, input_type(collection), members).by(&collection.name))
 }
 

@@ -4,7 +4,7 @@
 
 use super::definition::{Definition, Form, Member};
 use super::filter;
-use crate::catalog::{Catalog, Field, FieldKind, Scalar};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
 
 /// The filters of the positions that the catalog has, and their operands.
 pub(super) fn filters(catalog: &Catalog) -> Vec<Definition> {
@@ -32,6 +32,13 @@ pub(super) fn order(catalog: &Catalog, owner: &str, fields: &[Field]) -> Option<
 pub(super) fn order_key(owner: &str, fields: &[Field]) -> Option<Member> {
     let key = || Member::new(Field::distance_key(fields), order_type(owner)).described("Nearest first, nulls last.");
     fields.iter().any(Field::has_distances).then(key)
+}
+
+/// The member of the collection's `search`.
+pub(super) fn search_member(collection: &Collection) -> Option<Member> {
+    let near = Member::new("near", order_type(&collection.name));
+    let near = near.described("Ranks the best 100 by text and the nearest 100 in one list.");
+    collection.fields.iter().any(Field::has_distances).then_some(near)
 }
 
 /// The field of edges. Any list may be sorted by the distance of a related record.

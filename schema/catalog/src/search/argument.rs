@@ -2,6 +2,7 @@
 //!
 //! Invariant: it holds only fields that its caller may read on every visible record.
 
+use super::distance::Origin;
 use super::query::{Forms, Query};
 use super::score::Posting;
 use super::words::{self, Counts};
@@ -22,6 +23,8 @@ pub struct Search {
     pub fields: Vec<SearchedField>,
     /// Differs between searches that may give different lists. Cursors carry its hash.
     pub identity: String,
+    /// The field and origin whose nearest records are fused with the best by text.
+    pub near: Option<(FieldId, Origin)>,
     pub(super) query: Query,
     pub(super) needs_all_words: bool,
     corrects_typos: bool,
@@ -51,7 +54,7 @@ impl Search {
     /// Compiles the argument against a collection of the caller's catalog.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath`: a text that is too long, or a field that cannot be searched.
+    /// `BAD_USER_INPUT` with `inputPath`: a text that is too long, a field that cannot be searched, or a bad origin.
     pub fn compile(collection: &Collection, input: &Input) -> Result<Search, ApiError> {
         let Some(Input::String(text)) = input.field("text") else {
             return Err(failure("text", "A search needs a text: give it one, or leave the search out."));
@@ -65,8 +68,14 @@ impl Search {
         let query = if is_prefix { Query::parse_unfinished(text, &languages) } else { Query::parse(text, &languages) };
         let query = query.map_err(|message| failure("text", &message))?;
         let ids = Vec::from_iter(fields.iter().map(|field| field.id.0.to_string())).join(",");
-        let identity = format!("{ids} {needs_all_words} {is_prefix} {corrects_typos} {text}");
-        Ok(Search { fields, identity, query, needs_all_words, corrects_typos })
+        let mut identity = format!("{ids} {needs_all_words} {is_prefix} {corrects_typos} {text}");
+        let near = input.field("near").filter(|near| **near != Input::Null);
+        let near = near.map(|near| Origin::with_field(&collection.fields, near, &path("near"))).transpose()?;
+        if let Some((field, origin)) = &near {
+            let bytes = Vec::from_iter(origin.to_bytes().iter().map(u8::to_string)).join(",");
+            identity = format!("near {} {bytes} {identity}", field.0);
+        }
+        Ok(Search { fields, identity, near, query, needs_all_words, corrects_typos })
     }
 
     /// The number of its terms.
@@ -160,5 +169,9 @@ fn fields(collection: &Collection, chosen: Option<&Input>) -> Result<Vec<Searche
 }
 
 fn failure(member: &str, message: &str) -> ApiError {
-    bad_input(message, &["search", member].map(|name| PathItem::Name(name.to_owned())))
+    bad_input(message, &path(member))
+}
+
+fn path(member: &str) -> [PathItem; 2] {
+    ["search", member].map(|name| PathItem::Name(name.to_owned()))
 }

@@ -3,8 +3,9 @@
 use super::point::Point;
 use super::vector::Target;
 use crate::catalog::{Field, FieldKind, Scalar};
-use crate::{Input, scalar};
-use vivarium_storage::{Value, ValueRef};
+use crate::error::bad_input;
+use crate::{ApiError, Input, PathItem, scalar};
+use vivarium_storage::{FieldId, Value, ValueRef};
 
 /// The value that distances are measured from.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,6 +30,22 @@ impl Origin {
             },
             _ => Err(format!("{} has no distances.", field.name)),
         }
+    }
+
+    /// Reads an input such as `PostDistanceOrder`, which stands at `path`: one of `fields`, and its origin.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` with `inputPath`.
+    pub fn with_field(fields: &[Field], input: &Input, path: &[PathItem]) -> Result<(FieldId, Origin), ApiError> {
+        let members = if let Input::Object(members) = input { members.as_slice() } else { &[] };
+        let [(name, origin)] = members else {
+            return Err(bad_input("Give one field, with the value to measure from.", path));
+        };
+        let failure = |message: String| bad_input(&message, &[path, &[PathItem::Name(name.clone())]].concat());
+        let Some(field) = fields.iter().find(|field| field.name == *name && field.has_distances()) else {
+            return Err(failure(format!("There is no field \"{name}\" with distances.")));
+        };
+        Ok((field.id, Origin::of(field, origin).map_err(failure)?))
     }
 
     /// The distance of a stored value; `None` for null.

@@ -7,6 +7,7 @@ mod argument;
 pub mod cell;
 mod characters;
 pub mod distance;
+pub mod fusion;
 mod highlight;
 mod language;
 pub mod point;

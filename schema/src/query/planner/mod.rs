@@ -15,12 +15,13 @@ mod optimizer;
 pub(crate) mod place;
 pub(super) mod text;
 
-use super::order::Order;
+use super::order::{Order, OrderKey};
 use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
 use crate::catalog::Catalog;
 use crate::search::Search;
 use crate::search::distance::Origin;
+use crate::search::fusion::RANKS_MAX;
 use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
@@ -70,6 +71,8 @@ pub(crate) struct SearchPlan {
     /// The access path is a union of the index of each field, with the bounds before the word. Otherwise it leads to
     /// all records that match the predicate, and their texts are analysed.
     pub(crate) is_indexed: bool,
+    /// The select for the member `near`.
+    pub(crate) nearest: Option<Arc<SelectPlan>>,
 }
 
 impl Planner<'_> {
@@ -87,7 +90,13 @@ impl Planner<'_> {
                 AccessPath::of_search(self, collection, &Requirements::unordered(filter, via), &search);
             let aggregates =
                 aggregates.into_iter().map(|each| AggregatePlan::of_records(access_path.clone(), each)).collect();
-            let search = Some(SearchPlan { search, is_indexed });
+            let nearest = search.near.clone().map(|(field, origin)| {
+                let order = Order::new(collection, vec![OrderKey::distance(Vec::new(), field, origin)]);
+                let outputs = Outputs { records: true, cursors: true, ..Outputs::default() };
+                let (first, predicate) = (Select::new(collection, Window::first(RANKS_MAX)), predicate.clone());
+                Arc::new(self.plan(Select { via, predicate, order, outputs, ..first }))
+            });
+            let search = Some(SearchPlan { search, is_indexed, nearest });
             return SelectPlan { access_path, circles: None, via, order, window, outputs, aggregates, search };
         }
         // One extra record shows whether there is a next page.
@@ -139,8 +148,14 @@ impl SelectPlan {
             add_indexes(&self.access_path, &mut found);
             self.circles.iter().for_each(|circles| add_indexes(&circles.access_path, &mut found));
         }
+        found.extend(self.nearest().into_iter().flat_map(SelectPlan::indexes));
         self.aggregates.iter().for_each(|aggregate| add_indexes(&aggregate.access_path, &mut found));
         found
+    }
+
+    /// The select whose records are fused with those of its search.
+    pub(crate) fn nearest(&self) -> Option<&SelectPlan> {
+        self.search.as_ref()?.nearest.as_deref()
     }
 
     /// False for a select that only aggregates.

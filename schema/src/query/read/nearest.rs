@@ -69,6 +69,20 @@ impl Reader<'_> {
         }
     }
 
+    /// The ids on the page of each parent, or on the single one, without those whose distance is null.
+    pub(super) async fn nearest_ids(
+        &mut self,
+        list: &SelectPlan,
+        parents: Option<&[DocumentId]>,
+    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
+        let found = match parents {
+            Some(parents) => self.related_pages(list, list.outputs, parents).await?,
+            None => self.root_page(list, list.outputs).await?,
+        };
+        let id = |at: usize| list.order.distance(&found.keys[at]).map(|_| found.records[at].id);
+        Ok(found.pages.iter().map(|page| (page.start..page.start + page.count).filter_map(id).collect()).collect())
+    }
+
     /// Reads records, and keeps those that match.
     pub(super) async fn add_neighbours(
         &mut self,

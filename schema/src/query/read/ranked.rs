@@ -10,6 +10,7 @@ use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::query::planner::{SearchPlan, SelectPlan};
+use crate::search::fusion::fuse;
 use crate::search::{Posting, Search, Vocabulary};
 use crate::view::Record;
 use std::collections::BTreeSet;
@@ -53,14 +54,21 @@ impl Reader<'_> {
         let distinct = parents.map(|parents| Vec::from_iter(BTreeSet::from_iter(parents.iter().copied())));
         let (mut pages, mut ranks, mut all_hits) = (Pages::default(), Vec::new(), Vec::new());
         let uncorrected = Arc::new(plan.search.vocabulary());
+        let mut nearest = match list.nearest() {
+            Some(nearest) => Box::pin(self.nearest_ids(nearest, distinct.as_deref())).await?.into_iter(),
+            None => Vec::new().into_iter(),
+        };
         for source in self.sources(&list.access_path, plan, distinct.as_deref()).await? {
-            let (hits, vocabulary) = if mutant("expired-record-is-a-candidate") {
+            let (mut hits, vocabulary) = if mutant("expired-record-is-a-candidate") {
                 let view = self.view.reborrow().including_expired();
                 let mut reader = Reader { view, analysis: None, deadline: self.deadline, memory: self.memory.clone() };
                 Box::pin(reader.hits(&list.access_path, &plan.search, &source, &uncorrected)).await?
             } else {
                 self.hits(&list.access_path, &plan.search, &source, &uncorrected).await?
             };
+            if let Some(nearest) = nearest.next() {
+                hits = fuse(hits, nearest);
+            }
             let (records, page) = self.page_of_hits(list, &hits).await?;
             let score = |record: &Record| hits[hits.partition_point(|(id, _)| *id < record.id)].1;
             let keys = match records.iter().map(|record| list.order.score_key(record.id, score(record))).collect() {

@@ -96,3 +96,25 @@ fn a_schema_change_converts_what_fits_and_refuses_the_rest() {
         }
     });
 }
+
+#[test]
+fn a_hybrid_search_is_live_and_its_cursors_belong_to_its_vector() {
+    run(async {
+        let schema = docs("Vector @vector(dimensions: 2) text: String @search");
+        let (Server { database, .. }, admin) = (&Server::open(&schema).await, &Session::admin());
+        create(database, "Doc", "words", r#"text: "wave""#).await;
+        create(database, "Doc", "both", r#"text: "wave and more", v: [0, 1]"#).await;
+        let list =
+            |vector: &str, rest: &str| format!(r#"docs(search: {{ text: "wave", near: {{ v: {vector} }} }} {rest}"#);
+        let mut live = subscribe(database, &list("[1, 0]", ") { nodes { name } }"), "both words").await;
+        update(database, "Doc", "words", "v: [1, 0]").await;
+        assert_eq!(live.next().await, "words both");
+        let cursor = read(database, &list("[1, 0]", "first: 1) { pageInfo { endCursor } }")).await;
+        let rest = format!("after: {cursor:?}) {{ nodes {{ name }} }}");
+        assert_eq!(read(database, &list("[1, 0]", &rest)).await, "both");
+        let refusal = async |vector| ask(database, admin, &format!("{{ {} }}", list(vector, &rest))).await;
+        assert_error(&refusal("[1, 1]").await, "INVALID_CURSOR", "another search");
+        let extensions = assert_error(&refusal("[1]").await, "BAD_USER_INPUT", "the field has 2");
+        assert_eq!(extensions["inputPath"], json!(["search", "near", "v"]));
+    });
+}

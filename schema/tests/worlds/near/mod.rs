@@ -1,5 +1,6 @@
 //! Regions and orders by distance against the oracle, for an admin and for a user who reads only open spots.
 
+mod hybrid;
 mod places;
 mod spots;
 mod vectors;

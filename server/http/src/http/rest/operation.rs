@@ -192,7 +192,7 @@ impl<'a> Target<'a> {
             builder.filter(collection, filter);
         }
         if let Some(members) = search.and(self.request.search.as_ref()) {
-            builder.search(members)?;
+            builder.search(&collection.name, members)?;
         } else if let Some(text) = search {
             builder.variable(SEARCH, "String!", text.into());
             builder.arguments.push(format!("search: {{ text: ${SEARCH} }}"));
@@ -419,8 +419,8 @@ impl Builder {
     }
 
     /// Each member is a variable of its own, because the name of their input type depends on the schema.
-    fn search(&mut self, members: &Map<String, Value>) -> Result<(), HttpError> {
-        let mut given = Vec::new();
+    fn search(&mut self, type_name: &str, members: &Map<String, Value>) -> Result<(), HttpError> {
+        let (mut given, origin) = (Vec::new(), format!("{type_name}DistanceOrder"));
         for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
             let of = match (name.as_str(), value.as_str()) {
                 ("words", Some(words @ ("ANY" | "ALL"))) => {
@@ -431,6 +431,7 @@ impl Builder {
                 ("text", _) => "String!",
                 ("prefix" | "typos", _) => "Boolean",
                 ("fields", _) => "[String!]",
+                ("near", _) => &origin,
                 _ => return Err(invalid(SEARCH, &format!("has no member {name}."))),
             };
             self.variable(name, of, value.clone());
