@@ -326,6 +326,7 @@ impl Authorization {
         View::new(database.node(), database.id(), &self.schema.catalog, transaction)
             .restricted(self.policy())
             .upgrading(self.upgrades.as_deref())
+            .with_vectors(self.schema.vectors.as_ref())
     }
 
     /// `None` for an admin, which may read any version.

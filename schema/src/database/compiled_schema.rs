@@ -6,6 +6,7 @@ use super::past::PastSchemas;
 use crate::access::{Roles, role_catalog};
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
+use crate::view::VectorCache;
 use crate::{Catalog, blind_keys};
 use quick_cache::UnitWeighter;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ pub(super) struct CompiledSchema {
     /// By the principal's name. An entry is checked against the principal and its record on every use.
     pub(super) callers: BoundedCache<String, Arc<Restriction>, UnitWeighter>,
     pub(super) past: PastSchemas,
+    /// Only for the catalog that the database serves, not for a past or an uncommitted one.
+    pub(super) vectors: Option<VectorCache>,
 }
 
 impl CompiledSchema {
@@ -41,6 +44,7 @@ impl CompiledSchema {
             role_apis: bounded_cache(ROLE_APIS_MAX, UnitWeighter),
             callers: bounded_cache(CALLERS_MAX, UnitWeighter),
             past: PastSchemas::default(),
+            vectors: None,
         }
     }
 

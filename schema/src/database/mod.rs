@@ -50,6 +50,7 @@ use crate::auth::Authenticator;
 use crate::memory::MemoryBudget;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
+use crate::view::VectorCache;
 use crate::write::Sequences;
 use crate::{ApiError, Catalog, Session, TransactionError, blind_keys};
 use arc_swap::ArcSwap;
@@ -115,6 +116,8 @@ struct Inner {
     subscriptions: Arc<live::SubscriptionRegistry>,
     /// Also shared.
     memory: MemoryBudget,
+    /// Also shared: the part of `memory` for vector caches.
+    vector_memory: MemoryBudget,
     /// Also shared.
     engines: Arc<functions::Engines>,
     /// Also shared.
@@ -234,6 +237,7 @@ impl Database {
 
     /// A handle that has read nothing yet. The first request loads the catalog. `sibling` is another of the same node.
     fn new(node: Node, (id, name): (DatabaseId, &str), limits: Limits, sibling: Option<&Inner>) -> Database {
+        let memory = sibling.map_or_else(|| MemoryBudget::new(limits.node_memory_bytes_max), |it| it.memory.clone());
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -245,7 +249,11 @@ impl Database {
             expiry: expiry::Expiry::default(),
             measured_bytes: AtomicU64::new(0),
             subscriptions: sibling.map_or_else(Arc::default, |it| it.subscriptions.clone()),
-            memory: sibling.map_or_else(|| MemoryBudget::new(limits.node_memory_bytes_max), |it| it.memory.clone()),
+            vector_memory: sibling.map_or_else(
+                || VectorCache::budget(&memory, limits.vector_cache_bytes_max),
+                |it| it.vector_memory.clone(),
+            ),
+            memory,
             engines: sibling.map_or_else(|| Arc::new(functions::Engines::new(&limits)), |it| it.engines.clone()),
             outbox: sibling.map_or_else(Arc::default, |it| it.outbox.clone()),
             functions: functions::Functions::default(),
@@ -301,7 +309,9 @@ impl Database {
             Some(cell) => (cell.version, read_catalog(&cell.value)?),
         };
         blind_keys::unlock_available(transaction, self.id(), &catalog)?;
-        let compiled_schema = Arc::new(CompiledSchema::new(version, catalog, &self.inner.limits));
+        let mut compiled_schema = CompiledSchema::new(version, catalog, &self.inner.limits);
+        compiled_schema.vectors = VectorCache::new(compiled_schema.catalog.clone(), version, &self.inner.vector_memory);
+        let compiled_schema = Arc::new(compiled_schema);
         if current.catalog.version == 0 {
             for warning in crate::sdl::stored_warnings(&compiled_schema.catalog) {
                 tracing::warn!(database = self.id().0, warning, "the stored schema needs a correction");

@@ -62,6 +62,8 @@ pub struct Limits {
     pub engines_max: usize,
     /// The size of the node's [memory budget](crate::memory).
     pub node_memory_bytes_max: usize,
+    /// The most of it that cached vectors take; 0 turns their cache off.
+    pub vector_cache_bytes_max: usize,
 }
 
 impl Limits {
@@ -127,6 +129,7 @@ impl Default for Limits {
             function_heap_bytes_max: 32 << 20,
             engines_max: 64,
             node_memory_bytes_max: usize::MAX,
+            vector_cache_bytes_max: 1 << 30,
         }
     }
 }

@@ -19,6 +19,8 @@ mod record;
 mod scan;
 mod sequence;
 mod statistics;
+mod vector_bounds;
+mod vector_cache;
 mod visibility;
 mod write;
 
@@ -43,6 +45,7 @@ pub use record::Record;
 pub(crate) use scan::{RangeScan, ScanSource};
 pub use statistics::Statistics;
 pub(crate) use statistics::{EntryCount, Sample};
+pub(crate) use vector_cache::VectorCache;
 pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
 
 /// The version of records that the view's own transaction wrote.
@@ -61,6 +64,7 @@ pub struct View<'a> {
     /// In a view of the past, the state whose records must be visible too.
     newest: Option<&'a mut Transaction>,
     upgrades: Option<&'a Upgrades>,
+    vectors: Option<&'a VectorCache>,
     shows_expired: bool,
     erased: ErasedRecords,
 }
@@ -81,6 +85,7 @@ impl<'a> View<'a> {
             policy: None,
             newest: None,
             upgrades: None,
+            vectors: None,
             shows_expired: false,
             erased: ErasedRecords::Omitted,
         }

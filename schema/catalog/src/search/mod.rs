@@ -6,6 +6,7 @@
 mod argument;
 pub mod cell;
 mod characters;
+pub mod code;
 pub mod distance;
 pub mod fusion;
 mod highlight;

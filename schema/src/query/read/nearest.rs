@@ -10,6 +10,7 @@ use crate::TransactionError;
 use crate::filter::Filter;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::place::Circles;
+use crate::search::distance::Origin;
 use crate::search::point::METERS_MAX;
 use crate::view::Record;
 use std::collections::BTreeSet;
@@ -67,6 +68,36 @@ impl Reader<'_> {
             }
             meters = reach.min(meters * GROWTH);
         }
+    }
+
+    /// Reads the records of the collection, or of `scope`, by ascending bounds of their distances. `None` if the order is
+    /// not by a vector, or the cache has no bounds.
+    pub(super) async fn page_by_bounds(
+        &mut self,
+        list: &SelectPlan,
+        filter: Option<&Filter>,
+        scope: Option<&[DocumentId]>,
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+        let Some((path, Origin::Vector(target))) = list.order.nearest() else { return Ok(None) };
+        let mut neighbours = Neighbours::new(list);
+        let mut batch = neighbours.top_k.wanted() + 1;
+        if list.window.backward || scope.is_some_and(|ids| ids.len() <= batch) {
+            return Ok(None);
+        }
+        let field = (list.access_path.collection, path.as_slice());
+        let Some(mut bounds) = self.view.vector_bounds(field, target, scope).await else { return Ok(None) };
+        while !bounds.is_empty() {
+            let rest = bounds.len().saturating_sub(batch);
+            bounds.select_nth_unstable_by(rest, |(one, _), (other, _)| other.total_cmp(one));
+            let mut ids = Vec::from_iter(bounds.drain(rest..).map(|(_, id)| id));
+            ids.sort_unstable();
+            self.add_neighbours(&mut neighbours, filter, &ids).await?;
+            self.record_step(&list.access_path, if scope.is_none() { ids.len() } else { 0 }, None);
+            let reach = neighbours.reach();
+            bounds.retain(|(bound, _)| *bound <= reach);
+            batch *= 2;
+        }
+        self.page_of_neighbours(neighbours).await.map(Some)
     }
 
     /// The ids on the page of each parent, or on the single one, without those whose distance is null.

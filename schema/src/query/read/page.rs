@@ -282,9 +282,17 @@ impl Reader<'_> {
         {
             return Ok(found);
         }
-        let access_path = &list.access_path;
+        let (access_path, is_by_distance) = (&list.access_path, list.order.nearest().is_some());
         let mut top_k = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
+            let filter = access_path.residual.as_ref();
+            if is_by_distance
+                && !(outputs.total && filter.is_some())
+                && let Some((records, page)) = Box::pin(self.page_by_bounds(list, filter, None)).await?
+            {
+                let total = if outputs.total { self.view.count(access_path.collection).await? } else { page.total };
+                return Ok((records, Page { total, ..page }));
+            }
             if !Box::pin(self.sort_columns(list, &mut top_k)).await? {
                 self.sort_records(list, &mut top_k).await?;
             }
@@ -297,7 +305,14 @@ impl Reader<'_> {
                 (None, None) => unreachable!("nothing is more than the most"),
             };
             let CandidateIds { mut ids, complete } = candidates;
-            if let (Some((_, fallback)), None) = (&access_path.fallback, access_path.remaining_filter(complete))
+            let filter = access_path.remaining_filter(complete);
+            if is_by_distance
+                && !outputs.total
+                && let Some(found) = Box::pin(self.page_by_bounds(list, filter, Some(&ids))).await?
+            {
+                return Ok(found);
+            }
+            if let (Some((_, fallback)), None) = (&access_path.fallback, filter)
                 && let Some(found) = self.page_of_ids(request, fallback, &ids).await?
             {
                 return Ok(found);
@@ -313,7 +328,7 @@ impl Reader<'_> {
                 (left, batch) = (rest, (2 * batch).min(BATCH));
                 self.check_deadline()?;
                 let found = self.records(access_path.collection, ids).await?;
-                let records = self.matching(access_path.remaining_filter(complete), found).await?;
+                let records = self.matching(filter, found).await?;
                 let keys = self.sort_keys(&list.order, &records).await?;
                 top_k.add(records, keys);
                 self.memory.check(top_k.bytes())?;

@@ -4,6 +4,7 @@ mod matches;
 mod places;
 mod ranking;
 mod trigrams;
+mod vector_cache;
 mod vectors;
 
 use crate::live::fixture::*;

@@ -40,6 +40,7 @@ fn the_nearest_are_those_of_the_oracle() {
                     spots.change().await;
                 }
             }
+            assert!(spots.server.database.memory().bytes() > 0, "the cache took part");
             assert_eq!(spots.server.problems().await, [""; 0]);
         });
     }

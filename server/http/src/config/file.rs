@@ -104,6 +104,7 @@ pub(super) struct LimitsFile {
     live_answer_bytes_max: Option<usize>,
     subscription_memory_bytes_max: Option<usize>,
     node_memory_bytes_max: Option<usize>,
+    vector_cache_bytes_max: Option<usize>,
     function_interrupts_max: Option<u32>,
     function_time_ms: Option<u64>,
     function_heap_bytes_max: Option<usize>,
@@ -140,6 +141,7 @@ impl LimitsFile {
         set(&mut limits.live_answer_bytes_max, self.live_answer_bytes_max);
         set(&mut limits.subscription_memory_bytes_max, self.subscription_memory_bytes_max);
         set(&mut limits.node_memory_bytes_max, self.node_memory_bytes_max);
+        set(&mut limits.vector_cache_bytes_max, self.vector_cache_bytes_max);
         set(&mut limits.function_interrupts_max, self.function_interrupts_max);
         set(&mut limits.function_time_ms, self.function_time_ms);
         set(&mut limits.function_heap_bytes_max, self.function_heap_bytes_max);
