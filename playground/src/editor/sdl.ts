@@ -61,6 +61,13 @@ export const DIRECTIVES: Directive[] = [
     args: ['expr', 'message', 'sql', 'condition'],
   },
   { name: 'search', on: ['field'], info: 'Its words can be searched.', args: ['language', 'weight', 'per'] },
+  {
+    name: 'vector',
+    on: ['field'],
+    given: '(dimensions: )',
+    info: 'Lists can be sorted by the distance of this Vector.',
+    args: ['dimensions', 'metric'],
+  },
   { name: 'autoIncrement', on: ['field'], info: 'Counts up with every record.', args: ['start'] },
   { name: 'updatedAt', on: ['field'], info: 'The time of the last change.', args: [] },
   { name: 'readOnly', on: ['field'], info: 'Cannot be changed after it is set.', args: [] },
@@ -215,8 +222,12 @@ export const DIRECTIVES: Directive[] = [
   },
 ];
 
-export const SCALARS =
-  'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode'.split(' ');
+export const SCALARS = [
+  ...'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode'.split(' '),
+  'GeoPoint',
+  'Vector',
+];
+const METRICS = ['COSINE', 'EUCLIDEAN', 'DOT'];
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const EVENTS = ['CREATED', 'UPDATED', 'DELETED'];
 const INTERVALS = ['PT1M', 'PT15M', 'PT1H', 'P1D', 'P7D'];
@@ -270,7 +281,8 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     };
   }
   if (/onDelete:\s*\w*$/.test(before)) return { from, options: options(ON_DELETE, 'enum') };
-  if (/@index\([^()]*\bkind:\s*\w*$/.test(before)) return { from, options: options(['TRIGRAM'], 'enum') };
+  if (/@index\([^()]*\bkind:\s*\w*$/.test(before)) return { from, options: options(['TRIGRAM', 'GEO'], 'enum') };
+  if (/@vector\([^()]*\bmetric:\s*\w*$/.test(before)) return { from, options: options(METRICS, 'enum') };
   if (/@(access|bucket)\([^()]*\bto:\s*(\[[\w\s,]*|\w*)$/.test(before))
     return { from, options: options(OPERATIONS, 'enum') };
   if (/@(access|bucket)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))

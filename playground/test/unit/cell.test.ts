@@ -146,6 +146,13 @@ test('more changes than a mutation takes are several transactions, and a refusal
   );
 });
 
+test('places and vectors are typed as JSON', () => {
+  const input = (type: string) => ({ ...(customer.update.find(one => one.name === 'email') as Input), type });
+  expect(read(input('GeoPoint'), '{"latitude": 1.5, "longitude": 2}')).toEqual({ latitude: 1.5, longitude: 2 });
+  expect(read(input('Vector'), '[0.5, 2]')).toEqual([0.5, 2]);
+  expect(() => read(input('GeoPoint'), '1.5, 2')).toThrow('"latitude"');
+});
+
 test('values are checked by their types, also within lists and embedded values', () => {
   const input = (name: string) => customer.update.find(one => one.name === name) as Input;
   const refusals = {

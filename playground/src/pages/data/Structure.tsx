@@ -7,7 +7,7 @@ import { parseJson } from '../../json';
 import type { Cell } from './edits';
 import { cellOf, without } from './typing';
 import { type EditorProps, ValueEditor } from './ValueEditor';
-import { choicesOf, elementOf, isJson, isObject, membersOf, read, write } from './values';
+import { choicesOf, elementOf, isJson, isObject, JSON_SCALARS, membersOf, read, write } from './values';
 
 /** More controls than these are slower to use than the JSON. */
 const ELEMENTS_MAX = 50;
@@ -15,7 +15,7 @@ const DEPTH_MAX = 3;
 
 /** In a JSON part, a string that is no value yet could not be told from one that is. */
 const hasParts = (input: Input, depth = 0): boolean =>
-  input.type !== 'JSON' &&
+  !(input.type in JSON_SCALARS) &&
   input.kind !== 'relation' &&
   (input.kind !== 'value' || (depth < DEPTH_MAX && membersOf(input).every(member => hasParts(member, depth + 1))));
 

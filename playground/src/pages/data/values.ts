@@ -20,6 +20,12 @@ const TEXTS: Record<string, typeof WHOLE> = {
   Email: { form: /^[^\s@]+@[^\s@]+$/, wanted: 'an email address' },
   CountryCode: { form: /^[A-Z]{2}$/, wanted: 'two capital letters, like DE' },
 };
+/** The scalars that are typed as JSON, each with an example. */
+export const JSON_SCALARS: Record<string, string> = {
+  JSON: '{ "key": 1 }',
+  GeoPoint: '{ "latitude": 50.73, "longitude": 7.1 }',
+  Vector: '[0.5, -1]',
+};
 
 /** A value as a text that `read` reads back. */
 export function write(input: Input, value: unknown): string {
@@ -39,9 +45,9 @@ export function inWords(value: unknown, name = ''): string {
   return typeof value === 'string' ? value : `${name} ${JSON.stringify(value)}`.trim();
 }
 
-/** Whether a field is typed as JSON: objects, lists, and JSON itself. */
+/** Whether a field is typed as JSON: objects, lists, and some scalars. */
 export const isJson = (input: Input): boolean =>
-  input.list || input.kind === 'value' || input.kind === 'relation' || input.type === 'JSON';
+  input.list || input.kind === 'value' || input.kind === 'relation' || input.type in JSON_SCALARS;
 
 /**
  * A value that was read, as an input of this type takes it: a record in it is named by its id, and members that cannot be
@@ -95,7 +101,8 @@ export function read(input: Input, text: string): unknown {
   try {
     value = parseJson(text);
   } catch {
-    throw new Error(`${input.name} is written as JSON, for example ${input.list ? '["a", "b"]' : '{ "key": 1 }'}.`);
+    const example = input.list ? '["a", "b"]' : (JSON_SCALARS[input.type] ?? JSON_SCALARS.JSON);
+    throw new Error(`${input.name} is written as JSON, for example ${example}.`);
   }
   return checked(input, value);
 }
@@ -107,7 +114,7 @@ function checked(input: Input, value: unknown): unknown {
     if (!Array.isArray(value)) throw new Error(`${input.name} is a list, for example ["a", "b"].`);
     return value.map((one, at) => checked({ ...elementOf(input), name: `${input.name}[${at}]` }, one));
   }
-  if (input.type === 'JSON') return value;
+  if (input.type in JSON_SCALARS) return value;
   if (input.kind !== 'value') {
     if (isObject(value) || Array.isArray(value)) throw new Error(`${input.name} must be a single ${input.type}.`);
     return readScalar(input, write(input, value));
