@@ -46,8 +46,11 @@ fn polygon(rng: &mut Rng) -> Vec<Vec<[f64; 2]>> {
     if rng.percent(50) { vec![square(3.0), square(1.0)] } else { vec![ring(&[[-3.0, -3.0], [0.0, 3.0], [3.0, 0.0]])] }
 }
 
+/// Whether a region has a place.
+type Contains = Box<dyn Fn([f64; 2]) -> bool>;
+
 /// A drawn operator, and its model.
-fn region(rng: &mut Rng) -> (Json, Box<dyn Fn([f64; 2]) -> bool>) {
+fn region(rng: &mut Rng) -> (Json, Contains) {
     if rng.percent(60) {
         let (centre, radius) = (place(rng), *rng.pick(&[0.0, 900.0, 150e3, 400e3, 400e3, 9e6, 3e7]));
         let near = json!({ "near": { "point": point(centre), "meters": radius } });
