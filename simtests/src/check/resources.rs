@@ -7,8 +7,8 @@ use super::Violation;
 use vivarium_consensus::QueueDepths;
 
 /// Tasks of an idle node apart from its connections and the lanes of its jobs: 20 with the harness's own, 4 for each
-/// further database, and 40 with all that a run can draw.
-const TASKS_MAX: usize = 42;
+/// further database, and 44 with all that a run can draw.
+const TASKS_MAX: usize = 46;
 /// One task for the connection to a peer, and one for the connection from it.
 const TASKS_PER_PEER: usize = 2;
 /// Open but unlinked files, such as compacted tables that a snapshot still reads: none was measured.
@@ -82,8 +82,8 @@ mod tests {
         };
         assert_eq!(check("n1", 2, &fine), Ok(()));
         let class = |resources: ResourceCount| check("n1", 2, &resources).unwrap_err().class;
-        assert_eq!(class(ResourceCount { tasks: 50, ..fine }), "tasks");
-        assert_eq!(check("n1", 6, &ResourceCount { tasks: 50, ..fine }), Ok(()));
+        assert_eq!(class(ResourceCount { tasks: 54, ..fine }), "tasks");
+        assert_eq!(check("n1", 6, &ResourceCount { tasks: 54, ..fine }), Ok(()));
         assert_eq!(class(ResourceCount { nameless_files: 9, ..fine }), "nameless-files");
         assert_eq!(class(ResourceCount { handles: 50, ..fine }), "handles");
         assert_eq!(class(ResourceCount { snapshots: 9, ..fine }), "snapshots");

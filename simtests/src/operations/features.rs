@@ -18,6 +18,9 @@ const EXPIRING_SCHEMA: &str = "type Lease @collection @ttl(field: \"expiresAt\")
 const SCRIPTED: &str = "scripted";
 const SCRIPTED_SCHEMA: &str = "type Note @collection @trigger(run: \"changed\") { id: ID! text: String }";
 const SCRIPTED_MODULE: &str = "export function changed() {}";
+/// The same for [`Feature::TextIndex`].
+const INDEXED: &str = "indexed";
+const INDEXED_SCHEMA: &str = "type Note @collection { id: ID! text: String @search }";
 /// A quota that restricts nothing.
 const AMPLE: u32 = 1_000_000;
 /// How long a node may take to apply a commit that it has acknowledged.
@@ -49,7 +52,7 @@ pub(super) async fn try_to_use(nodes: &Nodes, feature: Feature) -> Result<bool, 
 
 /// Returns once the newest features are granted, as they must be when all members have this release.
 pub(super) async fn use_newest(nodes: &Nodes) -> Result<(), Violation> {
-    for feature in [Feature::SessionQuota, Feature::Functions] {
+    for feature in [Feature::SessionQuota, Feature::Functions, Feature::TextIndex] {
         while !try_to_use(nodes, feature).await? {
             sleep(RETRY_DELAY).await;
         }
@@ -67,6 +70,7 @@ async fn ask(databases: &Databases, feature: Feature) -> Answer {
         Feature::Quota => Quotas { requests_per_second: Some(AMPLE), ..Quotas::default() },
         Feature::SessionQuota => Quotas { sessions: Some(AMPLE), ..Quotas::default() },
         Feature::Expiry => return declare(databases, feature, (EXPIRING, EXPIRING_SCHEMA), None).await,
+        Feature::TextIndex => return declare(databases, feature, (INDEXED, INDEXED_SCHEMA), None).await,
         Feature::Functions => {
             let module = ModuleSource { name: "app.js".to_owned(), text: SCRIPTED_MODULE.to_owned() };
             return declare(databases, feature, (SCRIPTED, SCRIPTED_SCHEMA), Some(module)).await;

@@ -196,6 +196,8 @@ pub enum Feature {
     SessionQuota,
     /// A schema with a module, in a database of its own.
     Functions,
+    /// A schema with `@search`, in a database of its own.
+    TextIndex,
 }
 
 impl Feature {
@@ -206,6 +208,7 @@ impl Feature {
             Feature::Expiry => 3,
             Feature::SessionQuota => 5,
             Feature::Functions => 7,
+            Feature::TextIndex => 8,
         }
     }
 }
@@ -388,7 +391,7 @@ fn draw_shop(draft: &mut Draft) {
 fn draw_upgrades(draft: &mut Draft) {
     let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
     draft.add(0, Operation::OlderRelease { level });
-    let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::Functions];
+    let features = [Feature::Quota, Feature::Expiry, Feature::SessionQuota, Feature::Functions, Feature::TextIndex];
     let mut upgraded_ms = 0;
     for node in 1..=draft.machines {
         // Healing upgrades the machines that are left.
@@ -423,6 +426,16 @@ mod tests {
         let options =
             RunOptions { profile, workload: None, time_s: 10, mutants: Vec::new(), images: 0, black_box: false };
         (0..60).map(|seed| Plan::draw(seed, &options)).collect()
+    }
+
+    #[test]
+    fn upgrades_ask_for_the_level_of_this_release() {
+        let level = |scheduled: ScheduledOperation| match scheduled.operation {
+            Operation::Use { feature } => u32::from(feature.level()),
+            _ => 0,
+        };
+        let highest = plans(Profile::Upgrades).into_iter().flat_map(|plan| plan.operations).map(level).max();
+        assert_eq!(highest, Some(vivarium_storage::engine::FORMAT_MAX));
     }
 
     #[test]
