@@ -17,7 +17,7 @@ run() { # run SEEDS OPTIONS...
 }
 
 run "$seeds" --images 10
-for profile in shards procedures databases backups upgrades encryption erasure functions found recover rot machine; do
+for profile in shards procedures databases backups upgrades encryption erasure functions search found recover rot machine; do
   run $((seeds / 5)) --time 20s --images 2 --profile $profile
 done
 for workloads in access live,stream past,expiry,kv interactive,ledger; do

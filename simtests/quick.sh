@@ -22,7 +22,7 @@ marks() { # marks SEEDS OPTIONS...
 
 "$sim" regress simtests/regress
 "$sim" determinism --from $commit --seeds $((3 * scale)) --time 10s --images 2
-for profile in mix shards backups functions; do
+for profile in mix shards backups functions search; do
   "$sim" determinism --from $commit --seeds "$scale" --time 10s --images 0 --profile $profile
 done
 "$sim" determinism --from $commit --seeds "$scale" --time 10s --images 0 --workload live
@@ -35,6 +35,7 @@ for profile in cluster-calm cluster-crash cluster-disk rot machine partition mem
   procedures databases backups upgrades encryption erasure functions; do
   fresh 2 --profile $profile
 done
+fresh 1 --profile search
 for workloads in append,bank,register set,index,pagination unique,relation,counter schema,import access live,stream \
   past,expiry,kv interactive,ledger; do
   fresh 2 --workload $workloads

@@ -28,6 +28,7 @@ pub mod replica;
 pub mod resources;
 pub mod rows;
 pub mod schema_model;
+pub mod search;
 #[cfg(madsim)]
 pub mod shards;
 pub mod shop;
@@ -40,7 +41,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 35] = [
+pub const CHECKERS: [&str; 36] = [
     "access",
     "backup",
     "bank",
@@ -68,6 +69,7 @@ pub const CHECKERS: [&str; 35] = [
     "replay",
     "replica",
     "resources",
+    "search",
     "set",
     "shards",
     "shop",

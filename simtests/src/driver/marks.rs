@@ -26,6 +26,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Encryption => &["encryption"],
         Profile::Erasure => &["erasure"],
         Profile::Functions => &["functions"],
+        Profile::Search => &["search"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

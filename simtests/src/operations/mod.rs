@@ -7,6 +7,8 @@ mod databases;
 mod erasure;
 mod features;
 mod follower;
+mod request;
+mod search;
 mod shop;
 mod vault;
 
@@ -21,6 +23,7 @@ use databases::Tenants;
 use follower::ContinuousBackup;
 use madsim::task::{JoinHandle, spawn_local};
 use madsim::time::{Instant, sleep, sleep_until, timeout};
+use search::Blog;
 use shop::Shop;
 use std::cell::RefCell;
 use std::path::Path;
@@ -40,6 +43,7 @@ pub struct Operators {
     backups: Backups,
     follower: ContinuousBackup,
     shop: Option<Shop>,
+    blog: Option<Blog>,
     has_releases: bool,
     tasks: Rc<RefCell<Vec<JoinHandle<()>>>>,
 }
@@ -62,6 +66,7 @@ impl Operators {
             tenants: Tenants::new(nodes.clone()),
             follower: ContinuousBackup::new(nodes.clone(), backups.clone(), plan.seed),
             shop: Shop::new(nodes.clone(), backups.clone(), plan),
+            blog: Blog::new(nodes.clone(), plan),
             backups,
             nodes,
             has_releases: plan.operations.iter().any(|it| matches!(it.operation, Operation::OlderRelease { .. })),
@@ -88,6 +93,9 @@ impl Operators {
         }
         if let Some(shop) = self.shop.clone() {
             self.spawn(shop.open());
+        }
+        if let Some(blog) = self.blog.clone() {
+            self.spawn(blog.open());
         }
         if !steps.is_empty() {
             self.spawn(vault::run(self.nodes.clone(), steps));
@@ -130,6 +138,9 @@ impl Operators {
             if let Some(shop) = &self.shop {
                 muted_checkers::unless_muted(shop.close().await)?;
             }
+            if let Some(blog) = &self.blog {
+                muted_checkers::unless_muted(blog.close().await)?;
+            }
             self.tenants.finish().await?;
             self.follower.finish().await
         })
@@ -167,6 +178,7 @@ impl Operators {
             }
             Operation::Use { feature } => features::try_to_use(&self.nodes, feature).await.map(drop),
             Operation::Shop { step } => self.shop.as_ref().expect("the plan has its steps").take(step).await,
+            Operation::Search { step } => self.blog.as_ref().expect("the plan has its steps").take(step).await,
             // Each kind of ordered steps has its own task, and the cluster starts its machines.
             Operation::Database { .. }
             | Operation::Vault { .. }

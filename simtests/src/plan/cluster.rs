@@ -172,7 +172,8 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         | Profile::Upgrades
         | Profile::Encryption
         | Profile::Erasure
-        | Profile::Functions => {
+        | Profile::Functions
+        | Profile::Search => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, clocks) = (on(), on(), on(), on());
             let enabled = FaultKinds {

@@ -12,7 +12,9 @@ mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
-pub use operations::{DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, ShopStep, VaultStep};
+pub use operations::{
+    DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, SearchStep, ShopStep, VaultStep,
+};
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
@@ -97,6 +99,8 @@ pub enum Profile {
     Erasure,
     /// A shop runs functions, triggers, jobs, an outbox and a hook.
     Functions,
+    /// Posts are searched while they are written, and every answer is compared with the oracle.
+    Search,
 }
 
 impl Profile {
@@ -123,6 +127,7 @@ impl Profile {
             | Profile::Encryption
             | Profile::Erasure
             | Profile::Functions
+            | Profile::Search
             | Profile::Cluster => true,
         }
     }

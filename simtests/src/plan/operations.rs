@@ -1,4 +1,5 @@
-//! What operators do beside the workload: keep further databases, take backups, rotate keys, upgrade the nodes, and run a shop.
+//! What operators do beside the workload: keep further databases, take backups, rotate keys, upgrade the nodes, run a shop,
+//! and search posts.
 //!
 //! Each kind has its own random stream, and an operation that does not apply at its time does nothing.
 
@@ -11,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 /// The swarm draws each kind of operations in one of this many runs.
 const SWARM_ONE_IN: u64 = 6;
+/// The same for searches. Without the runs that cannot have them, that is about a tenth.
+const SEARCH_ONE_IN: u64 = 8;
 /// The names of further databases. Each costs every node a compiled schema.
 const DATABASES_MAX: u64 = 2;
 /// About the time from a start until a node asks to join.
@@ -105,6 +108,11 @@ pub enum Operation {
         /// Which.
         step: ShopStep,
     },
+    /// A step in the database whose posts are searched. These steps overlap.
+    Search {
+        /// Which.
+        step: SearchStep,
+    },
     /// A spare machine joins with the release that it has, if there is one.
     Join,
     /// Asks once for a feature that raises the level, which is refused while a member lacks it.
@@ -184,6 +192,20 @@ pub enum ShopStep {
     Restore,
 }
 
+/// What happens in the database whose posts are searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SearchStep {
+    /// A mutation adds, edits or deletes a post, and then searches.
+    Write,
+    /// Queries search the present.
+    Read,
+    /// Queries search the version of an earlier write.
+    ReadPast,
+    /// A schema change builds an index of trigrams, and one of words for each team.
+    Backfill,
+}
+
 /// A feature that needs a level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -230,7 +252,7 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
         Profile::Backups => &[Profile::Crash, Profile::Cluster, Profile::Partition, Profile::Shards, Profile::Shards],
         Profile::Upgrades => &[Profile::Cluster, Profile::Membership, Profile::Membership],
         Profile::Encryption => &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards],
-        Profile::Erasure | Profile::Functions => {
+        Profile::Erasure | Profile::Functions | Profile::Search => {
             &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards]
         }
         other => return other,
@@ -250,7 +272,8 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     let mut add = |kind: Profile, stream: &str, draw: fn(&mut Draft)| {
         let mut draft =
             Draft { rng: Rng::stream(seed, stream), bursts, burst_ms, nodes, machines, operations: &mut all };
-        if profile == kind || (profile == Profile::Swarm && draft.rng.chance(1, SWARM_ONE_IN)) {
+        let one_in = if kind == Profile::Search { SEARCH_ONE_IN } else { SWARM_ONE_IN };
+        if profile == kind || (profile == Profile::Swarm && draft.rng.chance(1, one_in)) {
             draw(&mut draft);
         }
     };
@@ -262,11 +285,13 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     add(Profile::Encryption, "vault", draw_vault);
     add(Profile::Erasure, "erasures", draw_erasures);
     add(Profile::Functions, "shop", draw_shop);
+    add(Profile::Search, "search", draw_search);
     if cluster.is_some() {
         add(Profile::Upgrades, "upgrades", draw_upgrades);
     }
     if all.iter().any(|scheduled| matches!(scheduled.operation, Operation::OlderRelease { .. })) {
-        all.retain(|scheduled| !matches!(scheduled.operation, Operation::Vault { .. } | Operation::Shop { .. }));
+        use Operation::{Search, Shop, Vault};
+        all.retain(|scheduled| !matches!(scheduled.operation, Vault { .. } | Shop { .. } | Search { .. }));
     }
     all.sort_by_key(|scheduled| scheduled.at_ms);
     all
@@ -388,6 +413,24 @@ fn draw_shop(draft: &mut Draft) {
     }
 }
 
+fn draw_search(draft: &mut Draft) {
+    use SearchStep::{Backfill, Read, ReadPast, Write};
+    // The writes of one moment change what the others search.
+    for round in 0..3 {
+        let at_ms = draft.moment_ms();
+        if round == 0 && draft.rng.chance(1, 2) {
+            draft.add(at_ms, Operation::Search { step: Backfill });
+        }
+        for step in [Write, Write, Write, Read] {
+            let delay_ms = draft.rng.spread(1, 64);
+            draft.add(at_ms + delay_ms, Operation::Search { step });
+        }
+    }
+    for step in [Write, Read, ReadPast, ReadPast] {
+        draft.scatter(Operation::Search { step });
+    }
+}
+
 fn draw_upgrades(draft: &mut Draft) {
     let level = *draft.rng.pick(&[1, 2, 3, 4, 4]);
     draft.add(0, Operation::OlderRelease { level });
@@ -455,6 +498,7 @@ mod tests {
         check(Profile::Encryption, |operation| matches!(operation, Operation::Vault { .. }));
         check(Profile::Erasure, |operation| matches!(operation, Operation::Erasure { .. }));
         check(Profile::Functions, |operation| matches!(operation, Operation::Shop { .. }));
+        check(Profile::Search, |operation| matches!(operation, Operation::Search { .. }));
         assert!(plans(Profile::Cluster).iter().all(|plan| plan.operations.is_empty()));
     }
 }

@@ -1,6 +1,7 @@
 //! A restored backup of the shop, which must send nothing until an admin resumes its jobs.
 
-use super::{CUSTOMERS, NAME, RETRY_DELAY, Shop, TRANSIENT, code, execute, session};
+use super::super::request::TRANSIENT;
+use super::{CUSTOMERS, NAME, RETRY_DELAY, Shop, code, execute, session};
 use crate::check::Violation;
 use crate::check::shop::{ensure, violation};
 use crate::destinations;

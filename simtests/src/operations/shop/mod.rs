@@ -7,6 +7,7 @@ mod copy;
 mod watcher;
 
 use super::backups::Backups;
+use super::request::{code, execute, is_fault, on_database};
 use super::{Nodes, RETRY_DELAY, note};
 use crate::check::Violation;
 use crate::check::canary::{self, CANARY};
@@ -23,7 +24,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use vivarium_schema::auth::{Digest, Jwt};
-use vivarium_schema::database::{ApplyOptions, Endpoints, Error, HookRequest, ModuleSource, Quotas};
+use vivarium_schema::database::{ApplyOptions, Endpoints, Error, HookRequest, ModuleSource};
 use vivarium_schema::{Database, Request, Session};
 use vivarium_storage::runtime::sometimes;
 use watcher::Watcher;
@@ -33,8 +34,6 @@ const SCHEMA: &str = include_str!("schema.graphql");
 const MODULE: &str = include_str!("shop.js");
 const CUSTOMERS: [&str; 2] = ["ann", "bob"];
 const SECRET: &[u8] = b"the provider's secret";
-/// The errors of faults, and of a node that has not heard of the others' levels yet. The request is then sent again.
-const TRANSIENT: [&str; 4] = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "TRANSACTION_CONFLICT", "PRECONDITION_FAILED"];
 /// In the year 2096, in microseconds.
 const JWT_EXPIRY: u64 = 4_000_000_000_000_000;
 
@@ -214,7 +213,9 @@ impl Shop {
             Some(answer.map_err(|error| json!(error.code).as_str().unwrap_or_default().to_owned()))
         };
         let attempt = async |handle: NodeHandle| {
-            on_shop(&handle, call.clone()).await.filter(|it| !it.as_ref().is_err_and(|code| is_fault(code, &handle)))
+            on_database(&handle, NAME, call.clone())
+                .await
+                .filter(|it| !it.as_ref().is_err_and(|code| is_fault(code, &handle)))
         };
         self.nodes.insist(attempt).await
     }
@@ -237,7 +238,7 @@ impl Shop {
         let request = Request { query, idempotency_key, ..Request::default() };
         let ask = |database: Database| async move { Some(execute(&database, request, &session).await) };
         let attempt = async |handle: NodeHandle| {
-            on_shop(&handle, ask.clone()).await.filter(|(answer, _)| !is_fault(code(answer), &handle))
+            on_database(&handle, NAME, ask.clone()).await.filter(|(answer, _)| !is_fault(code(answer), &handle))
         };
         let (answer, version) = self.nodes.insist(attempt).await;
         crate::trace::event("operator", &format!("the shop answers at {version}"), answer.to_string().as_bytes());
@@ -248,7 +249,7 @@ impl Shop {
         &self,
         work: impl FnOnce(Database) -> F + Clone + Send + 'static,
     ) -> T {
-        self.nodes.insist(async |handle: NodeHandle| on_shop(&handle, work.clone()).await).await
+        self.nodes.insist(async |handle: NodeHandle| on_database(&handle, NAME, work.clone()).await).await
     }
 
     fn new_key(&self) -> String {
@@ -258,25 +259,6 @@ impl Shop {
     fn pick<T: Clone>(&self, choices: &[T]) -> T {
         self.nodes.rng.borrow_mut().pick(choices).clone()
     }
-}
-
-/// Runs `work` on a node, or creates the database for the next attempt.
-async fn on_shop<T: Send + 'static, F: Future<Output = Option<T>> + Send + 'static>(
-    handle: &NodeHandle,
-    work: impl FnOnce(Database) -> F + Send + 'static,
-) -> Option<T> {
-    let answer = handle.run(|databases| async move {
-        match databases.get(NAME).await.ok()? {
-            Some(database) => work(database).await,
-            None => databases.create(&Session::admin(), NAME, Quotas::default()).await.ok().and(None),
-        }
-    });
-    answer.await?
-}
-
-async fn execute(database: &Database, request: Request, session: &Session) -> (Value, u64) {
-    let response = database.execute(request.into(), session).await;
-    (serde_json::from_slice(&response.body).expect("a response is JSON"), response.version.map_or(0, |it| it.0))
 }
 
 /// A customer's own session: one that an admin assumes would get diagnostics.
@@ -289,14 +271,6 @@ fn session(customer: &str) -> Session {
         issued_at: None,
         expires_at: JWT_EXPIRY,
     }))
-}
-
-fn code(answer: &Value) -> &str {
-    answer["errors"][0]["extensions"]["code"].as_str().unwrap_or_default()
-}
-
-fn is_fault(code: &str, handle: &NodeHandle) -> bool {
-    TRANSIENT.contains(&code) || code == "INTERNAL_SERVER_ERROR" && handle.expects_errors()
 }
 
 fn sign(secret: &[u8], body: &str) -> String {

@@ -1,7 +1,8 @@
 //! The customers' live queries of a function. All are on one node, where they must not share a result.
 
+use super::super::request::on_database;
 use super::super::{Nodes, RETRY_DELAY};
-use super::{CUSTOMERS, on_shop, session};
+use super::{CUSTOMERS, NAME, session};
 use crate::check::Violation;
 use crate::check::shop::{Books, violation};
 use crate::node::NodeHandle;
@@ -50,7 +51,7 @@ impl Watcher {
                     })
                     .await
                 };
-                on_shop(&handle, watch).await;
+                on_database(&handle, NAME, watch).await;
                 sleep(RETRY_DELAY).await;
             }
         });

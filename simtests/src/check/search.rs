@@ -1,0 +1,256 @@
+//! Searches: each answer is what the oracle finds among the posts that its caller may read at its version.
+//!
+//! The posts of a version follow from the acknowledged writes alone, and the oracle has no index.
+
+use super::Violation;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use vivarium_oracle::ranking::{Search, rank};
+use vivarium_oracle::text::{Text, matches};
+
+/// The list that takes the variables of a [`Question`].
+pub const LIST: &str = "posts(search: $search, where: $where, first: 100) { totalCount edges { score node { no } } }";
+/// The fields with `@search`, as the schema orders and weighs them.
+const WEIGHTS: [(&str, f64); 3] = [("title", 3.0), ("body", 1.0), ("secret", 2.0)];
+
+/// Who asks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caller {
+    /// Reads everything.
+    Admin,
+    /// Reads open posts, without their `secret`.
+    User,
+}
+
+/// What a caller asks of the posts.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Question {
+    /// Who asks.
+    pub caller: Caller,
+    /// The only team whose posts count.
+    pub team: Option<&'static str>,
+    /// What they must have.
+    pub condition: Condition,
+}
+
+/// A condition on texts.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(missing_docs, reason = "named after the arguments")]
+pub enum Condition {
+    Search { text: String, needs_all_words: bool, prefix: bool, typos: bool, field: Option<&'static str> },
+    Matches { field: &'static str, text: String },
+    TitleContains { pattern: &'static str, ignore_case: bool },
+}
+
+/// A write of posts, which are JSON objects of their fields.
+#[derive(Clone, Debug)]
+pub enum Write {
+    /// Adds these, with their ids.
+    Create(Vec<Value>),
+    /// Sets fields of the post with this number, if it exists.
+    Update(u64, Value),
+    /// Deletes the post with this number, if it exists.
+    Delete(u64),
+}
+
+/// The data of [`LIST`] in a response.
+#[derive(Clone, Debug)]
+pub struct Answer {
+    /// What was asked.
+    pub question: Question,
+    /// The version that it read, or at which it committed.
+    pub version: u64,
+    /// For `@asOf`: the last write that was acknowledged before it was sent. The present is not older.
+    pub present_min: Option<u64>,
+    /// What was found.
+    pub list: Value,
+}
+
+/// The acknowledged writes by their versions.
+#[derive(Debug, Default)]
+pub struct Writes(pub BTreeMap<u64, Write>);
+
+/// The number of each post of a list, and its score.
+type Hits = Vec<(u64, Option<f64>)>;
+
+impl Question {
+    /// The variables of [`LIST`].
+    pub fn variables(&self) -> Value {
+        let mut variables = match &self.condition {
+            Condition::Search { text, needs_all_words, prefix, typos, field } => {
+                let (words, fields) = (if *needs_all_words { "ALL" } else { "ANY" }, field.map(|field| [field]));
+                json!({ "search": { "text": text, "words": words, "prefix": prefix, "typos": typos, "fields": fields } })
+            }
+            Condition::Matches { field, text } => json!({ "where": { *field: { "matches": text } } }),
+            Condition::TitleContains { pattern, ignore_case } => {
+                json!({ "where": { "title": { "contains": pattern, "ignoreCase": ignore_case } } })
+            }
+        };
+        if let Some(team) = self.team {
+            variables["where"]["team"] = json!({ "eq": team });
+        }
+        variables
+    }
+
+    /// What the oracle finds among these posts.
+    fn hits(&self, mut posts: Vec<Value>) -> Hits {
+        posts.retain(|post| self.caller.may_read(post) && self.team.is_none_or(|team| post["team"] == team));
+        let filter = |holds: &dyn Fn(&Value) -> bool| {
+            posts.iter().filter(|post| holds(post)).map(|post| (number(post), None)).collect()
+        };
+        match self.condition.clone() {
+            Condition::Search { text, needs_all_words, prefix, typos, field } => {
+                let is_searched = |(name, _): &(&str, f64)| {
+                    field.is_none_or(|field| field == *name) && (*name != "secret" || self.caller == Caller::Admin)
+                };
+                let (fields, weights): (Vec<_>, _) = WEIGHTS.into_iter().filter(is_searched).unzip();
+                let values = |post| Vec::from_iter(fields.iter().map(|field| texts(post, field)));
+                let values = Vec::from_iter(posts.iter().map(values));
+                let records = values.iter().map(|fields| fields.iter().map(|values| english(values)).collect());
+                let ranked = rank(&Search { text, needs_all_words, prefix, typos, weights }, &Vec::from_iter(records));
+                ranked.into_iter().map(|(at, score)| (number(&posts[at]), Some(score))).collect()
+            }
+            Condition::Matches { field, text } => filter(&|post| matches(&text, &english(&texts(post, field)))),
+            Condition::TitleContains { pattern, ignore_case } => {
+                let fold = |text: &str| if ignore_case { text.to_lowercase() } else { text.to_owned() };
+                filter(&|post| texts(post, "title").iter().any(|title| fold(title).contains(&fold(pattern))))
+            }
+        }
+    }
+}
+
+impl Caller {
+    fn may_read(self, post: &Value) -> bool {
+        self == Caller::Admin || post["open"] == true
+    }
+}
+
+impl Answer {
+    /// Whether it lists the post with this number.
+    pub fn has(&self, no: u64) -> bool {
+        self.hits().iter().any(|hit| hit.0 == no)
+    }
+
+    fn hits(&self) -> Hits {
+        let edges = self.list["edges"].as_array().into_iter().flatten();
+        edges.map(|edge| (number(&edge["node"]), edge["score"].as_f64())).collect()
+    }
+}
+
+impl Writes {
+    /// The version of the last write.
+    pub fn newest(&self) -> u64 {
+        self.0.last_key_value().map_or(0, |(version, _)| *version)
+    }
+
+    /// The posts of a version, ascending by id.
+    pub fn posts_at(&self, version: u64) -> Vec<Value> {
+        let mut posts = Vec::new();
+        for (_, write) in self.0.range(..=version) {
+            match write {
+                Write::Create(created) => posts.extend(created.iter().cloned()),
+                Write::Update(no, data) => {
+                    for post in posts.iter_mut().filter(|post| number(post) == *no) {
+                        data.as_object().into_iter().flatten().for_each(|(name, value)| post[name] = value.clone());
+                    }
+                }
+                Write::Delete(no) => posts.retain(|post| number(post) != *no),
+            }
+        }
+        posts.sort_by_cached_key(id_digits);
+        posts
+    }
+
+    /// Judges an answer. No write may be under way.
+    ///
+    /// # Errors
+    /// Its posts, their order, a score or the count is not the oracle's.
+    pub fn check(&self, answer: &Answer) -> Result<(), Violation> {
+        let Answer { question, version, present_min, list } = answer;
+        // A read of the past hides what its caller may not read now, and does not tell which version that is.
+        let presents = match present_min.filter(|_| question.caller == Caller::User) {
+            Some(least) => Vec::from_iter(self.0.range(least..).map(|(present, _)| *present)),
+            None => vec![*version],
+        };
+        let expected = |present: u64| {
+            let (mut posts, mut hidden) = (self.posts_at(*version), self.posts_at(present));
+            hidden.retain(|post| !question.caller.may_read(post));
+            posts.retain(|post| hidden.iter().all(|other| other["id"] != post["id"]));
+            question.hits(posts)
+        };
+        // No score is zero or NaN, so equal scores have equal bits.
+        let found = answer.hits();
+        if list["totalCount"] == found.len() && presents.iter().any(|present| expected(*present) == found) {
+            return Ok(());
+        }
+        let (count, right) = (&list["totalCount"], presents.first().map(|present| expected(*present)));
+        let when = if present_min.is_some() { "as of" } else { "at" };
+        let detail = format!("{question:?} {when} {version} counts {count} and finds {found:?}; the oracle: {right:?}");
+        Err(violation("answer", detail))
+    }
+}
+
+/// A violation of this checker.
+pub fn violation(class: &str, detail: String) -> Violation {
+    Violation::new("search", class, detail)
+}
+
+/// The `no` of a post; 0, which no post has, if it lacks one.
+pub fn number(post: &Value) -> u64 {
+    post["no"].as_u64().unwrap_or(0)
+}
+
+/// Ids are ordered by their bytes, and their text is base64url, whose digits do not ascend in ASCII.
+fn id_digits(post: &Value) -> Vec<Option<usize>> {
+    const DIGITS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    post["id"].as_str().unwrap_or_default().chars().map(|digit| DIGITS.find(digit)).collect()
+}
+
+fn texts(post: &Value, field: &str) -> Vec<String> {
+    Vec::from_iter(post[field].as_str().map(str::to_owned))
+}
+
+fn english(values: &[String]) -> Text<'_> {
+    Text { values, is_english: true }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Two posts at version 10. The second is hidden at 20.
+    fn writes() -> Writes {
+        let post = |no: u64, title| json!({ "id": no.to_string(), "no": no, "open": true, "title": title });
+        let create = Write::Create(vec![post(1, "wave"), post(2, "waves of shock")]);
+        Writes([(10, create), (20, Write::Update(2, json!({ "open": false })))].into())
+    }
+
+    fn answer(version: u64, hits: &Hits) -> Answer {
+        let text = "wave".to_owned();
+        let condition = Condition::Search { text, needs_all_words: false, prefix: false, typos: true, field: None };
+        let edges = Vec::from_iter(hits.iter().map(|(no, score)| json!({ "score": score, "node": { "no": no } })));
+        let list = json!({ "totalCount": hits.len(), "edges": edges });
+        Answer { question: Question { caller: Caller::User, team: None, condition }, version, present_min: None, list }
+    }
+
+    fn right(version: u64) -> Hits {
+        answer(version, &Vec::new()).question.hits(writes().posts_at(version))
+    }
+
+    #[test]
+    fn an_answer_is_wrong_by_its_version_its_count_or_one_bit() {
+        assert_eq!(writes().check(&answer(15, &right(10))), Ok(()));
+        assert!(writes().check(&answer(20, &right(10))).is_err());
+        assert!(writes().check(&answer(20, &vec![(1, right(20)[0].1.map(f64::next_up))])).is_err());
+        let mut miscounted = answer(20, &right(20));
+        miscounted.list["totalCount"] = json!(2);
+        assert!(writes().check(&miscounted).is_err());
+    }
+
+    #[test]
+    fn the_past_lacks_what_is_hidden_now() {
+        let past = |present_min, hits| writes().check(&Answer { present_min: Some(present_min), ..answer(10, &hits) });
+        assert_eq!(past(10, right(10)).and(past(10, right(20))).and(past(20, right(20))), Ok(()));
+        assert!(past(20, right(10)).is_err());
+    }
+}

@@ -1,0 +1,61 @@
+//! Drawn posts, edits and questions. Their words are few, so that writes and searches meet.
+
+use crate::check::search::{Caller, Condition, Question};
+use crate::rng::Rng;
+use serde_json::{Value, json};
+
+pub(super) const CALLERS: [Caller; 2] = [Caller::User, Caller::Admin];
+pub(super) const TEAMS: [&str; 2] = ["red", "blue"];
+/// Forms of a few stems, near misses, stop words, accents and several scripts.
+const WORDS: &str = "wave waves Wavelet shock shocked stock study studies wing swing the of Café cafe волна 东京都";
+/// Few posts have these, and often only hidden ones. Each is one edit from a word above.
+const RARE_WORDS: [&str; 3] = ["wvae", "shoc", "stuyd"];
+const PREFIXES: [&str; 4] = ["wav", "st", "sho", "th"];
+/// Some titles have all trigrams of one, but not the pattern. The last is too short for the index.
+const PATTERNS: [&str; 7] = ["wave", "Wave", "ock", "caf", "ve stu", "ing", "es"];
+
+pub(super) fn post(rng: &mut Rng, no: u64) -> Value {
+    let (title, body, secret) = (text(rng, 4), rng.chance(4, 5).then(|| text(rng, 12)), text(rng, 3));
+    let (team, open) = (rng.pick(&TEAMS), rng.chance(3, 5));
+    json!({ "no": no, "team": team, "open": open, "title": title, "body": body, "secret": secret })
+}
+
+/// New values for some fields of a post.
+pub(super) fn edit(rng: &mut Rng) -> Value {
+    let choices: [&[&str]; 4] = [&["title", "body"], &["body", "secret"], &["team", "title"], &["open"]];
+    let drawn = post(rng, 0);
+    rng.pick(&choices).iter().map(|field| (*field, drawn[field].clone())).collect()
+}
+
+pub(super) fn question(rng: &mut Rng, caller: Caller) -> Question {
+    let condition = match rng.below(6) {
+        0 => Condition::Matches { field: *rng.pick(&["title", "body"]), text: query(rng) },
+        1 => Condition::TitleContains { pattern: *rng.pick(&PATTERNS), ignore_case: rng.chance(1, 3) },
+        _ => {
+            let (mut text, prefix) = (query(rng), rng.chance(1, 3));
+            if prefix || rng.chance(1, 2) {
+                text = format!("{text} {}", rng.pick(if prefix { &PREFIXES[..] } else { &RARE_WORDS }));
+            }
+            let field = *rng.pick(&[None, None, Some("title"), Some("body")]);
+            Condition::Search { text, needs_all_words: rng.chance(1, 4), prefix, typos: rng.chance(4, 5), field }
+        }
+    };
+    Question { caller, team: rng.chance(2, 3).then(|| *rng.pick(&TEAMS)), condition }
+}
+
+pub(super) fn text(rng: &mut Rng, words_max: u64) -> String {
+    let words = Vec::from_iter(WORDS.split(' '));
+    let count = rng.between(1, words_max);
+    let word = |_| if rng.chance(1, 16) { *rng.pick(&RARE_WORDS) } else { *rng.pick(&words) };
+    Vec::from_iter((0..count).map(word)).join(" ")
+}
+
+/// Words, sometimes as a phrase or with an exclusion.
+fn query(rng: &mut Rng) -> String {
+    let (words, other) = (text(rng, 2), text(rng, 1));
+    match rng.below(6) {
+        0 => format!("\"{words} {other}\""),
+        1 => format!("{words} -{other}"),
+        _ => words,
+    }
+}
