@@ -104,11 +104,11 @@ def compare(server: Server, name: str, *sides: tuple[str, Callable[[int], str]])
 
 def drain(server: Server) -> None:
     """Queues jobs that each create a record, and resumes the queue."""
-    server.data("mutation { pauseJobs }", "/admin")
+    server.data("mutation { pauseJobs }", "/admin/graphql")
     for _ in range(JOB_BATCHES):
         server.data("mutation { enqueue }")
     began, before = time.perf_counter(), cpu_ns(server.pid)
-    server.data("mutation { resumeJobs }", "/admin")
+    server.data("mutation { resumeJobs }", "/admin/graphql")
     while server.data("{ ticks(last: 1) { totalCount } }")["ticks"]["totalCount"] < JOB_BATCHES * 1000:
         time.sleep(0.25)
     jobs = JOB_BATCHES * 1000
@@ -119,7 +119,7 @@ def drain(server: Server) -> None:
 
 def measure(server: Server) -> None:
     drain(server)
-    server.data("mutation { pauseJobs }", "/admin")
+    server.data("mutation { pauseJobs }", "/admin/graphql")
     products = [{"sku": f"p{number}", "price": "9.50", "stock": 10**6} for number in range(PRODUCTS)]
     server.data("mutation($data: [ProductCreate!]!) { createProducts(data: $data) { affectedCount } }", data=products)
     token = server.post("/auth/sign-up", json.dumps({"email": "ann@example.com", "password": "correct horse"}), None)[
