@@ -92,7 +92,9 @@ impl Query {
             }
             query.phrases.extend(is_quoted.then(all));
             for term in words.iter().filter(|word| !word.is_tail).map(|word| Term::new(word, is_phrase)) {
-                let is_stop_word = !is_quoted && languages.iter().any(|language| language.is_stop_word(&term.word));
+                // German drops "hat", which an English field needs.
+                let is_dropped = |language: &Language| language.is_stop_word(&term.word);
+                let is_stop_word = !is_quoted && !languages.is_empty() && languages.iter().all(is_dropped);
                 add_once(if is_stop_word { &mut stop_words } else { &mut query.terms }, term);
             }
         }
@@ -183,6 +185,8 @@ fn tokens(text: &str) -> Result<Vec<Token>, String> {
     if text.chars().nth(CHARACTERS_MAX).is_some() {
         return Err(format!("The text is longer than {CHARACTERS_MAX} characters: shorten it."));
     }
+    // Phones type these for a quote.
+    let text = text.replace(['“', '”', '„'], "\"");
     let (mut tokens, mut rest) = (Vec::new(), text.trim_start());
     while !rest.is_empty() {
         let (is_excluded, token) = rest.strip_prefix('-').map_or((false, rest), |token| (true, token));
@@ -233,9 +237,17 @@ mod tests {
         assert!(matches(r#""the shock wave"#, "The shock-wave") && !matches(r#""shock wave""#, "shock waves"));
         assert!(!matches("shock -wing", "shock on wings") && matches(r#"shock -"on wing""#, "shock on wings"));
         assert!(matches("shock - wing", "shock-wing"));
+        assert!(matches("“shock wave”", "a shock wave") && !matches("“wave shock”", "a shock wave"));
         for nothing in ["", " \"\" - ?", "-wing"] {
             assert!(!matches(nothing, "shock"), "{nothing}");
         }
+    }
+
+    #[test]
+    fn a_stop_word_is_one_in_every_language_that_is_searched() {
+        let languages = ["en", "de"].map(|code| Language::named(code).unwrap());
+        let terms = Query::parse("red hat in war", &languages).unwrap().terms;
+        assert_eq!(Vec::from_iter(terms.iter().map(|term| &term.word)), ["red", "hat", "war"]);
     }
 
     #[test]

@@ -57,11 +57,24 @@ async fn writes_streams_and_rules_take_it() {
     write(db, r#"deleteNotes(where: { text: { matches: "wave", startsWith: "W" } }, maxAffected: 9)"#).await;
     assert_eq!(read(db, WAVES).await, "a");
     let all = r#"mutation ($text: String = "") { deleteNotes(where: { not: { text: { matches: $text } } }, maxAffected: 9) { affectedCount } }"#;
-    let refused = db.execute(request(all, serde_json::json!({ "text": "" })).into(), admin).await;
-    assert_error(&json(&refused), "BAD_USER_INPUT", "matches every record");
+    for text in ["", " ", "-wave"] {
+        let refused = db.execute(request(all, serde_json::json!({ "text": text })).into(), admin).await;
+        assert_error(&json(&refused), "BAD_USER_INPUT", "matches every record");
+    }
     let long = format!(r#"{{ notes(where: {{ text: {{ matches: "{}" }} }}) {{ totalCount }} }}"#, "a ".repeat(65));
     assert_eq!(assert_error(&ask(db, admin, &long).await, "BAD_USER_INPUT", "64 words")["inputPath"][2], "matches");
     assert_eq!(read(db, "notes(where: { text: { matches: null } }) { totalCount }").await, "2");
+}
+
+#[tokio::test]
+async fn a_claim_without_a_word_opens_no_rule() {
+    let rule = r#"@access(to: [READ], role: "user", where: { not: { text: { matches: "$jwt.muted" } } }) @ttl"#;
+    let Host { main: db, .. } = &Host::open(&NOTES.replace("@ttl", rule)).await;
+    note(db, "a", "A wave").await;
+    for (muted, count) in [("wing", "1"), ("wave", "0"), (" ", "0")] {
+        let user = with_claims(None, serde_json::json!({ "muted": muted }));
+        assert_eq!(values(&ask(db, &user, "{ notes { totalCount } }").await), count, "{muted}");
+    }
 }
 
 #[tokio::test]

@@ -123,13 +123,18 @@ impl Compiler<'_> {
         if others.iter().any(|(name, _)| name != "ignoreCase") {
             parts.push(self.field(field, &Input::Object(others))?);
         }
-        parts.extend(self.each_field(&Input::Object(own), |compiler, name, value| {
+        parts.extend(self.each_field(&Input::Object(own), |compiler, _, value| {
             let Input::String(text) = value.source() else {
                 return Err(compiler.failure(format!("Expected a String, found {}.", kind(value))));
             };
-            compiler.refuse_match_all(name, value)?;
             let test = TextMatch::new(text, field.search.and_then(|search| search.language));
             let test = test.map_err(|message| compiler.failure(message))?;
+            let is_guarded = compiler.source == FilterOrigin::Rule || compiler.is_supplied_to_write();
+            if test.forms.is_empty() && compiler.negated && is_guarded {
+                let message = "The text of \"matches\" has no word, so its negation matches every record: give it a word, \
+                               or leave the condition out.";
+                return Err(compiler.failure(message.to_owned()));
+            }
             Ok(Some(Predicate::Words { field: field.id, test: test.into() }))
         })?);
         Ok(all(parts))
@@ -262,6 +267,11 @@ impl Compiler<'_> {
         })
     }
 
+    /// Whether the current operand came from a variable, in the filter of a write.
+    fn is_supplied_to_write(&self) -> bool {
+        self.empty == EmptyConditions::Refused && self.supplied.iter().any(|place| self.path.starts_with(place))
+    }
+
     /// In the filter of a write, refuses an empty operand from a variable that would match everything: an empty text
     /// box does not mean all records. A literal is taken as intended.
     fn refuse_match_all(&self, name: &str, operand: &Input) -> Compiled<()> {
@@ -271,9 +281,8 @@ impl Compiler<'_> {
             Input::Object(fields) => (fields.is_empty(), "{}"),
             _ => (false, ""),
         };
-        let is_all = matches!(name, "in" | "hasAny" | "matches") == self.negated;
-        let is_supplied = || self.supplied.iter().any(|place| self.path.starts_with(place));
-        if !is_empty || !is_all || self.empty == EmptyConditions::Ignored || !is_supplied() {
+        let is_all = matches!(name, "in" | "hasAny") == self.negated;
+        if !is_empty || !is_all || !self.is_supplied_to_write() {
             return Ok(());
         }
         let message = format!(

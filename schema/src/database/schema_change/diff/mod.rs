@@ -292,7 +292,7 @@ impl Differ<'_> {
             |index: &Index| index.elements.last().filter(|it| it.kind == ElementKind::Words).map(|it| it.path[0]);
         let stays = |old: &Index| {
             let replaces = |index: &Index| match searched(old) {
-                Some(field) => searched(index) == Some(field),
+                Some(field) => searched(index).is_some_and(|new| new == field || same(index, old)),
                 None => same(index, old),
             };
             collection.indexes.iter().any(|index| index.id == old.id || replaces(index))
