@@ -222,11 +222,9 @@ export const DIRECTIVES: Directive[] = [
   },
 ];
 
-export const SCALARS = [
-  ...'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode'.split(' '),
-  'GeoPoint',
-  'Vector',
-];
+const SCALAR_NAMES =
+  'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode GeoPoint Vector';
+export const SCALARS = SCALAR_NAMES.split(' ');
 const METRICS = ['COSINE', 'EUCLIDEAN', 'DOT'];
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const EVENTS = ['CREATED', 'UPDATED', 'DELETED'];
