@@ -199,6 +199,8 @@ mod tests {
             Type::Json | Type::Jsonb => "null|[]|[1, [\"é\"]]|{\"é\": {\"0\": -1e2}}",
             Type::Array(Type::Text) => "{}|{é,0}|{-9223372036854775808,NULL}",
             Type::Array(_) => "{}|{0,NULL,1}|[2147483647:2147483647]={1}|[-2147483648:-2147483648]={1}",
+            Type::Point => "(0,0)|(NaN,-inf)|(1e308,-1.5)",
+            Type::Vector => "[0]|[3e38,-3e38]",
             Type::Record => "",
             _ => "|é\\|%é%1$|epoch|week|millennium|hex|+15|FM0,.|HH12thIYYYMonTZHUS\"|(é)?",
         }
@@ -263,7 +265,9 @@ mod tests {
         let context = Context::new(Arc::new(Host), Vec::new(), MEMORY_BYTES_MAX);
         let overloads =
             OVERLOADS.iter().flat_map(|(name, overloads)| overloads.iter().map(move |overload| (name, overload)));
-        for (name, overload) in overloads.filter(|(_, overload)| !matches!(overload.body, Body::Window(_))) {
+        for (name, overload) in
+            overloads.filter(|(_, overload)| !matches!(overload.body, Body::Window(_) | Body::Host { .. }))
+        {
             let given = overload.parameters.iter().map(|pattern| match pattern {
                 Pattern::Is(ty) => *ty,
                 Pattern::Array => Type::Array(&Type::Int4),
