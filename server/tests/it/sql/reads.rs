@@ -125,7 +125,7 @@ fn joins_read_by_index_and_know_the_size_of_each_table() {
     session.rows("INSERT INTO large SELECT g, g, 1 FROM generate_series(1501, 1520) g");
     let keys = Vec::from_iter((1..=120).map(|key| key.to_string())).join(",");
     let plan = session.rows(&format!("EXPLAIN SELECT x FROM large WHERE half IN ({keys})"));
-    assert!(plan.contains("[in 120 values]"), "{plan}");
+    assert!(plan.contains("[in 120 values], rows~120 "), "{plan}");
 }
 
 #[test]
