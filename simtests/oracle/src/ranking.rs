@@ -51,7 +51,8 @@ pub fn rank(search: &Search, records: &[Vec<Text<'_>>]) -> Vec<(usize, f64)> {
     let means = Vec::from_iter((0..search.weights.len()).map(mean));
     let mut hits = Vec::new();
     for &record in &candidates {
-        if search.needs_all_words && !counts.iter().all(|term| has(term, record)) || !query.admits(&records[record]) {
+        let has_all = counts[..query.needed].iter().all(|term| has(term, record));
+        if search.needs_all_words && !has_all || !query.admits(&records[record]) {
             continue;
         }
         let mut score = 0.0;

@@ -32,6 +32,8 @@ pub(crate) struct Term {
 #[derive(Default)]
 pub(crate) struct Query {
     pub(crate) terms: Vec<Term>,
+    /// How many of the first terms `words: ALL` asks for.
+    pub(crate) needed: usize,
     phrases: Vec<Vec<Term>>,
     exclusions: Vec<Vec<Term>>,
 }
@@ -76,8 +78,10 @@ impl Query {
                 all.extend(pieces.iter().map(|word| Term::new(word, is_quoted)));
             }
         }
+        let mut initial = None;
         if let Some(last) = all.last_mut().filter(|last| is_typed && is_open && !last.is_literal) {
             last.is_prefix = last.word.chars().count() >= 2;
+            initial = (!last.is_prefix).then(|| Term::new(&last.word, false));
         }
         let counts =
             |term: &Term| !drops_stop_words || term.is_literal || term.is_prefix || !STOP_WORDS.contains(&&*term.word);
@@ -89,6 +93,7 @@ impl Query {
                 query.terms.push(term);
             }
         }
+        query.needed = query.terms.len() - usize::from(initial.is_some() && query.terms.last() == initial.as_ref());
         query
     }
 

@@ -63,9 +63,7 @@ impl TargetCode {
         if code.steps.len() != self.steps.len() || self.metric == Metric::Cosine && lengths == 0.0 {
             return f64::INFINITY;
         }
-        // Without checks for overflow, so that the compiler can use vector instructions.
-        let add = |sum: i32, (one, other): (&i8, &i16)| sum.wrapping_add(i32::from(*one) * i32::from(*other));
-        let rounded = f64::from(code.steps.iter().zip(&self.steps).fold(0, add)) * stored.scale * target.scale;
+        let rounded = f64::from(dot_of_steps(&code.steps, &self.steps)) * stored.scale * target.scale;
         let error = stored.error * target.length + (stored.length + stored.error) * target.error;
         let most = rounded + if mutant("vector-bound-omits-the-error") { 0.0 } else { error } + SLACK * lengths;
         match self.metric {
@@ -77,6 +75,15 @@ impl TargetCode {
             }
         }
     }
+}
+
+/// In blocks of a fixed size and without checks for overflow, so that the compiler uses its best vector instructions.
+fn dot_of_steps(code: &[i8], target: &[i16]) -> i32 {
+    let dot = |code: &[i8], target: &[i16]| {
+        code.iter().zip(target).fold(0, |sum: i32, (one, other)| sum.wrapping_add(i32::from(*one) * i32::from(*other)))
+    };
+    let ((blocks, rest), (target_blocks, target_rest)) = (code.as_chunks::<32>(), target.as_chunks::<32>());
+    blocks.iter().zip(target_blocks).fold(dot(rest, target_rest), |sum, (one, other)| sum.wrapping_add(dot(one, other)))
 }
 
 /// The largest component becomes `steps_max` steps.

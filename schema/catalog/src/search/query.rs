@@ -8,6 +8,8 @@ use super::words::{self, Word, is_unspaced};
 /// These two bound the index ranges and the work for each record.
 const CHARACTERS_MAX: usize = 1_000;
 const WORDS_MAX: usize = 64;
+/// A script without spaces has a pair for each character, and a Thai word has about this many.
+const PAIRS_PER_WORD: usize = 4;
 /// The forms of a word share at least this many letters with it. Fewer would select much of an index.
 const SHARED_MIN: usize = 3;
 /// One letter begins too many words.
@@ -19,6 +21,8 @@ const VOWELS: &str = "aeiouyаеиоуыэюя";
 pub struct Query {
     /// The words to look for, those of phrases too, each once and in the order of the text.
     pub terms: Vec<Term>,
+    /// The last term is the first letter of a word that is being typed. No record needs it.
+    pub(super) ends_with_initial: bool,
     phrases: Vec<Vec<Term>>,
     /// Words, and phrases, that a record must not have.
     exclusions: Vec<Vec<Term>>,
@@ -71,8 +75,12 @@ impl Query {
         let mut tokens = tokens(text)?;
         let is_prefix = |word: &mut Word| !is_unspaced(&word.text) && word.text.chars().count() >= PREFIX_MIN;
         let open = tokens.last_mut().filter(|token| !token.is_quoted && !token.is_excluded);
+        let typed = open.as_ref().and_then(|token| token.words.last()).map(|word| Term::new(word, false));
         let last = open.and_then(|token| token.words.pop_if(is_prefix));
-        Ok(Query::of_tokens(tokens, languages, last.map(|word| Term { is_prefix: true, ..Term::new(&word, false) })))
+        let query =
+            Query::of_tokens(tokens, languages, last.map(|word| Term { is_prefix: true, ..Term::new(&word, false) }));
+        let ends_with_initial = typed.is_some_and(|typed| !typed.is_literal && query.terms.last() == Some(&typed));
+        Ok(Query { ends_with_initial, ..query })
     }
 
     /// Whether it has a phrase or an exclusion, which only a record can decide.
@@ -198,7 +206,9 @@ fn tokens(text: &str) -> Result<Vec<Token>, String> {
         rest = after.trim_start();
     }
     tokens.retain(|token| !token.words.is_empty());
-    if tokens.iter().flat_map(|token| &token.words).filter(|word| !word.is_tail).count() > WORDS_MAX {
+    let size = |word: &Word| if is_unspaced(&word.text) { 1 } else { PAIRS_PER_WORD };
+    let words = tokens.iter().flat_map(|token| &token.words).filter(|word| !word.is_tail);
+    if words.map(size).sum::<usize>() > WORDS_MAX * PAIRS_PER_WORD {
         return Err(format!("The text has more than {WORDS_MAX} words: shorten it."));
     }
     Ok(tokens)
@@ -260,9 +270,17 @@ mod tests {
     }
 
     #[test]
+    fn only_a_single_letter_at_the_end_of_an_unfinished_text_is_an_initial() {
+        let texts = ["bird p", "p", "bird pa", "bird \"p\"", "bird -p", "p bird", "bird 东"];
+        let initials = texts.map(|text| Query::parse_unfinished(text, &[]).unwrap().ends_with_initial);
+        assert_eq!(initials, [true, true, false, false, false, false, false]);
+    }
+
+    #[test]
     fn only_the_size_is_limited() {
         assert!(Query::parse(&"é".repeat(1_000), &[]).is_ok() && Query::parse(&"a ".repeat(64), &[]).is_ok());
         assert!(Query::parse(&"é".repeat(1_001), &[]).is_err() && Query::parse(&"a ".repeat(65), &[]).is_err());
+        assert!(Query::parse(&"ก".repeat(257), &[]).is_ok() && Query::parse(&"ก".repeat(258), &[]).is_err());
     }
 
     proptest! {

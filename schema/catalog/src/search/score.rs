@@ -41,7 +41,9 @@ impl Search {
             let frequency: f64 = term.chunk_by(|one, next| one.field == next.field).map(of_field).sum();
             rarities[term[0].term] * 2.2 * frequency / (frequency + 1.2)
         };
-        let hits = records().filter(|record| !self.needs_all_words || by_term(record).count() == self.terms());
+        let needed = if self.needs_all_words { self.terms() - usize::from(self.query.ends_with_initial) } else { 0 };
+        let hits =
+            records().filter(|record| by_term(record).take_while(|term| term[0].term < needed).count() == needed);
         hits.map(|record| (record[0].id, by_term(record).map(of_term).sum())).collect()
     }
 }
