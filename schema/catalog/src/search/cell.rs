@@ -14,6 +14,14 @@ pub fn of_point(point: Point) -> [u8; 8] {
     interleave(step(point.latitude, 90.0), step(point.longitude, 180.0)).to_be_bytes()
 }
 
+/// A point within 2 cm of those with this key.
+pub fn to_point(key: [u8; 8]) -> Point {
+    let key = u64::from_be_bytes(key);
+    let step = |first: u32| (0..32).fold(0, |step, bit| step | (key >> (2 * bit + first) & 1) << bit);
+    let degrees = |step: u64, limit: f64| step as f64 / 4_294_967_296.0 * 2.0 * limit - limit;
+    Point { latitude: degrees(step(1), 90.0), longitude: degrees(step(0), 180.0) }
+}
+
 /// Ascending, disjoint and inclusive ranges that hold the key of every point in the region.
 pub fn cover(region: &Region) -> Vec<[[u8; 8]; 2]> {
     let rectangles = region.rectangles();
@@ -88,6 +96,7 @@ mod tests {
         fn a_cover_holds_a_point_on_the_border(centre in point(), other in point()) {
             let ranges = cover(&Region::Circle(centre, centre.meters(other)));
             prop_assert!(ranges.len() <= SQUARES_MAX && ranges.as_flattened().is_sorted());
+            prop_assert!(to_point(of_point(centre)).meters(centre) < 0.02);
             for key in [centre, other].map(of_point) {
                 prop_assert!(ranges.iter().any(|[first, last]| (*first..=*last).contains(&key)));
             }

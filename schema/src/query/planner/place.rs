@@ -38,7 +38,7 @@ fn cover(region: &Region) -> ElementBound {
 pub(crate) struct Circles {
     /// Its last bound is replaced for each circle.
     pub(crate) access_path: AccessPath,
-    centre: Point,
+    pub(crate) centre: Point,
 }
 
 impl Circles {

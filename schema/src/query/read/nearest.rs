@@ -9,17 +9,25 @@ use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::filter::Filter;
 use crate::query::planner::SelectPlan;
+use crate::query::planner::access_path::{Access, Element, ElementBound};
+use crate::query::planner::key_ranges::key_ranges;
 use crate::query::planner::place::Circles;
+use crate::search::cell;
 use crate::search::distance::Origin;
 use crate::search::point::METERS_MAX;
 use crate::view::Record;
 use std::collections::BTreeSet;
-use vivarium_storage::DocumentId;
+use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
+use vivarium_storage::{DocumentId, KeyRange, Value, ValueRef, key};
 
 /// A circle that is too small costs one batch of seeks, and one that is too large all of its records.
 const FIRST_METERS: f64 = 100.0;
 const GROWTH: f64 = 4.0;
+/// A guessed circle is given up if it has more entries than this for each wanted record.
+const GUESSED_ENTRIES: usize = 32;
+/// More than a key rounds a point.
+const KEY_METERS: f64 = 0.1;
 
 /// The matching records that have been read so far.
 pub(super) struct Neighbours<'a> {
@@ -47,15 +55,25 @@ impl Reader<'_> {
         list: &SelectPlan,
         circles: &Circles,
     ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
-        let (mut neighbours, mut read, mut meters) = (Neighbours::new(list), BTreeSet::new(), FIRST_METERS);
-        let most = list.access_path.rows as usize;
+        let (mut neighbours, mut read) = (Neighbours::new(list), BTreeSet::new());
+        let wanted = neighbours.top_k.wanted() + 1;
+        let mut guess = self.guessed_meters(circles, wanted).await?;
+        let mut meters = guess.unwrap_or(FIRST_METERS);
         loop {
-            let (circle, began) = (circles.within(meters), self.start_step());
+            let (circle, began, is_guessed) = (circles.within(meters), self.start_step(), guess.take().is_some());
+            let most = if is_guessed { wanted * GUESSED_ENTRIES } else { list.access_path.rows as usize };
             // An analysis knows a step by its address, and this one is temporary.
             let analysis = self.analysis.take();
             let found = self.candidate_ids(&circle, most).await;
             self.analysis = analysis;
-            let Some(CandidateIds { mut ids, .. }) = found? else { return Ok(None) };
+            let mut ids = match found? {
+                Some(CandidateIds { ids, .. }) => ids,
+                None if is_guessed => {
+                    meters = FIRST_METERS;
+                    continue;
+                }
+                None => return Ok(None),
+            };
             ids.retain(|id| read.insert(*id));
             self.add_neighbours(&mut neighbours, circle.residual.as_ref(), &ids).await?;
             self.record_step(&circles.access_path, ids.len(), began);
@@ -68,6 +86,29 @@ impl Reader<'_> {
             }
             meters = reach.min(meters * GROWTH);
         }
+    }
+
+    /// A radius that holds `wanted` entries, from those next to the centre in the index. They are near it, and often the nearest.
+    async fn guessed_meters(&mut self, circles: &Circles, wanted: usize) -> Result<Option<f64>, TransactionError> {
+        let Access::Index { index, elements, .. } = &circles.access_path.access else { return Ok(None) };
+        let is_listed = |element: &Element| matches!(element.bound, ElementBound::Values(_));
+        let Some((point, leading)) = elements.split_last().filter(|(_, leading)| leading.iter().all(is_listed)) else {
+            return Ok(None);
+        };
+        let [all] = &key_ranges(key::index(self.view.database(), *index), leading, None)[..] else { return Ok(None) };
+        let mut middle = all.start.to_vec();
+        point.encoder.encode(ValueRef::Bytes(&cell::of_point(circles.centre)), &mut middle);
+        let before = KeyRange { start: all.start.clone(), end: middle.as_slice().into() };
+        let after = KeyRange { start: middle.into(), end: all.end.clone() };
+        let scans = [(before, true), (after, false)].map(|(range, reverse)| Scan { range, reverse, limit: wanted });
+        let meters = |mut bytes: &[u8]| match key::decode(&mut bytes, point.encoder.direction) {
+            Ok(Value::Bytes(key)) => Some(circles.centre.meters(cell::to_point(key.try_into().ok()?))),
+            _ => None,
+        };
+        let entries = self.view.entries(circles.access_path.index(), &scans).await?;
+        let mut found = Vec::from_iter(entries.iter().flatten().filter_map(|it| meters(&it.key()[all.start.len()..])));
+        found.sort_by(f64::total_cmp);
+        Ok(found.get(wanted - 1).map(|meters| meters + KEY_METERS))
     }
 
     /// Reads the records of the collection, or of `scope`, by ascending bounds of their distances. `None` if the order is
