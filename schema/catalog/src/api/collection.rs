@@ -199,7 +199,6 @@ pub(super) fn field_filter(catalog: &Catalog, field: &Field) -> Option<Member> {
     let many = field.list.is_some();
     let of = match field.kind {
         _ if !field.is_queryable() => return None,
-        _ if field.search.is_some() => search::filter_type(field),
         FieldKind::Scalar(scalar) => {
             if many {
                 filter::list_type(scalar)

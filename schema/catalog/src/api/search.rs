@@ -5,15 +5,10 @@
 use super::definition::{Definition, Form, Member, TypeNames};
 use super::{filter, spatial};
 use crate::catalog::limits::HIGHLIGHT_WORDS_DEFAULT;
-use crate::catalog::{Catalog, Collection, Field, Scalar};
+use crate::catalog::{Catalog, Collection, Scalar};
 
 /// No name of GraphQL has it.
 const PROVISIONAL: char = '?';
-
-/// The filter type of a field with `@search`.
-pub(super) fn filter_type(field: &Field) -> String {
-    provisional(if field.list.is_some() { "TextListFilter" } else { "TextFilter" })
-}
 
 /// The argument of the lists of a collection that can be searched.
 pub(super) fn argument(collection: &Collection) -> Option<Member> {
@@ -40,6 +35,7 @@ pub(super) fn add(catalog: &Catalog, mut definitions: Vec<Definition>) -> Vec<De
         return definitions;
     }
     let names = TypeNames::of(&definitions);
+    add_matches(&mut definitions);
     definitions.extend(types());
     definitions.extend(catalog.collections.iter().filter_map(input));
     let settle = |of: &mut String| {
@@ -58,20 +54,23 @@ pub(super) fn add(catalog: &Catalog, mut definitions: Vec<Definition>) -> Vec<De
     definitions
 }
 
+/// With a filter type of its own, a field that gains `@search` would refuse the variables of existing clients.
+fn add_matches(definitions: &mut [Definition]) {
+    let text = "Only for a field with `@search`: has all these words, in any form. Quotes make a phrase, and a minus \
+                excludes a word.";
+    let filters = [filter::single_type(Scalar::String), filter::list_type(Scalar::String)];
+    for filter in definitions.iter_mut().filter(|definition| filters.contains(&definition.name)) {
+        filter.members.push(Member::new("matches", "String").described(text));
+    }
+}
+
 fn types() -> Vec<Definition> {
-    let matches = Member::new("matches", "String")
-        .described("Has all these words, in any form. Quotes make a phrase, and a minus excludes a word.");
-    let with_matches = |name, members: Vec<Member>| {
-        Definition::new(Form::Input, provisional(name), [members, vec![matches.clone()]].concat())
-    };
     let object = |name, members| Definition::new(Form::Object(&[]), provisional(name), members);
     let parts = Member::new("parts", format!("[{}!]!", provisional("HighlightPart")));
     vec![
         Definition::new(Form::Enum, provisional("SearchWords"), vec![Member::new("ANY", ""), Member::new("ALL", "")]),
         object("Highlight", vec![Member::new("field", "String!"), parts]),
         object("HighlightPart", vec![Member::new("text", "String!"), Member::new("match", "Boolean!")]),
-        with_matches("TextFilter", filter::single(Scalar::String)),
-        with_matches("TextListFilter", filter::list(Scalar::String.name())),
     ]
 }
 
@@ -82,8 +81,7 @@ fn input(collection: &Collection) -> Option<Definition> {
         Member::new("words", provisional("SearchWords")).or("ANY").described("How many of the words a record needs."),
         Member::new("prefix", "Boolean").or("false").described("The last word also matches what begins with it."),
         Member::new("typos", "Boolean").or("true").described("A word that no record has matches those one edit away."),
-        Member::new("fields", "[String!]")
-            .described(format!("Some of {}: all when nothing is said.", names.join(", "))),
+        Member::new("fields", "[String!]").described(format!("Some of {}. Default: all.", names.join(", "))),
     ];
     members.extend(spatial::search_member(collection));
     (!names.is_empty()).then(|| Definition::new(Form::Input, input_type(collection), members).by(&collection.name))

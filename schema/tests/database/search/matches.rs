@@ -36,12 +36,19 @@ fn declared_names_win_and_the_catalog_is_stored() {
     let catalog = sdl::declare(text, None).unwrap();
     let generated = api::generate(&catalog);
     api::compile(&generated);
-    assert!(
-        generated.contains("all: TextListFilter_\n") && generated.contains("texts: TextListFilter\n"),
-        "{generated}"
-    );
-    assert_eq!(generated.matches("name: TextFilter\n").count(), 1, "the interface has no matches");
+    assert!(generated.contains("search: TextSearch_") && generated.contains("[Highlight_!]!"), "{generated}");
     assert_eq!(serde_json::from_str::<Catalog>(&serde_json::to_string(&catalog).unwrap()).unwrap(), catalog);
+}
+
+#[tokio::test]
+async fn a_field_keeps_its_filter_type_and_only_one_with_search_takes_it() {
+    let Host { main: db, .. } = &Host::open(NOTES).await;
+    note(db, "a", "A wave").await;
+    let typed =
+        r#"query ($text: StringFilter = { matches: "waves" }) { notes(where: { text: $text }) { totalCount } }"#;
+    assert_eq!(values(&ask(db, &Session::admin(), typed).await), "1");
+    let refused = ask(db, &Session::admin(), &typed.replace("{ text:", "{ name:")).await;
+    assert!(refused["errors"][0]["message"].as_str().unwrap().contains("It needs a field with @search"), "{refused}");
 }
 
 #[tokio::test]

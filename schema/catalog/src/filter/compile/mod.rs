@@ -371,7 +371,8 @@ impl<'a> Compiler<'a> {
     }
 
     fn unknown_operator(&self, name: &str) -> ApiError {
-        self.failure(format!("There is no operator \"{name}\" here."))
+        let cause = if name == "matches" { " It needs a field with @search." } else { "" };
+        self.failure(format!("There is no operator \"{name}\" here.{cause}"))
     }
 }
 
