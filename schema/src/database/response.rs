@@ -262,7 +262,10 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         Error::DeadlineExceeded => ApiError::new(Code::DeadlineExceeded, "The operation exceeded its deadline."),
         Error::TooLarge { bytes, limit } => ApiError::new(
             Code::QueryTooComplex,
-            format!("The operation writes {bytes} bytes, more than {limit}: split it into several."),
+            format!(
+                "The operation writes {bytes} bytes, more than {limit}: split it into several. Index entries count, \
+                 and @search has one for each word of a text."
+            ),
         )
         .with("limit", limit),
         Error::ReadsTooMuch { limit } => ApiError::new(

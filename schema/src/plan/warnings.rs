@@ -1,9 +1,10 @@
 //! Warnings about rules that cannot apply, and about full scans, which become errors with `limits.refuse_scans`.
 
 use super::bind::Binder;
+use crate::catalog::{Catalog, Collection};
 use crate::query::Order;
 use crate::query::planner::access_path::AccessPath;
-use crate::query::planner::index_advice::suggestion;
+use crate::query::planner::index_advice::{missing_per, obstacle, suggestion};
 use crate::{ApiError, Code};
 use vivarium_storage::CollectionId;
 
@@ -42,14 +43,15 @@ impl Binder<'_> {
     }
 
     /// The same for a search, which scans without an equality on the `per` of its fields.
-    pub(super) fn warn_of_search(
+    pub(crate) fn warn_of_search(
         &self,
         access_path: &AccessPath,
         name: &str,
         warnings: &mut Vec<String>,
     ) -> Result<(), ApiError> {
         if access_path.scans {
-            self.report_scan(&format!("The search of \"{name}\""), access_path, None, warnings)?;
+            let per = |catalog: &Catalog, collection: &Collection| missing_per(catalog, collection, None);
+            self.report(&format!("The search of \"{name}\""), access_path, per, warnings)?;
         }
         self.warn_of_parts(access_path, name, warnings)
     }
@@ -79,6 +81,21 @@ impl Binder<'_> {
         order: Option<&Order>,
         warnings: &mut Vec<String>,
     ) -> Result<(), ApiError> {
+        let advice =
+            |catalog: &Catalog, collection: &Collection| match suggestion(catalog, collection, access_path, order) {
+                Some(index) => Some(format!("An index avoids that: {index}.")),
+                None => obstacle(catalog, collection, access_path, order),
+            };
+        self.report(what, access_path, advice, warnings)
+    }
+
+    fn report(
+        &self,
+        what: &str,
+        access_path: &AccessPath,
+        advice: impl FnOnce(&Catalog, &Collection) -> Option<String>,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), ApiError> {
         if self.limits.refuse_scans && self.planner.policy.is_some_and(|policy| !policy.diagnostics) {
             // The advice could reveal names that the caller may not see.
             return Err(ApiError::new(Code::QueryTooComplex, format!("{what} is not served by an index.")));
@@ -86,12 +103,12 @@ impl Binder<'_> {
         let catalog = self.planner.catalog;
         let collection = catalog.collection(access_path.collection).expect("a plan is used with its own catalog");
         let mut message = format!("{what} reads all {}.", collection.plural);
-        let suggested = suggestion(catalog, collection, access_path, order);
-        if let Some(index) = &suggested {
-            message.push_str(&format!(" An index avoids that: {index}."));
+        let advice = advice(catalog, collection);
+        if let Some(advice) = &advice {
+            message.push_str(&format!(" {advice}"));
         }
         if self.limits.refuse_scans {
-            if suggested.is_none() {
+            if advice.is_none() {
                 message.push_str(" Declare an index with @index, or filter by a field that has one.");
             }
             return Err(ApiError::new(Code::QueryTooComplex, message));

@@ -52,6 +52,47 @@ pub(crate) fn suggestion(
     (!all.is_empty()).then(|| all.join(" and "))
 }
 
+/// Why an index of texts or points, which exists, does not serve a scan.
+pub(crate) fn obstacle(
+    catalog: &Catalog,
+    collection: &Collection,
+    access_path: &AccessPath,
+    order: Option<&Order>,
+) -> Option<String> {
+    let has = |kind: ElementKind, path: &[FieldId]| {
+        let is_it = |index: &Index| matches!(&index.elements[..], [only] if only.kind == kind && only.path == path);
+        collection.indexes.iter().filter(|index| index.ready).any(is_it)
+    };
+    let is_pattern =
+        |operator: &Operator| matches!(operator, Operator::Text(TextOperator::Contains(_) | TextOperator::EndsWith(_)));
+    let of_filter = |conjunct: &Predicate| match conjunct {
+        Predicate::Words { field, .. } => missing_per(catalog, collection, Some(*field)),
+        Predicate::Value { field, test } if has(ElementKind::Trigrams, &[*field]) => {
+            (test.operators.iter().any(is_pattern) && text::of_patterns(test, &[], 0).is_empty())
+                .then(|| "An index of trigrams needs a pattern of at least three characters.".to_owned())
+        }
+        _ => None,
+    };
+    let of_order = || {
+        order?.nearest().filter(|(path, _)| has(ElementKind::Point, path))?;
+        Some("An index of points finds the nearest only without totalCount and last.".to_owned())
+    };
+    access_path.residual.iter().flat_map(|filter| conjuncts(&filter.root)).find_map(of_filter).or_else(of_order)
+}
+
+/// Names the `per` of a field's `@search`, or the first of the collection.
+pub(crate) fn missing_per(catalog: &Catalog, collection: &Collection, field: Option<FieldId>) -> Option<String> {
+    collection.indexes.iter().find_map(|index| match &index.elements[..] {
+        [per, words] if words.kind == ElementKind::Words && field.is_none_or(|field| words.path == [field]) => {
+            let [per, words] = [per, words].map(|element| collection.element_name(catalog, element));
+            Some(format!(
+                "The index of the words of {words} needs an equality on {per}, in its list's filter or in a rule."
+            ))
+        }
+        _ => None,
+    })
+}
+
 struct IndexAdvisor<'a> {
     catalog: &'a Catalog,
     collection: &'a Collection,

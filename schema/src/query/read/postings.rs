@@ -8,10 +8,11 @@ use crate::query::planner::key_ranges::key_ranges;
 use crate::query::planner::text::bound_of;
 use crate::search::{Posting, Vocabulary};
 use crate::{ApiError, Code, TransactionError};
+use vivarium_consensus::Error;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DocumentId, KeyRange, Value};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, KeyRange, Value};
 
 /// Entries that are held in memory at once, over all ranges of a batch.
 const ENTRIES_MAX: usize = 100_000;
@@ -39,7 +40,8 @@ impl Reader<'_> {
                 unreachable!("the parts of a search are indexes")
             };
             let declared = self.view.collection(union.collection).index(*index).and_then(|it| it.elements.last());
-            let encoder = declared.expect("a plan is used with its own catalog").encoder()?;
+            let declared = declared.expect("a plan is used with its own catalog");
+            let (encoder, searched) = (declared.encoder()?, (union.collection, declared.path[0]));
             let forms = vocabulary.forms.get(field).into_iter().flatten().map(bound_of).enumerate();
             let variants =
                 |words: &Vec<String>| ElementBound::Values(words.iter().cloned().map(Value::String).collect());
@@ -58,11 +60,27 @@ impl Reader<'_> {
                 }
                 let index = WordIndex { access_path, field, prefix_bytes: prefix.len(), vocabulary };
                 for ranges in ranges.chunks(BATCH) {
-                    self.add_postings(&index, ranges.to_vec(), &mut postings).await?;
+                    let read = self.add_postings(&index, ranges.to_vec(), &mut postings).await;
+                    read.map_err(|error| self.naming_field(error, searched))?;
                 }
             }
         }
         Ok(postings)
+    }
+
+    fn naming_field(&self, error: TransactionError, (collection, field): (CollectionId, FieldId)) -> TransactionError {
+        let collection = self.view.collection(collection);
+        let (TransactionError::Consensus(Error::ReadsTooMuch { limit }), Some(field)) =
+            (&error, collection.field(field))
+        else {
+            return error;
+        };
+        let message = format!(
+            "The search of {}.{} reads more than {limit} index entries (limits.rows_read_max): use rarer words, or give \
+             its @search a `per`.",
+            collection.name, field.name
+        );
+        ApiError::new(Code::QueryTooComplex, message).with("limit", *limit).into()
     }
 
     /// Reads ranges, each for one term, to their ends.

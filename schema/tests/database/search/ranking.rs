@@ -124,7 +124,23 @@ async fn linked_lists_are_searched_and_a_missing_per_warns() {
     create(db, "Note", "b", r#"team: 1, text: "wave""#).await;
     let linked = r#"tags { nodes { notes(search: { text: "wave" }, where: { team: { eq: 1 } }) { aggregate { count } nodes { name } } } }"#;
     assert_eq!(read(db, linked).await, "1 a");
-    assert!(explain(db, SCORES).await.contains(r#"The search of "notes" reads all notes."#));
+    let cause = r#"of "notes" reads all notes. The index of the words of text needs an equality on team"#;
+    for list in [SCORES, r#"notes(where: { text: { matches: "wave" } }) { totalCount }"#] {
+        assert!(explain(db, list).await.contains(cause), "{list}");
+    }
     let plan = explain(db, &SCORES.replace("search:", "where: { team: { eq: 1 } }, search:")).await;
     assert!(plan.contains("index text_search on Note [= 1]") && !plan.contains("warning"), "{plan}");
+}
+
+#[tokio::test]
+async fn a_search_that_reads_too_many_entries_names_its_field() {
+    use crate::fixtures::server::Server;
+    let server = Server::with(NOTES, vivarium_schema::plan::Limits { rows_read_max: 50, ..Default::default() }).await;
+    for name in 0..60 {
+        let create =
+            format!(r#"mutation {{ createNote(data: {{ name: "{name}", text: "wave" }}) {{ note {{ name }} }} }}"#);
+        server.data(&create, Json::Null).await;
+    }
+    let refused = server.ask(r#"{ notes(search: { text: "wave" }) { totalCount } }"#, Json::Null).await;
+    assert!(refused.to_string().contains("The search of Note.text reads more than 50"), "{refused}");
 }
