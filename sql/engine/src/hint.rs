@@ -7,3 +7,5 @@ pub const USERS: &str = "Users are API keys: see `vivarium key create`.";
 pub const RIGHTS: &str = "Rights are @access rules in the SDL, which also apply to SQL.";
 /// For partitions.
 pub const PLACEMENT: &str = "Leave partitions out: the cluster places the rows.";
+/// For PostgreSQL's text search and trigrams.
+pub const TEXT_SEARCH: &str = "In the SDL, @search serves column @@ 'words' and FROM search('table', 'words'), and @index(kind: TRIGRAM) serves LIKE.";

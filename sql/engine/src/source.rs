@@ -3,7 +3,7 @@
 
 use jiff::tz::TimeZone;
 
-use crate::{EnumId, Error, NO_MODIFIER, Result, Row, SqlState, Summarized, Summary, TextStyle, Type, Value};
+use crate::{EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle, Type, Value};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
@@ -111,6 +111,11 @@ pub trait DataSource: Session + Send + Sync {
         Err(Error::unsupported(format_args!("function {name}")))
     }
 
+    /// Returns the rows of a table that have words of a text, the best first, each with its score as a last column.
+    fn search(&self, _schema: &str, _table: &str, _text: &str) -> Result<Rows> {
+        Err(Error::unsupported("function search"))
+    }
+
     /// Returns 64 random bits, for `random()` and `gen_random_uuid()`.
     fn random(&self) -> u64;
 
@@ -165,6 +170,8 @@ pub struct Table {
     pub key: Vec<usize>,
     /// The columns that the source can search without a full scan. Index joins look up their keys in these.
     pub indexed: Vec<usize>,
+    /// The columns that `@@` takes, each with the language that the host's function gets as a third argument.
+    pub searched: Vec<(usize, String)>,
     /// About how many rows it has, if known.
     pub rows: Option<u64>,
 }
@@ -211,6 +218,12 @@ pub enum Filter {
     IsNotNull(usize),
     /// The column's text starts with this prefix.
     Prefix(usize, String),
+    /// The column's text has this part.
+    Contains(usize, String),
+    /// The column's text has this part once it is in lower case.
+    LowerContains(usize, String),
+    /// The column passes `@@` with this text.
+    Words(usize, String),
     /// The column's point is at most so many `meters` from this one.
     Near(usize, Value, f64),
     /// All of two or more filters match.
@@ -279,14 +292,19 @@ pub enum Returns {
 }
 
 impl Filter {
-    /// Whether a row matches the filter, given the value of each column of the table. Any point counts as near.
+    /// Whether a row matches the filter, given the value of each column of the table. What only the host can
+    /// tell, `Near` and `Words`, holds for any value but null.
     pub fn matches<'a>(&self, column: &impl Fn(usize) -> &'a Value) -> bool {
         match self {
             Filter::Compare(at, comparison, value) => !column(*at).is_null() && comparison.holds(column(*at), value),
             Filter::In(at, values) => values.binary_search(column(*at)).is_ok(),
             Filter::IsNull(at) => column(*at).is_null(),
-            Filter::IsNotNull(at) | Filter::Near(at, ..) => !column(*at).is_null(),
+            Filter::IsNotNull(at) | Filter::Near(at, ..) | Filter::Words(at, _) => !column(*at).is_null(),
             Filter::Prefix(at, prefix) => matches!(column(*at), Value::Text(text) if text.starts_with(prefix)),
+            Filter::Contains(at, part) => matches!(column(*at), Value::Text(text) if text.contains(part)),
+            Filter::LowerContains(at, part) => {
+                matches!(column(*at), Value::Text(text) if text.to_lowercase().contains(part))
+            }
             Filter::And(filters) => filters.iter().all(|filter| filter.matches(column)),
             Filter::Or(filters) => filters.iter().any(|filter| filter.matches(column)),
         }

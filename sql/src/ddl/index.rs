@@ -443,6 +443,13 @@ fn method(create: &ast::CreateIndex) -> Result<Option<&'static str>> {
         None | Some(IndexType::BTree) => return Ok(None),
         Some(IndexType::Hash) => "hash",
         Some(IndexType::BRIN) => "brin",
+        Some(IndexType::GIN) => {
+            let hint = format!(
+                "{} For a list or a path into JSON, the SDL has @index.",
+                vivarium_sql_engine::hint::TEXT_SEARCH
+            );
+            return Err(Error::unsupported("an index USING GIN").with_hint(hint));
+        }
         Some(other) => {
             return Err(Error::unsupported(format_args!("an index USING {other}"))
                 .with_hint("Every index is ordered: leave USING out."));

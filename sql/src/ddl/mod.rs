@@ -248,6 +248,9 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     Some(match statement {
         S::CreateView(_) | S::AlterView { .. } => ("a view", "Put its query into a WITH clause."),
         S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
+        S::CreateExtension(create) if vivarium_sql_engine::identifier(&create.name) == "pg_trgm" => {
+            ("the extension pg_trgm", hint::TEXT_SEARCH)
+        }
         S::CreateExtension(_) => {
             ("CREATE EXTENSION", "Only vector, and for UUIDs pgcrypto and uuid-ossp, are accepted.")
         }

@@ -8,6 +8,7 @@ mod rows;
 mod sequence;
 mod source;
 mod summary;
+mod text;
 
 pub(crate) use pushdown::document_id;
 pub(crate) use rows::TableScan;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the queries return every row that matches the filter. They get a limit only if they return no other row.
 
-use super::distance;
+use super::{distance, text};
 use crate::tables::{Column, Content, IndexKind, Start, Table};
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::database::interactive::{Nearest, Query, SortKey};
@@ -136,7 +136,13 @@ impl Translator<'_> {
             Filter::Or(filters) => {
                 filters.iter().map(|each| self.criterion(each)).collect::<Option<_>>().map(Criterion::Any)
             }
+            Filter::Words(at, words) => text::words_criterion(self.catalog, self.table, *at, words),
+            Filter::LowerContains(at, _) => {
+                self.is_exact = false;
+                self.of_column(&self.table.columns[*at], filter)
+            }
             Filter::Compare(at, ..)
+            | Filter::Contains(at, _)
             | Filter::In(at, _)
             | Filter::IsNull(at)
             | Filter::IsNotNull(at)
@@ -165,7 +171,10 @@ impl Translator<'_> {
                 relations.pop();
                 Criterion::Any(Vec::new())
             }
-            Content::Value(_) => Criterion::Value(relations.pop()?, self.operator(column, filter)?),
+            Content::Value(_) => match filter {
+                Filter::LowerContains(_, part) if column.is_ordered => text::lower_criterion(&relations.pop()?, part),
+                _ => Criterion::Value(relations.pop()?, self.operator(column, filter)?),
+            },
         };
         Some(relations.into_iter().rev().fold(at_end, |inner, path| match inner {
             Criterion::Any(none) if is_null && none.is_empty() => Criterion::Unrelated(path),
@@ -204,7 +213,10 @@ impl Translator<'_> {
                 Operator::GreaterOrEqual(self.stored(column, value)?)
             }
             Filter::Prefix(_, prefix) => Operator::Text(TextOperator::StartsWith(prefix.clone())),
-            Filter::Near(..) | Filter::And(_) | Filter::Or(_) => return None,
+            Filter::Contains(_, part) => Operator::Text(TextOperator::Contains(part.clone())),
+            Filter::Near(..) | Filter::LowerContains(..) | Filter::Words(..) | Filter::And(_) | Filter::Or(_) => {
+                return None;
+            }
         })
     }
 

@@ -1,6 +1,6 @@
 //! One transaction as the engine sees it: tables, catalogs, and the functions of the session.
 
-use super::{Schema, TableScan, sequence};
+use super::{Schema, TableScan, sequence, text};
 use crate::catalog::{Cursor, LockEntry, SessionEntry, SessionState, SystemCatalog};
 use crate::port::lock;
 use crate::session::memory::Held;
@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Scan, Scanned, Session, Signature, SqlState,
-    Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
+    DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session, Signature,
+    SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
 };
 use vivarium_storage::runtime::mutant;
 
@@ -99,6 +99,7 @@ impl TableSource {
             columns: table.columns.iter().map(|column| column.sql.clone()).collect(),
             key: table.primary_key().map(|key| key.columns.clone()).unwrap_or_default(),
             indexed,
+            searched: text::searched_columns(table),
             rows: None,
         })
     }
@@ -211,6 +212,9 @@ impl DataSource for TableSource {
         if vivarium_sql_engine::is_distance(name) {
             return super::distance::call(name, arguments);
         }
+        if name == "@@" {
+            return text::has_words(arguments);
+        }
         if !sequence::signatures(name).is_empty() {
             return self.call_sequence(name, arguments);
         }
@@ -219,6 +223,12 @@ impl DataSource for TableSource {
 
     fn call_rows(&self, name: &str, arguments: &[Value]) -> Result<Vec<Row>> {
         Ok(SystemCatalog::call_rows(name, arguments))
+    }
+
+    fn search(&self, schema: &str, table: &str, text: &str) -> Result<Rows> {
+        let table = self.schema.table(&[schema, table])?;
+        self.check_row_security(table)?;
+        self.ranked_rows(table, text)
     }
 
     fn rows_read(&self) -> u64 {

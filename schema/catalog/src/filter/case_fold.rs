@@ -42,6 +42,13 @@ mod tests {
         assert_ne!(fold("straße"), fold("strasse"), "simple folding keeps the length");
     }
 
+    /// SQL's `ILIKE` compares lower case, and narrows its scan by folded texts.
+    #[test]
+    fn only_the_dotted_capital_i_folds_unlike_its_lower_case() {
+        let differs = |each: &char| fold(&each.to_string()) != fold(&each.to_lowercase().to_string());
+        assert_eq!(String::from_iter(('\0'..='\u{1FFFF}').filter(differs)), "İ");
+    }
+
     #[test]
     fn agrees_with_the_regex_crate() {
         for character in ('\u{0}'..='\u{24FF}').filter(|character| character.is_alphabetic()) {

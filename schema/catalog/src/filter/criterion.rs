@@ -3,10 +3,13 @@
 //! Invariant: a criterion compiles only if it uses fields that the catalog lets its caller filter by.
 
 use super::Filter;
-use super::comparison::{Operator, Test, sorted};
+use super::case_fold::fold;
+use super::comparison::{Operator, Test, TextOperator, sorted};
 use super::predicate::{Condition, Predicate, Quantifier, Relation, RelationKind};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
+use crate::search::TextMatch;
 use crate::{ApiError, Code};
+use std::sync::Arc;
 use vivarium_storage::{DocumentId, FieldId, Value};
 
 /// A condition on the records of one collection. It has no negation, so an unknown result (from a null) counts as
@@ -23,6 +26,10 @@ pub enum Criterion {
     OtherIds(Vec<DocumentId>),
     /// A scalar or an enum passes the operator, whose operands are not null.
     Value(Vec<FieldId>, Operator),
+    /// A text has this part, as with `ignoreCase`.
+    ContainsFolded(Vec<FieldId>, String),
+    /// A field with `@search` passes `matches`.
+    Words(FieldId, Arc<TextMatch>),
     /// A relation leads to a visible record that satisfies the criterion.
     Related(Vec<FieldId>, Box<Criterion>),
     /// A reference leads to no visible record.
@@ -82,6 +89,14 @@ impl<'a> Compiler<'a> {
                 Predicate::Id { ids, among: matches!(criterion, Criterion::Ids(_)) }
             }
             Criterion::Value(path, operator) => self.value(path, vec![operator.clone()])?,
+            Criterion::ContainsFolded(path, part) => {
+                let test = Test { operators: vec![Operator::Text(TextOperator::Contains(fold(part)))], folded: true };
+                within(path, Predicate::Value { field: self.field(path)?.id, test })
+            }
+            Criterion::Words(id, test) => {
+                let field = self.collection.searchable_fields().find(|field| field.id == *id);
+                Predicate::Words { field: field.ok_or_else(|| self.refusal())?.id, test: test.clone() }
+            }
             Criterion::Related(path, inner) => {
                 let (field, kind, target) = self.relation(path)?;
                 let inner = Box::new(inner.compile(self.catalog, target)?);

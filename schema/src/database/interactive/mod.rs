@@ -10,6 +10,7 @@ mod locks;
 mod pause;
 mod scan;
 mod schema;
+mod search;
 mod sequence;
 mod write;
 

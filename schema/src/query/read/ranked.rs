@@ -94,6 +94,16 @@ impl Reader<'_> {
         Ok(Selection { pages, ranks, aggregates: self.aggregates(&list.aggregates, parents, Some(&all_hits)).await? })
     }
 
+    /// All records of a search without `near` and parents, with their scores: the best first, and then by id.
+    pub(crate) async fn all_hits(&mut self, list: &SelectPlan) -> Result<Vec<(DocumentId, f64)>, TransactionError> {
+        let plan = list.search.as_ref().expect("the select has a search");
+        let source = self.sources(&list.access_path, plan, None).await?.pop().expect("a list has a source");
+        let vocabulary = Arc::new(plan.search.vocabulary());
+        let (mut hits, _) = self.hits(&list.access_path, &plan.search, &source, &vocabulary).await?;
+        hits.sort_by(|(_, one), (_, other)| other.total_cmp(one));
+        Ok(hits)
+    }
+
     /// One for each of the distinct parents, or a single one.
     async fn sources(
         &mut self,

@@ -17,6 +17,7 @@ mod protocol;
 mod reads;
 mod schema_transactions;
 mod schemas;
+mod search;
 mod sessions;
 mod settings;
 mod sign_in;

@@ -119,7 +119,8 @@ impl Binder<'_> {
         let merged = if from.len() == 2 { Expr::new(Op::Coalesce, values) } else { values.swap_remove(from.start) };
         let condition = self.compare(vec![left], Comparison::Equal, vec![right])?.expr;
         let all = &mut self.scope().fields;
-        all.push(Field { column: Column::new(name, ty), slot: None, merged: Some(merged), key: Vec::new() });
+        let column = Column::new(name, ty);
+        all.push(Field { column, slot: None, merged: Some(merged), key: Vec::new(), language: None });
         Ok((condition, all.len() - 1, fields))
     }
 
@@ -235,7 +236,8 @@ impl Binder<'_> {
         } else {
             vec![args]
         };
-        let calls = lists.into_iter().map(|args| self.invocation(name, args)).collect::<Result<Vec<_>>>()?;
+        let call = |args| if name == "search" { self.search(args) } else { self.invocation(name, args) };
+        let calls = lists.into_iter().map(call).collect::<Result<Vec<_>>>()?;
         if matches!(calls[0].callee.body, Body::Aggregate(_) | Body::Window(_)) {
             return Err(Error::new(SqlState::GROUPING_ERROR, "aggregate and window functions are not allowed in FROM"));
         }
@@ -271,6 +273,11 @@ impl Binder<'_> {
         let mut names = scope.add(alias.map_or(name.to_owned(), |alias| identifier(&alias.name)), columns, key);
         names.relations[0].fields.pop();
         names.relations[0].present = names.fields.pop();
+        if let Leaf::Table(table) = &leaf {
+            for (column, language) in &table.searched {
+                scope.fields[first + column].language = Some(language.clone());
+            }
+        }
         Ok((From::Leaf(leaf, first..scope.fields.len()), names))
     }
 }

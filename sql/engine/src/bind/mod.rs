@@ -8,6 +8,7 @@ mod group;
 mod operator;
 mod query;
 mod scope;
+mod search;
 mod select;
 mod window;
 mod write;

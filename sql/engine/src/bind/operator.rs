@@ -19,7 +19,10 @@ impl Binder<'_> {
     pub(super) fn operation(&mut self, expr: &Ast) -> Result<Typed> {
         match expr {
             Ast::BinaryOp { op: op @ (BinaryOperator::And | BinaryOperator::Or), .. } => self.chain(expr, op),
-            Ast::BinaryOp { left, op, right } => self.binary(left, &symbol(op)?, right),
+            Ast::BinaryOp { left, op, right } => match symbol(op)?.as_str() {
+                "@@" => self.has_words(left, right),
+                symbol => self.binary(left, symbol, right),
+            },
             Ast::UnaryOp { op, expr } => self.unary(op, expr),
             Ast::IsNull(operand) => Ok(boolean(Op::IsNull, [self.expr(operand)?.expr])),
             Ast::IsNotNull(operand) => Ok(boolean(Op::IsNotNull, [self.expr(operand)?.expr])),

@@ -37,6 +37,8 @@ pub(super) struct Field {
     pub merged: Option<Expr>,
     /// The fields of its table's primary key.
     pub key: Vec<usize>,
+    /// Set for a column of [`Table::searched`](crate::Table::searched).
+    pub language: Option<String>,
 }
 
 /// The names that one `FROM` item introduces.
@@ -90,6 +92,7 @@ impl Scope {
             slot: None,
             merged: None,
             key: key.clone(),
+            language: None,
         }));
         let fields: Vec<usize> = (first..self.fields.len()).collect();
         Namespace {

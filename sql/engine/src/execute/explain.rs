@@ -50,6 +50,10 @@ impl Explainer<'_> {
                 let ordered = self.node(input, pushdown, depth + 1)?;
                 self.subqueries(conditions, depth + 1).map(|()| ordered)
             }
+            Node::Functions(calls) => {
+                self.line(depth, "Function Scan");
+                Ok(calls[0].callee.has_order(&pushdown.order))
+            }
             Node::Join(join) => self.join(join, &pushdown, depth),
             Node::Search(search) => {
                 self.line(depth, if search.is_indexed() { "Index Search" } else { "Sorted Search" });
@@ -163,6 +167,13 @@ impl Explainer<'_> {
             Filter::IsNull(column) => format!("{} IS NULL", name(column)),
             Filter::IsNotNull(column) => format!("{} IS NOT NULL", name(column)),
             Filter::Prefix(column, prefix) => format!("{} ^@ {}", name(column), text(column, &prefix.as_str().into())),
+            Filter::Contains(column, part) => {
+                format!("{} contains {}", name(column), text(column, &part.as_str().into()))
+            }
+            Filter::LowerContains(column, part) => {
+                format!("lower({}) contains {}", name(column), text(column, &part.as_str().into()))
+            }
+            Filter::Words(column, words) => format!("{} @@ '{}'", name(column), excerpt(words).replace('\'', "''")),
             Filter::Near(column, centre, meters) => {
                 format!("meters({}, {}) <= {meters}", name(column), text(column, centre))
             }
@@ -197,7 +208,6 @@ fn indent(depth: usize) -> String {
 fn describe(node: &Node) -> (&'static str, Vec<&Plan>) {
     match node {
         Node::Values(_) => ("Values Scan", vec![]),
-        Node::Functions(_) => ("Function Scan", vec![]),
         Node::Working(_) => ("WorkTable Scan", vec![]),
         Node::Window(input, _) => ("Window", vec![input]),
         Node::Expand(input, _) => ("ProjectSet", vec![input]),

@@ -53,7 +53,11 @@ impl Env {
                 let rows = rows.clone();
                 Ok(Stream::new((0..rows.len()).map(move |at| env.evaluate_all(&rows[at], &[]))))
             }
-            Node::Functions(calls) => self.functions(calls, seed),
+            Node::Functions(calls) => {
+                let mut rows = self.functions(calls, seed)?;
+                rows.ordered = calls[0].callee.has_order(&pushdown.order);
+                Ok(rows)
+            }
             Node::Working(table) => self.working(table, seed),
             Node::Nested(input, captured) => {
                 self.with_outer(&self.evaluate_all(captured, seed)?).open(input, &[], pushdown)

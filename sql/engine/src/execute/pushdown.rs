@@ -4,7 +4,7 @@
 use super::Env;
 use crate::{
     Comparison, Filter, NO_MODIFIER, Nearest, Order, Row, Scan, Table, Type, Value,
-    function::{is_distance, like_prefix},
+    function::{is_distance, like_literals},
     plan::{Expr, Join, JoinKind, Op, Probe, Quantified, Term},
     value::{
         cast::{Coercion, checked_int, fit},
@@ -16,6 +16,8 @@ use crate::{
 const VALUES_MAX: usize = 10_000;
 /// How deep `AND` and `OR` may nest in a filter, which the source walks by recursion.
 const DEPTH_MAX: usize = 16;
+/// The most literal runs of one pattern that become filters.
+const LITERALS_MAX: usize = 4;
 /// A filter that matches no row. It never reaches the source.
 const NEVER: Filter = Filter::Or(Vec::new());
 
@@ -160,13 +162,29 @@ impl Translator<'_> {
                 self.exact &= subquery.tested == 1;
                 one_of(column, &Vec::from_iter(firsts.cloned()))
             }
-            (Op::Call(callee), [_, pattern]) if callee.name == "~~" => {
-                let (prefix, exact) = like_prefix(self.value(pattern)?.as_text().ok()?)?;
-                self.exact &= exact;
-                Some(Filter::Prefix(expr.args[0].as_slot()?, prefix))
+            (Op::Call(callee), [text, pattern]) if matches!(callee.name.as_str(), "~~" | "~~*") => {
+                self.like(text.as_slot()?, self.value(pattern)?.as_text().ok()?, callee.name == "~~*")
+            }
+            (Op::Call(callee), [_, text, _]) if callee.name == "@@" => {
+                Some(Filter::Words(column?, self.value(text)?.as_text().ok()?.to_owned()))
             }
             _ => None,
         }
+    }
+
+    /// Translates a pattern into its first literal runs.
+    fn like(&mut self, column: usize, pattern: &str, ignores_case: bool) -> Option<Filter> {
+        let pattern = if ignores_case { &pattern.to_lowercase() } else { pattern };
+        let (literals, has_one) = like_literals(pattern)?;
+        let filter = |(at, literal): (usize, String)| match at {
+            _ if ignores_case => Filter::LowerContains(column, literal),
+            0 => Filter::Prefix(column, literal),
+            _ => Filter::Contains(column, literal),
+        };
+        self.exact &= has_one && (!ignores_case || literals[0].is_empty());
+        let literals = literals.into_iter().enumerate().filter(|(_, literal)| !literal.is_empty());
+        let filters = Vec::from_iter(literals.take(LITERALS_MAX).map(filter));
+        (!filters.is_empty()).then(|| combine(filters, Filter::And))
     }
 
     /// Translates a comparison of two rows. `(a, b) > (1, 2)` is `a >= 1 AND (a > 1 OR b > 2)`, which bounds an index.
@@ -277,6 +295,9 @@ fn map_columns(filter: &Filter, input: &impl Fn(usize) -> Option<usize>) -> Opti
         Filter::IsNull(column) => Filter::IsNull(input(*column)?),
         Filter::IsNotNull(column) => Filter::IsNotNull(input(*column)?),
         Filter::Prefix(column, prefix) => Filter::Prefix(input(*column)?, prefix.clone()),
+        Filter::Contains(column, part) => Filter::Contains(input(*column)?, part.clone()),
+        Filter::LowerContains(column, part) => Filter::LowerContains(input(*column)?, part.clone()),
+        Filter::Words(column, text) => Filter::Words(input(*column)?, text.clone()),
         Filter::Near(column, centre, meters) => Filter::Near(input(*column)?, centre.clone(), *meters),
         Filter::And(filters) => Filter::And(all(filters)?),
         Filter::Or(filters) => Filter::Or(all(filters)?),

@@ -19,13 +19,13 @@ use std::sync::Arc;
 
 pub(crate) use aggregate::{Accumulator, Fold};
 pub(crate) use overload::resolve;
-pub(crate) use pattern::like_prefix;
+pub(crate) use pattern::like_literals;
 pub use spatial::is_distance;
 pub use string::quote_identifier;
 
 use crate::{
-    Array, Column, Error, Interval, Numeric, Result, Row, Rows, Session, TimeZone, Type, Value, execute::Context,
-    value::json::Json,
+    Array, Column, Error, Interval, Numeric, Order, Result, Row, Rows, Session, TimeZone, Type, Value,
+    execute::Context, value::json::Json,
 };
 
 /// Signatures, separated by `;`, and the body that they share.
@@ -59,6 +59,8 @@ pub(crate) enum Body {
         volatile: bool,
     },
     HostSet,
+    /// [`DataSource::search`](crate::DataSource::search) with its three arguments. A null text has no rows.
+    Search,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -112,9 +114,10 @@ impl Callee {
 
     pub fn rows(&self, args: &[Value], context: &Context) -> Result<Rows> {
         Ok(match self.body {
-            Body::Set(_) if args.iter().any(Value::is_null) => column(Vec::new()),
+            Body::Set(_) | Body::Search if args.iter().any(Value::is_null) => column(Vec::new()),
             Body::Set(body) => body(&Call { args, callee: self, context })?,
             Body::HostSet => Box::new(context.source.call_rows(&self.name, args)?.into_iter().map(Ok)),
+            Body::Search => context.source.search(args[0].as_text()?, args[1].as_text()?, args[2].as_text()?)?,
             _ => column(vec![self.call(args, context)?]),
         })
     }
@@ -124,7 +127,13 @@ impl Callee {
     }
 
     pub fn returns_rows(&self) -> bool {
-        matches!(self.body, Body::Set(_) | Body::HostSet)
+        matches!(self.body, Body::Set(_) | Body::HostSet | Body::Search)
+    }
+
+    /// Whether its rows come in this order.
+    pub fn has_order(&self, order: &[Order]) -> bool {
+        let is_score = |column: usize| matches!(self.body, Body::Search) && column + 1 == self.columns.len();
+        matches!(order, [Order { column, descending: true, .. }] if is_score(*column))
     }
 }
 

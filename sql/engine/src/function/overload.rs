@@ -72,6 +72,11 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Re
                 .with_hint("Cast one of the operands."))
         }
         Some((_, callee)) => Ok(Arc::new(callee)),
+        None if lacking::has_name(name) && (name.ends_with("to_tsquery") || name.ends_with("to_tsvector")) => {
+            Err(Error::unsupported(&call).with_hint(crate::hint::TEXT_SEARCH))
+        }
+        None if name == "search" => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
+            .with_hint("It stands in FROM: SELECT * FROM search('posts', $1).")),
         None if is_unknown && lacking::has_name(name) || lacking::has_overload(name, types) => {
             Err(Error::unsupported(&call).with_hint("See the SQL reference for the functions that Vivarium has."))
         }

@@ -19,6 +19,8 @@ const PATTERN_BYTES_MAX: usize = 2 << 20;
 pub(super) static FUNCTIONS: &[Definition] = &[
     ("~~ !~~ ~~* !~~*(T, text) bool for text bpchar", Strict(like)),
     ("~ !~ ~* !~*(T, text) bool for text bpchar", Strict(matches)),
+    // The binder adds the column's language.
+    ("@@(T, text, text) bool for text _text", Host { volatile: false }),
     ("like_escape(text, text) text", Strict(like_escape)),
     ("similar_to_escape(text, text?) text", Strict(similar)),
     ("regexp_like(text, text, text?) bool", Strict(|call| Ok(flagged(call, 2)?.0.is_match(call.text(0)?).into()))),
@@ -45,18 +47,22 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("regexp_split_to_table(text, text, text?) text", Set(|call| split(call).map(column))),
 ];
 
-/// Returns the literal prefix of a `LIKE` pattern, and whether every text with that prefix matches.
-pub(crate) fn like_prefix(pattern: &str) -> Option<(String, bool)> {
-    let (mut prefix, mut characters) = (String::new(), pattern.chars());
-    let exact = loop {
-        match characters.next() {
-            Some('%') => break characters.all(|c| c == '%'),
-            Some('_') | None => break false,
-            Some('\\') => prefix.push(characters.next()?),
-            Some(c) => prefix.push(c),
+/// Returns the texts before, between and after the wildcards of a `LIKE` pattern, and whether the pattern asks only for
+/// one of them, with anything after it.
+pub(crate) fn like_literals(pattern: &str) -> Option<(Vec<String>, bool)> {
+    let (mut literals, mut literal, mut counts_characters) = (Vec::new(), String::new(), false);
+    let mut characters = pattern.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '%' | '_' => literals.push(std::mem::take(&mut literal)),
+            '\\' => literal.push(characters.next()?),
+            _ => literal.push(character),
         }
-    };
-    (!prefix.is_empty()).then_some((prefix, exact))
+        counts_characters |= character == '_';
+    }
+    let has_one = !counts_characters && literal.is_empty() && literals.iter().filter(|it| !it.is_empty()).count() == 1;
+    literals.push(literal);
+    Some((literals, has_one))
 }
 
 fn matches(call: &Call) -> Result<Value> {

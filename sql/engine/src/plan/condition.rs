@@ -46,7 +46,7 @@ pub(super) fn share(condition: &Expr) -> f64 {
         Op::Compare(Comparison::NotEqual) | Op::IsNotNull => 1.0 - EQUAL_SHARE,
         Op::Compare(_) => BOUND_SHARE,
         Op::In(values) => (values.len() as f64 * EQUAL_SHARE).min(OTHER_SHARE),
-        Op::Call(callee) if callee.name == "~~" => PATTERN_SHARE,
+        Op::Call(callee) if matches!(callee.name.as_str(), "~~" | "@@") => PATTERN_SHARE,
         _ => OTHER_SHARE,
     })
 }

@@ -52,7 +52,7 @@ impl Memory {
                             columns,
                             key,
                             indexed,
-                            rows: None,
+                            ..Table::default()
                         },
                         Vec::new(),
                     ));
