@@ -235,6 +235,11 @@ impl Database {
         &self.inner.memory
     }
 
+    /// The part of that budget which the vector caches of all databases hold.
+    pub fn vector_cache_bytes(&self) -> usize {
+        self.inner.vector_memory.bytes()
+    }
+
     /// A handle that has read nothing yet. The first request loads the catalog. `sibling` is another of the same node.
     fn new(node: Node, (id, name): (DatabaseId, &str), limits: Limits, sibling: Option<&Inner>) -> Database {
         let memory = sibling.map_or_else(|| MemoryBudget::new(limits.node_memory_bytes_max), |it| it.memory.clone());

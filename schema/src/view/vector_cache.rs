@@ -185,10 +185,11 @@ impl CachedField {
     }
 
     fn reserve(&self, bytes: usize) -> bool {
-        let resized = self.state().memory.resize(bytes);
-        resized
-            .inspect_err(|it| tracing::warn!(limit = it.name, "vectors do not fit their cache, and are scanned"))
-            .is_ok()
+        let Err(limit) = self.state().memory.resize(bytes) else { return true };
+        let collection = self.catalog.collection(self.collection).expect("a cache is of its own catalog");
+        let field = format!("{}.{}", collection.name, collection.path_names(&self.catalog, &self.path).join("."));
+        tracing::warn!(field, bytes_min = bytes, limit = limit.name, "vectors do not fit their cache, and are scanned");
+        false
     }
 
     /// Ends a refresh. A failure frees the field's memory.

@@ -39,8 +39,9 @@ pub fn advise_client(service: &HttpService, headers: &mut HeaderMap) {
 
 /// Serves metrics as OpenMetrics if `Accept` names it, otherwise in Prometheus text format 0.0.4.
 pub async fn metrics(service: &HttpService, request: &Request) -> Response {
-    service.metrics().live.sample(&service.state().databases().main().live_metrics());
-    service.metrics().sample_memory(service.state().databases().main().memory());
+    let main = service.state().databases().main();
+    service.metrics().live.sample(&main.live_metrics());
+    service.metrics().sample_memory(main.memory(), main.vector_cache_bytes());
     let expiry_lag = service.state().databases().expiry_lag();
     service.metrics().expiry_lag_seconds.set(expiry_lag.as_secs().try_into().unwrap_or(i64::MAX));
     let metrics = service.metrics().encode(service.state().node());

@@ -53,6 +53,8 @@ pub struct Metrics {
     pub memory_budget_used_bytes: Gauge,
     /// The size of that budget.
     pub memory_budget_bytes: Gauge,
+    /// What the vector cache holds of it.
+    pub vector_cache_bytes: Gauge,
     /// How far the deletion of expired data is behind.
     pub expiry_lag_seconds: Gauge,
     /// Subscriptions.
@@ -192,6 +194,8 @@ impl Default for Metrics {
         let help = "The memory for SQL sessions, long queries and buffered responses";
         registry.register("memory_budget_bytes", help, memory_budget_bytes.clone());
         registry.register("memory_budget_used_bytes", "What is reserved of that", memory_budget_used_bytes.clone());
+        let vector_cache_bytes = Gauge::default();
+        registry.register("vector_cache_bytes", "What cached vectors take of that", vector_cache_bytes.clone());
         let live = LiveGauges::default();
         live.register(&mut registry);
         let backups = BackupGauges::default();
@@ -213,6 +217,7 @@ impl Default for Metrics {
             sessions: Arc::default(),
             memory_budget_used_bytes,
             memory_budget_bytes,
+            vector_cache_bytes,
             expiry_lag_seconds,
             live,
             backups,
@@ -225,10 +230,11 @@ impl Default for Metrics {
 
 impl Metrics {
     /// Samples the node's memory budget.
-    pub fn sample_memory(&self, budget: &MemoryBudget) {
+    pub fn sample_memory(&self, budget: &MemoryBudget, vector_cache_bytes: usize) {
         let number = |bytes: usize| i64::try_from(bytes).unwrap_or(i64::MAX);
         self.memory_budget_bytes.set(number(budget.bytes_max()));
         self.memory_budget_used_bytes.set(number(budget.bytes()));
+        self.vector_cache_bytes.set(number(vector_cache_bytes));
         self.sql.memory_bytes.set(number(self.sessions.memory_bytes()));
     }
 

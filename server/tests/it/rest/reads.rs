@@ -222,6 +222,8 @@ fn lists_are_searched_unless_a_field_has_that_name() {
     answer(&admin.post("/rest/posts", json!([{ "no": 1, "body": "a wave" }, { "no": 2, "body": "shock waves" }])), 201);
     answer(&admin.post("/rest/saved", json!([{ "no": 1, "search": "a wave" }, { "no": 2, "search": "wave" }])), 201);
     assert_eq!(admin.column("/rest/posts?search=shock+wave", "no"), "2 1");
+    let edges = &answer(&admin.get("/rest/posts?search=shock+wave"), 200)["edges"];
+    assert!(edges[0]["score"].as_f64().unwrap() > edges[1]["score"].as_f64().unwrap(), "{edges}");
     assert_eq!(admin.column("/rest/posts?search=wave&no=1", "no"), "1");
     assert_eq!(admin.column("/rest/posts?body.matches=shock+wave", "no"), "2");
     assert_eq!(admin.column("/rest/saved?search=wave", "no"), "2");

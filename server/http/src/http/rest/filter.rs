@@ -175,8 +175,11 @@ impl<'a> Resolver<'a> {
             }
             None if name == "isNull" && !self.path.is_empty() => self.operand(name, Scalar::Boolean),
             None => {
-                let reserved = RESERVED.into_iter().filter(|_| self.path.is_empty());
-                let meant = did_you_mean(name, queryable().map(|field| field.name.as_str()).chain(reserved));
+                let reserved = RESERVED.into_iter().filter(|reserved| self.path.is_empty() && *reserved != name);
+                let meant = match name {
+                    "search" => " No field that you may read has @search.".to_owned(),
+                    _ => did_you_mean(name, queryable().map(|field| field.name.as_str()).chain(reserved)),
+                };
                 Err(invalid(self.parameter, &format!("is unknown: {owner} has no field {name} to filter by.{meant}")))
             }
         }
@@ -209,7 +212,10 @@ impl<'a> Resolver<'a> {
     fn operator(&mut self, scalar: Scalar, known: &[String]) -> Result<Leaf, HttpError> {
         let operator = self.steps.next().unwrap_or("eq");
         if !known.iter().any(|known| known == operator) {
-            let meant = did_you_mean(operator, known.iter().map(String::as_str));
+            let meant = match operator {
+                "matches" if scalar == Scalar::String => " Only a field with @search has matches.".to_owned(),
+                _ => did_you_mean(operator, known.iter().map(String::as_str)),
+            };
             return Err(invalid(self.parameter, &format!("must end with one of {}.{meant}", known.join(", "))));
         }
         match Operand::of(operator) {

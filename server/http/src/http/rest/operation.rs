@@ -197,11 +197,11 @@ impl<'a> Target<'a> {
             builder.variable(SEARCH, "String!", text.into());
             builder.arguments.push(format!("search: {{ text: ${SEARCH} }}"));
         }
-        let mut edges = "";
+        let mut edges = Vec::from_iter(search.map(|_| "score"));
         if let Some(text) = parameters.get("orderBy") {
             let order = filter::order(text)?;
             if filter::has_distance(self.catalog, collection, &order) {
-                edges = " edges { distance }";
+                edges.push("distance");
             }
             builder.argument("orderBy", &format!("[{}!]", collection.order_type()), order);
         }
@@ -219,6 +219,7 @@ impl<'a> Target<'a> {
             Some(_) => return Err(invalid("totalCount", "must be true or false.")),
         };
         let record = selection::of(self.catalog, collection, parameters.get("fields"))?;
+        let edges = if edges.is_empty() { String::new() } else { format!(" edges {{ {} }}", edges.join(" ")) };
         Ok(format!("nodes {{ {record} }} {PAGE_INFO}{count}{edges}"))
     }
 

@@ -107,9 +107,9 @@ impl<'a> Schemas<'a> {
                     "pageInfo": reference("PageInfo"),
                     "totalCount": { "type": "integer" },
                 });
-                if self.catalog.has_distances() {
-                    let distance = nullable(scalar(Scalar::Float));
-                    properties["edges"] = list(json!({ "type": "object", "properties": { "distance": distance } }));
+                if self.catalog.has_distances() || collection.searchable_fields().next().is_some() {
+                    let edge = json!({ "score": scalar(Scalar::Float), "distance": nullable(scalar(Scalar::Float)) });
+                    properties["edges"] = list(json!({ "type": "object", "properties": edge }));
                 }
                 json!({ "type": "object", "properties": properties, "required": ["nodes", "pageInfo"] })
             }
