@@ -149,6 +149,7 @@ export interface Index {
   collection: string;
   name: string;
   fields: string[];
+  kind: 'VALUE' | 'TRIGRAMS' | 'WORDS' | 'POINT';
   unique: boolean;
   ready: boolean;
   relation: boolean;
@@ -156,7 +157,7 @@ export interface Index {
 
 /** All indexes, those of relations included. */
 export const indexes = async () =>
-  (await admin<{ indexes: Index[] }>('{ indexes { collection name fields unique ready relation } }')).indexes;
+  (await admin<{ indexes: Index[] }>('{ indexes { collection name fields kind unique ready relation } }')).indexes;
 
 /** What was counted of a collection or an index: all of it, or the first hundred thousand rows. */
 export interface Size {

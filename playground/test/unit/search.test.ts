@@ -1,4 +1,4 @@
-//! Indexes of words and trigrams: how the Data page searches by them, and how they are proposed and told apart.
+//! Indexes of words and trigrams: how the Data page searches by them, and how they are proposed.
 
 import { parse, validate } from 'graphql';
 import { expect, test } from 'vitest';
@@ -8,7 +8,6 @@ import { highlightsOf, rangeAfter, withPage, withValues } from '../../src/pages/
 import { isNarrowed, rangeOperation } from '../../src/pages/data/read';
 import { missingIndex, withIndex, withSearch } from '../../src/pages/data/suggest-index';
 import { viewOf } from '../../src/pages/data/view';
-import { kindOf } from '../../src/pages/indexes/kind';
 import type { Row } from '../../src/ui/Grid';
 
 const schema = buildSchema(
@@ -63,14 +62,4 @@ test('advice keeps its kind, and trigrams do not stand in for a sorted index', (
   const warning = `Reads all cities. An index avoids that: ${directive}`;
   expect(missingIndex(warning, 'scan of all City')).toEqual({ type: 'City', directive });
   expect(withIndex('type A { a: String @index(kind: TRIGRAM) }', 'A', 'a')).toContain('TRIGRAM) @index }');
-});
-
-test.each([
-  ['title_search', ['team', 'title'], 'search'],
-  ['title_trigram', ['title'], 'trigram'],
-  ['parts', ['code'], 'trigram'],
-  ['last_search', ['last_search'], 'index'],
-])('the index %s over %j is of the kind %s', (name, fields, kind) => {
-  const index = { collection: 'A', name, fields, unique: false, relation: false, ready: true };
-  expect(kindOf(index, 'type A { code: String @index(kind: TRIGRAM, name: "parts") }')).toBe(kind);
 });

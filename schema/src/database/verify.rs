@@ -4,7 +4,7 @@
 
 use super::transact::{self, OpenTransaction};
 use super::{Database, Error};
-use crate::catalog::{Catalog, Collection, Index, foreign_keys};
+use crate::catalog::{Catalog, Collection, ElementKind, Index, foreign_keys};
 use crate::field_path::collect;
 use crate::write::conformance::fits;
 use crate::write::delete::{LinkSide, link_sides};
@@ -45,6 +45,8 @@ pub struct IndexInfo {
     pub name: String,
     /// The fields it sorts by, dotted through embedded values.
     pub fields: Vec<String>,
+    /// What it holds of its last field.
+    pub kind: ElementKind,
     /// Whether it is unique.
     pub unique: bool,
     /// Whether queries may read it.
@@ -83,6 +85,7 @@ impl Database {
                 collection: collection.name.clone(),
                 name: index.name.clone(),
                 fields: fields(catalog, collection, index),
+                kind: index.kind(),
                 unique: index.unique,
                 ready: index.ready,
                 relation: index.relation,

@@ -3,7 +3,7 @@
 use super::big_int::BigInt;
 use super::context::database_of;
 use super::error::unexpected;
-use async_graphql::{ComplexObject, Context, SimpleObject};
+use async_graphql::{ComplexObject, Context, Enum, SimpleObject};
 use vivarium_schema::database;
 use vivarium_storage::{CollectionId, IndexId};
 
@@ -45,12 +45,28 @@ pub struct Index {
     name: String,
     /// The fields it sorts by, dotted through embedded values.
     fields: Vec<String>,
+    /// What it holds of its last field.
+    kind: IndexKind,
     /// Whether no two records have the same values.
     unique: bool,
     /// Whether queries may read it already.
     ready: bool,
     /// Made for a relation, not declared.
     relation: bool,
+}
+
+/// What an index holds of a field.
+#[derive(Clone, Copy, PartialEq, Eq, Enum)]
+#[graphql(remote = "vivarium_schema::catalog::ElementKind")]
+enum IndexKind {
+    /// The value, for comparisons and orders.
+    Value,
+    /// Each three characters of a text, for `contains` and `endsWith`.
+    Trigrams,
+    /// Each word of a text, for `search` and `matches`.
+    Words,
+    /// The position of a point, for `near`, `within` and distances.
+    Point,
 }
 
 #[ComplexObject]
@@ -95,6 +111,7 @@ impl From<database::IndexInfo> for Index {
             collection: info.collection,
             name: info.name,
             fields: info.fields,
+            kind: info.kind.into(),
             unique: info.unique,
             ready: info.ready,
             relation: info.relation,

@@ -18,9 +18,8 @@ import { Split } from '../../ui/Split';
 import { toast } from '../../ui/Toast';
 import { FirstSteps } from '../FirstSteps';
 import { NothingReadable } from '../Hidden';
-import { isSorted } from '../indexes/kind';
 import { TimeTravelBar } from '../past/TimeTravel';
-import { again, browse, declared, found, loadDeclared, trouble } from './browse';
+import { again, browse, found, loadDeclared, trouble } from './browse';
 import { Collections } from './Collections';
 import { ColumnsDialog } from './Columns';
 import { commitAndTell, focusRecords, withdrawUndo } from './commit';
@@ -149,7 +148,7 @@ function useView(collection: Collection, parameters: URLSearchParams) {
     if (isAdmin.value) askIndexes().then(setIndexes, () => setIndexes([]));
     void loadDeclared();
   }, [schema.value, returned.value]);
-  return { query, view, indexes: indexes.filter(index => isSorted(index, declared.value)) };
+  return { query, view, indexes: indexes.filter(index => index.kind === 'VALUE') };
 }
 
 /** The record that is open beside the grid. Closing it gives the focus back to where it was opened. */

@@ -1,29 +1,20 @@
 //! Every index: over what, of which kind, whether queries may read it, how large it is, and how often it is read.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import {
-  indexes as askIndexes,
-  declaredSchema,
-  type Index,
-  indexSizes,
-  indexUsages,
-  type Size,
-  type Usage,
-} from '../../api/admin';
+import { indexes as askIndexes, type Index, indexSizes, indexUsages, type Size, type Usage } from '../../api/admin';
 import { messageOf } from '../../api/errors';
 import { timeText } from '../../moment';
 import { href } from '../../router';
 import { returned, schema } from '../../state/server';
 import { Sparkline } from '../../ui/Sparkline';
 import { count, counted } from '../../words';
-import { kindOf } from './kind';
 
 /** Between two looks at how often indexes are read. */
 const LOOK_EVERY_MS = 5000;
+const KINDS = { VALUE: 'index', TRIGRAMS: 'trigram', WORDS: 'search', POINT: 'geo' } as const;
 
 export function IndexTable() {
   const [found, setFound] = useState<Index[]>();
-  const [sdl, setSdl] = useState('');
   const [sizes, setSizes] = useState<ReadonlyMap<string, Size>>();
   const [usages, setUsages] = useState<ReadonlyMap<string, Usage>>();
   const [trouble, setTrouble] = useState('');
@@ -31,7 +22,6 @@ export function IndexTable() {
     const fail = (error: unknown) => setTrouble(messageOf(error));
     setTrouble('');
     askIndexes().then(setFound, fail);
-    declaredSchema().then(declared => setSdl(declared.sdl), fail);
     // On its own: counting may take a moment, and what there is to see need not wait.
     indexSizes().then(setSizes, fail);
     const look = () => {
@@ -75,7 +65,6 @@ export function IndexTable() {
                 <Row
                   key={`${index.collection} ${index.name}`}
                   index={index}
-                  kind={kindOf(index, sdl)}
                   size={sizes?.get(`${index.collection} ${index.name}`)}
                   usage={usages?.get(`${index.collection} ${index.name}`)}
                 />
@@ -96,7 +85,7 @@ export function IndexTable() {
   );
 }
 
-function Row({ index, kind, size, usage }: { index: Index; kind: string; size?: Size; usage?: Usage }) {
+function Row({ index, size, usage }: { index: Index; size?: Size; usage?: Usage }) {
   const more = size && !size.whole ? '> ' : '';
   return (
     <tr>
@@ -104,7 +93,7 @@ function Row({ index, kind, size, usage }: { index: Index; kind: string; size?: 
         <a href={href('data', index.collection)}>{index.collection}</a>
       </td>
       <td class="mono">{index.fields.join(', ')}</td>
-      <td>{kind}</td>
+      <td>{index.unique ? 'unique' : index.relation ? 'relation' : KINDS[index.kind]}</td>
       <td>{index.ready ? <span class="ok">● ready</span> : <span class="warn">◌ building</span>}</td>
       <td class="number">{size && more + count(size.rows)}</td>
       <td class="number">{size && more + count(Number(size.keyBytes) / 1000)}</td>
