@@ -135,15 +135,25 @@ for (const { scheme, width } of LOOKS) {
     });
 
     test('Data gives a snippet for its collection, search and order', async () => {
-      await go('#/data/Product?search=fern&orderBy=-price');
+      await go('#/data/Customer?search=behrens&orderBy=-name');
       await button('Use in my app').click();
       const rows = await psql(await shown('SQL', 'Setup'), await shown('SQL'));
       const rest = JSON.parse(await shell(await shown('REST')));
-      assert.ok(rest.nodes.some(one => one.title === 'Boston fern') && rest.nodes.length < 5);
+      assert.ok(rest.nodes.some(one => one.name === 'Annika Behrens') && rest.nodes.length < 5);
       assert.deepEqual(
         rows.match(/^[^|]+/gm),
         rest.nodes.map(one => one.id),
       );
+    });
+
+    test("the demo's products are searched by their words, also through the snippet", async () => {
+      await page.keyboard.press('Escape');
+      await go('#/data/Product');
+      await page.getByLabel('Search the records').fill('bostn fer');
+      await page.locator('mark', { hasText: 'Boston' }).first().waitFor();
+      await inspect('product-search');
+      await button('Use in my app').click();
+      assert.equal(JSON.parse(await shell(await shown('REST'))).nodes[0].title, 'Boston fern');
       await go('#/sql');
     });
 

@@ -19,6 +19,8 @@ export const READS = [
   ],
   ['{ categories(orderBy: { parent: { title: ASC } }) { nodes { slug parent { slug } } } }'],
   [`{ categories(where: { not: { parent: { slug: { startsWith: "p" } } } }) { ${TITLES} } }`],
+  [`{ products(where: { description: { matches: "leaves -pole" } }) { ${TITLES} } }`],
+  [`{ products(search: { text: "glazed po", words: ALL, prefix: true }, first: 3) { ${TITLES} } }`, { SQL: /search/ }],
   [`{ categories(where: { parent: { isNull: true }, products: { none: {} } }) { ${TITLES} } }`],
   [`{ products(where: { categories: { some: { slug: { contains: "t" } } } }) { ${TITLES} } }`],
   [`{ categories(where: { products: { count: { gte: 5 } } }) { ${TITLES} } }`],

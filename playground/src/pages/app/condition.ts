@@ -93,6 +93,7 @@ function comparisons(source: Source, path: string[], { ignoreCase, ...filter }: 
   if (!isArray && !column.isQueryable) throw new NoSnippet(`A filter on ${path.join('.')} is not translated.`);
   return entriesOf(filter).flatMap(([operator, operand]) => {
     if (operator === 'length') return counts(`${isArray ? 'cardinality' : 'length'}(${name})`, operand);
+    if (operator === 'matches') return [`${name} @@ ${sqlLiteral(operand, 'text')}`];
     if (operator === 'isEmpty') return [`cardinality(${name}) ${operand ? '=' : '>'} 0`];
     if (operator === 'has') return [`${sqlLiteral(operand, type.slice(0, -2))} = ANY (${name})`];
     if (operator in ARRAY_OPERATORS) return [`${name} ${ARRAY_OPERATORS[operator]} ${sqlLiteral(operand, type)}`];

@@ -21,15 +21,16 @@ const RELATIONS_MAX = 4;
 const PATHS_MAX = 200;
 const PAGING = ['first', 'after', 'last', 'before', 'offset'];
 /** The operators whose operand is one value. */
-const PLAIN_OPERATORS = /^(eq|ne|gte?|lte?|contains|startsWith|endsWith|regex|ignoreCase|isNull|isEmpty|has)$/;
+const PLAIN_OPERATORS = /^(eq|ne|gte?|lte?|contains|startsWith|endsWith|matches|regex|ignoreCase|isNull|isEmpty|has)$/;
 const ADDS_ID = 'REST adds the id to every record.';
 
 export function rest(request: AppRequest, api: Api): Snippet {
   const call = callOf(request, api);
-  const { method, id, parameters, body, notes = [] } = translate(call);
+  const plain = translate(call);
   const { consistency, idempotent } = Object.fromEntries(call.directives);
-  if (consistency) parameters.push(['consistency', String(consistency.level).toLowerCase()]);
-  if (consistency?.maxStaleness) parameters.push(['maxStaleness', String(consistency.maxStaleness)]);
+  if (consistency) plain.parameters.push(['consistency', String(consistency.level).toLowerCase()]);
+  if (consistency?.maxStaleness) plain.parameters.push(['maxStaleness', String(consistency.maxStaleness)]);
+  const { method, id, parameters, body, notes = [] } = withSearch(plain, call.root.args.search);
   const headers = { ...request.headers, ...(idempotent && { 'idempotency-key': String(idempotent.key) }) };
   const url = `${request.url}/rest/${call.collection.plural}${id === undefined ? '' : `/${encodeURIComponent(id)}`}`;
   const code = body
@@ -42,6 +43,18 @@ export function rest(request: AppRequest, api: Api): Snippet {
       );
   return { code, notes };
 }
+
+/** The options of a search fit only into a body. */
+const withSearch = (list: Rest, search: Value | undefined): Rest =>
+  search
+    ? {
+        ...list,
+        method: 'POST',
+        id: 'search',
+        parameters: [],
+        body: { search, ...Object.fromEntries(list.parameters) },
+      }
+    : list;
 
 const searchOf = (parameters: Parameter[]): string =>
   parameters.length === 0 ? '' : `?${new URLSearchParams(parameters)}`.replaceAll('%2C', ',');
@@ -90,7 +103,7 @@ function translate(call: Call): Rest {
 }
 
 function list({ root, collection }: Call): Rest {
-  onlyArguments(root, ['where', 'orderBy', ...PAGING], 'REST');
+  onlyArguments(root, ['where', 'search', 'orderBy', ...PAGING], 'REST');
   onlySelected(root, ['nodes', 'pageInfo', 'totalCount']);
   const order = sortKeysOf(root.args.orderBy).map(({ path, descending, nullsFirst }) => {
     if (descending === nullsFirst) throw new NoSnippet('REST cannot choose where nulls are sorted.');
