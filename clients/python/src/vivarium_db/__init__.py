@@ -6,7 +6,7 @@ from ._async.client import AsyncVivarium
 from ._async.collection import AsyncCollection
 from ._async.query import AsyncQuery
 from ._relations import Ref, Related
-from ._results import Change, ChangeBatch, CollectionInfo, Entry, Message, Meta, Neighbor, Page
+from ._results import Change, ChangeBatch, CollectionInfo, Entry, Hit, Message, Meta, Neighbor, Page
 from ._server import start
 from ._sync.bucket import Bucket
 from ._sync.client import Vivarium
@@ -24,6 +24,7 @@ __all__ = [
     "Collection",
     "CollectionInfo",
     "Entry",
+    "Hit",
     "Message",
     "Meta",
     "Neighbor",

@@ -12,8 +12,9 @@ OPERATORS = frozenset(
     {"eq", "ne", "gt", "gte", "lt", "lte", "in", "not_in", "is_null"}
     | {"contains", "starts_with", "ends_with", "regex", "ignore_case"}
     | {"has", "has_any", "has_all", "contained_in", "is_empty", "has_key"}
-    | {"near", "within"}
 )
+# These are also common names of fields. With None they are taken for one, since no operator of them accepts it.
+SEARCH_OPERATORS = frozenset({"matches", "near", "within"})
 LISTS = (list, tuple, set, frozenset)
 
 
@@ -21,7 +22,8 @@ def filter_params(codec: Codec[Any], where: Mapping[str, Any] | None, filters: M
     conditions: dict[str, Any] = {}
     for keyword, value in filters.items():
         steps = keyword.split("__")
-        operator = steps.pop() if len(steps) > 1 and steps[-1] in OPERATORS else None
+        is_operator = steps[-1] in OPERATORS or (steps[-1] in SEARCH_OPERATORS and value is not None)
+        operator = steps.pop() if len(steps) > 1 and is_operator else None
         if value is None:
             # Ignoring the filter would widen a bulk write.
             if operator not in (None, "eq", "ne"):

@@ -34,6 +34,14 @@ class Neighbor(Generic[T]):
 
 
 @dataclass(frozen=True)
+class Hit(Generic[T]):
+    """A record that a search has found."""
+
+    record: T
+    score: float
+
+
+@dataclass(frozen=True)
 class Entry:
     """A key of a bucket with its value."""
 

@@ -10,7 +10,7 @@ from .._call import Call, graphql_call, if_match, json_body, segment
 from .._codec import Codec
 from .._filters import filter_params, order_params
 from .._relations import Ref, id_of
-from .._results import Change, ChangeBatch, Neighbor
+from .._results import Change, ChangeBatch, Hit, Neighbor
 from ..errors import NetworkError, ResponseError
 from .query import Query
 from .reader import Reader
@@ -63,11 +63,45 @@ class Collection(Generic[T]):
         order: dict[str, Any] = {"distance": {name: origin}}
         for parent in reversed(parents):
             order = {parent: order}
-        params = filter_params(self._codec, where, filters) | self._codec.params
-        body = json_body({**params, "orderBy": order, "first": limit})
+        found = self._edges({**filter_params(self._codec, where, filters), "orderBy": order, "first": limit})
+        return [Neighbor(record, edge["distance"]) for record, edge in found]
+
+    def search(
+        self,
+        text: str,
+        where: Mapping[str, Any] | None = None,
+        /,
+        *,
+        limit: int = 10,
+        offset: int = 0,
+        words: Literal["ANY", "ALL"] = "ANY",
+        prefix: bool = False,
+        typos: bool = True,
+        fields: str | Sequence[str] | None = None,
+        near: Mapping[str, Any] | None = None,
+        **filters: Any,
+    ) -> list[Hit[T]]:
+        """The matching records with words of `text`, the best first. The options are those of GraphQL's `search`.
+
+        `near={"embedding": vector}` also ranks by distance. Filters are those of `find`.
+        """
+        search: dict[str, Any] = {"text": text, "words": words, "prefix": prefix, "typos": typos}
+        if fields is not None:
+            search["fields"] = [
+                self._codec.path([field])[0] for field in ([fields] if isinstance(fields, str) else fields)
+            ]
+        if near is not None:
+            if not isinstance(near, Mapping):
+                raise TypeError('`near` names the field of its origin: near={"embedding": vector}')
+            search["near"] = {self._codec.path([field])[0]: origin for field, origin in near.items()}
+        page = {"search": search, "first": limit, "offset": offset}
+        found = self._edges({**filter_params(self._codec, where, filters), **page})
+        return [Hit(record, edge["score"]) for record, edge in found]
+
+    def _edges(self, params: Mapping[str, Any]) -> list[tuple[T, Any]]:
+        body = json_body({**params, **self._codec.params})
         page = (self._transport.send(Call("POST", f"{self._path}/search", "read", body))).json()
-        found = zip(page["nodes"], page["edges"], strict=True)
-        return [Neighbor(self._reader.read(node), edge["distance"]) for node, edge in found]
+        return [(self._reader.read(node), edge) for node, edge in zip(page["nodes"], page["edges"], strict=True)]
 
     def create(self, record: T | Mapping[str, Any], *, idempotency_key: str | None = None) -> T:
         """Returns the new record, with its id and its defaults."""
