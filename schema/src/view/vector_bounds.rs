@@ -8,7 +8,7 @@ use super::vector_cache::{Entry, VectorCache};
 use crate::search::code::TargetCode;
 use crate::search::vector::Target;
 use std::collections::BTreeSet;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Space, Version, key};
 
 /// Changed records are read by every query, until so many have the cache refreshed.
@@ -49,6 +49,9 @@ impl<'a> View<'a> {
             field.refresh(self.node, self.database, Some(generation.version));
         }
         let unknown = BTreeSet::from_iter(changed?.into_iter().chain(self.written_ids(collection)));
+        if !unknown.is_empty() {
+            sometimes("the vector cache serves a query after a change");
+        }
         let (target, entries) = (TargetCode::of(target), generation.entries.as_slice());
         let bound = |(_, code): &Entry| code.as_ref().map_or(f64::INFINITY, |code| target.bound(code));
         let mut bounds = Vec::new();

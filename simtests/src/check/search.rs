@@ -5,11 +5,15 @@
 use super::Violation;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use vivarium_oracle::distance::{between, meters};
 use vivarium_oracle::ranking::{Search, rank};
 use vivarium_oracle::text::{Text, matches};
 
 /// The list that takes the variables of a [`Question`].
-pub const LIST: &str = "posts(search: $search, where: $where, first: 100) { totalCount edges { score node { no } } }";
+pub const LIST: &str = "posts(search: $search, where: $where, orderBy: $orderBy, first: $first) { \
+                        totalCount @include(if: $isCounted) edges { score distance node { no } } }";
+/// The page of an order by distance. So few let the reader stop early, unless it has to count.
+const NEAREST: usize = 2;
 /// The fields with `@search`, as the schema orders and weighs them.
 const WEIGHTS: [(&str, f64); 3] = [("title", 3.0), ("body", 1.0), ("secret", 2.0)];
 
@@ -33,13 +37,17 @@ pub struct Question {
     pub condition: Condition,
 }
 
-/// A condition on texts.
+/// A condition or an order. A place is a longitude and a latitude.
 #[derive(Clone, Debug, PartialEq)]
 #[allow(missing_docs, reason = "named after the arguments")]
 pub enum Condition {
     Search { text: String, needs_all_words: bool, prefix: bool, typos: bool, field: Option<&'static str> },
     Matches { field: &'static str, text: String },
     TitleContains { pattern: &'static str, ignore_case: bool },
+    Near([f64; 2], f64),
+    NearestPlaces([f64; 2]),
+    NearestVectors(Vec<f32>),
+    Hybrid(String, Vec<f32>),
 }
 
 /// A write of posts, which are JSON objects of their fields.
@@ -70,7 +78,7 @@ pub struct Answer {
 #[derive(Debug, Default)]
 pub struct Writes(pub BTreeMap<u64, Write>);
 
-/// The number of each post of a list, and its score.
+/// The number of each post of a list, and its score or its distance.
 type Hits = Vec<(u64, Option<f64>)>;
 
 impl Question {
@@ -85,11 +93,24 @@ impl Question {
             Condition::TitleContains { pattern, ignore_case } => {
                 json!({ "where": { "title": { "contains": pattern, "ignoreCase": ignore_case } } })
             }
+            Condition::Near(centre, radius) => {
+                json!({ "where": { "at": { "near": { "point": place_json(*centre), "meters": radius } } } })
+            }
+            Condition::NearestPlaces(origin) => json!({ "orderBy": [{ "distance": { "at": place_json(*origin) } }] }),
+            Condition::NearestVectors(origin) => json!({ "orderBy": [{ "distance": { "embedding": origin } }] }),
+            Condition::Hybrid(text, origin) => json!({ "search": { "text": text, "near": { "embedding": origin } } }),
         };
+        variables["first"] = json!(if self.is_counted() { 100 } else { NEAREST });
+        variables["isCounted"] = json!(self.is_counted());
         if let Some(team) = self.team {
             variables["where"]["team"] = json!({ "eq": team });
         }
         variables
+    }
+
+    /// Whether it asks for all posts that match, and their number.
+    fn is_counted(&self) -> bool {
+        !matches!(self.condition, Condition::NearestPlaces(_) | Condition::NearestVectors(_))
     }
 
     /// What the oracle finds among these posts.
@@ -115,8 +136,41 @@ impl Question {
                 let fold = |text: &str| if ignore_case { text.to_lowercase() } else { text.to_owned() };
                 filter(&|post| texts(post, "title").iter().any(|title| fold(title).contains(&fold(pattern))))
             }
+            Condition::Near(centre, radius) => {
+                filter(&|post| place_of(post).is_some_and(|at| meters(centre, at) <= radius))
+            }
+            Condition::NearestPlaces(origin) => {
+                by_distance(&posts, |post| Some(meters(origin, place_of(post)?))).take(NEAREST).collect()
+            }
+            Condition::NearestVectors(origin) => by_vector(&posts, &origin).take(NEAREST).collect(),
+            Condition::Hybrid(text, origin) => {
+                let condition =
+                    Condition::Search { text, needs_all_words: false, prefix: false, typos: true, field: None };
+                let by_text = Question { condition, ..*self }.hits(posts.clone());
+                fused(&posts, [by_text, by_vector(&posts, &origin).filter(|hit| hit.1.is_some()).collect()])
+            }
         }
     }
+}
+
+/// Nulls come last, and equal distances stay in the order of the posts.
+fn by_distance(posts: &[Value], distance: impl Fn(&Value) -> Option<f64>) -> <Hits as IntoIterator>::IntoIter {
+    let mut hits = Vec::from_iter(posts.iter().map(|post| (number(post), distance(post))));
+    hits.sort_by(|one, other| one.1.unwrap_or(f64::INFINITY).total_cmp(&other.1.unwrap_or(f64::INFINITY)));
+    hits.into_iter()
+}
+
+fn by_vector(posts: &[Value], origin: &[f32]) -> <Hits as IntoIterator>::IntoIter {
+    by_distance(posts, |post| Some(between("EUCLIDEAN", origin, &vector_of(post)?)))
+}
+
+/// The posts of two rankings by the sum of their reciprocal ranks.
+fn fused(posts: &[Value], rankings: [Hits; 2]) -> Hits {
+    let share = |no, ranking: &Hits| Some(1.0 / (61.0 + ranking.iter().position(|hit| hit.0 == no)? as f64));
+    let score = |no| (no, rankings.iter().filter_map(|ranking| share(no, ranking)).sum::<f64>());
+    let mut hits = Vec::from_iter(posts.iter().map(number).map(score).filter(|(_, score)| *score > 0.0));
+    hits.sort_by(|one, other| other.1.total_cmp(&one.1));
+    hits.into_iter().map(|(no, score)| (no, Some(score))).collect()
 }
 
 impl Caller {
@@ -133,7 +187,7 @@ impl Answer {
 
     fn hits(&self) -> Hits {
         let edges = self.list["edges"].as_array().into_iter().flatten();
-        edges.map(|edge| (number(&edge["node"]), edge["score"].as_f64())).collect()
+        edges.map(|edge| (number(&edge["node"]), edge["score"].as_f64().or(edge["distance"].as_f64()))).collect()
     }
 }
 
@@ -164,7 +218,7 @@ impl Writes {
     /// Judges an answer. No write may be under way.
     ///
     /// # Errors
-    /// Its posts, their order, a score or the count is not the oracle's.
+    /// Its posts, their order, a score, a distance or the count is not the oracle's.
     pub fn check(&self, answer: &Answer) -> Result<(), Violation> {
         let Answer { question, version, present_min, list } = answer;
         // A read of the past hides what its caller may not read now, and does not tell which version that is.
@@ -178,9 +232,10 @@ impl Writes {
             posts.retain(|post| hidden.iter().all(|other| other["id"] != post["id"]));
             question.hits(posts)
         };
-        // No score is zero or NaN, so equal scores have equal bits.
+        // No score or distance is -0 or NaN, so equal ones have equal bits.
         let found = answer.hits();
-        if list["totalCount"] == found.len() && presents.iter().any(|present| expected(*present) == found) {
+        let has_count = list["totalCount"] == json!(question.is_counted().then_some(found.len()));
+        if has_count && presents.iter().any(|present| expected(*present) == found) {
             return Ok(());
         }
         let (count, right) = (&list["totalCount"], presents.first().map(|present| expected(*present)));
@@ -198,6 +253,20 @@ pub fn violation(class: &str, detail: String) -> Violation {
 /// The `no` of a post; 0, which no post has, if it lacks one.
 pub fn number(post: &Value) -> u64 {
     post["no"].as_u64().unwrap_or(0)
+}
+
+/// A place as a `GeoPoint`.
+pub fn place_json([longitude, latitude]: [f64; 2]) -> Value {
+    json!({ "latitude": latitude, "longitude": longitude })
+}
+
+/// The `embedding` of a post.
+pub fn vector_of(post: &Value) -> Option<Vec<f32>> {
+    post["embedding"].as_array()?.iter().map(|component| Some(component.as_f64()? as f32)).collect()
+}
+
+fn place_of(post: &Value) -> Option<[f64; 2]> {
+    Some([post["at"]["longitude"].as_f64()?, post["at"]["latitude"].as_f64()?])
 }
 
 /// Ids are ordered by their bytes, and their text is base64url, whose digits do not ascend in ASCII.

@@ -35,9 +35,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, NodeStatus, Role, Token, TwoPhaseOptions};
+use vivarium_consensus::{
+    ClusterOptions, Consistency, Error as NodeError, Node, NodeOptions, NodeStatus, Role, Token, TwoPhaseOptions,
+};
 use vivarium_schema::database::bulk::BulkBatch;
-use vivarium_schema::database::{ApplyOptions, Databases};
+use vivarium_schema::database::{ApplyOptions, Databases, Error};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Session};
 use vivarium_storage::runtime::{Runtime, now};
@@ -262,7 +264,14 @@ async fn respond(databases: Databases, number: u64, workload: Workloads, ask: No
             Box::pin(notes::serve(&database, viewer, *request, pulls)).await
         }
         NodeRequest::Verify(answer) => {
-            let _ = answer.send(database.verify().await.map_err(|error| error.to_string()));
+            let report = database.verify().await.map_err(|error| match error {
+                // Other readers hold up the reopening that it has waited for.
+                Error::Consensus(NodeError::Unavailable { .. }) if database.node().is_reopening() => {
+                    NodeError::Reopened.to_string()
+                }
+                error => error.to_string(),
+            });
+            let _ = answer.send(report);
         }
         NodeRequest::Declare(answer) => {
             let _ = answer.send(declare(&database, workload).await);

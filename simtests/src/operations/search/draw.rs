@@ -1,6 +1,6 @@
-//! Drawn posts, edits and questions. Their words are few, so that writes and searches meet.
+//! Drawn posts, edits and questions. Their words are few and their places close, so that writes and searches meet.
 
-use crate::check::search::{Caller, Condition, Question};
+use crate::check::search::{Caller, Condition, Question, Write, place_json, vector_of};
 use crate::rng::Rng;
 use serde_json::{Value, json};
 
@@ -10,27 +10,36 @@ pub(super) const TEAMS: [&str; 2] = ["red", "blue"];
 const WORDS: &str = "wave waves Wavelet shock shocked stock study studies wing swing the of Café cafe волна 东京都";
 /// Few posts have these, and often only hidden ones. Each is one edit from a word above.
 const RARE_WORDS: [&str; 3] = ["wvae", "shoc", "stuyd"];
-const PREFIXES: [&str; 4] = ["wav", "st", "sho", "th"];
+const PREFIXES: [&str; 5] = ["wav", "st", "sho", "th", "w"];
 /// Some titles have all trigrams of one, but not the pattern. The last is too short for the index.
 const PATTERNS: [&str; 7] = ["wave", "Wave", "ock", "caf", "ve stu", "ing", "es"];
 
 pub(super) fn post(rng: &mut Rng, no: u64) -> Value {
     let (title, body, secret) = (text(rng, 4), rng.chance(4, 5).then(|| text(rng, 12)), text(rng, 3));
     let (team, open) = (rng.pick(&TEAMS), rng.chance(3, 5));
-    json!({ "no": no, "team": team, "open": open, "title": title, "body": body, "secret": secret })
+    let (at, embedding) = (rng.chance(5, 6).then(|| place_json(place(rng))), rng.chance(5, 6).then(|| vector(rng)));
+    json!({
+        "no": no, "team": team, "open": open, "title": title, "body": body, "secret": secret,
+        "at": at, "embedding": embedding,
+    })
 }
 
 /// New values for some fields of a post.
 pub(super) fn edit(rng: &mut Rng) -> Value {
-    let choices: [&[&str]; 4] = [&["title", "body"], &["body", "secret"], &["team", "title"], &["open"]];
+    let choices: [&[&str]; 4] =
+        [&["title", "body", "embedding"], &["body", "secret", "at"], &["team", "title", "embedding"], &["open", "at"]];
     let drawn = post(rng, 0);
     rng.pick(&choices).iter().map(|field| (*field, drawn[field].clone())).collect()
 }
 
 pub(super) fn question(rng: &mut Rng, caller: Caller) -> Question {
-    let condition = match rng.below(6) {
-        0 => Condition::Matches { field: *rng.pick(&["title", "body"]), text: query(rng) },
-        1 => Condition::TitleContains { pattern: *rng.pick(&PATTERNS), ignore_case: rng.chance(1, 3) },
+    let condition = match rng.below(12) {
+        0 => Condition::Matches { field: if rng.chance(1, 2) { "title" } else { "body" }, text: query(rng) },
+        1 => Condition::TitleContains { pattern: rng.pick::<&str>(&PATTERNS), ignore_case: rng.chance(1, 3) },
+        2 => Condition::Near(place(rng), rng.between(1_000, 30_000) as f64),
+        3 => Condition::NearestPlaces(place(rng)),
+        4..=6 => Condition::NearestVectors(vector(rng)),
+        7 => Condition::Hybrid(query(rng), vector(rng)),
         _ => {
             let (mut text, prefix) = (query(rng), rng.chance(1, 3));
             if prefix || rng.chance(1, 2) {
@@ -41,6 +50,30 @@ pub(super) fn question(rng: &mut Rng, caller: Caller) -> Question {
         }
     };
     Question { caller, team: rng.chance(2, 3).then(|| *rng.pick(&TEAMS)), condition }
+}
+
+/// A question for the transaction of a write. Many look for the vector that it writes.
+pub(super) fn question_after(rng: &mut Rng, caller: Caller, write: &Write) -> Question {
+    let written = match write {
+        Write::Create(posts) => posts.first().and_then(vector_of),
+        Write::Update(_, data) => vector_of(data),
+        Write::Delete(_) => None,
+    };
+    match written.filter(|_| rng.chance(1, 3)) {
+        Some(vector) => Question { caller, team: None, condition: Condition::NearestVectors(vector) },
+        None => question(rng, caller),
+    }
+}
+
+/// One component is so large that the cache's rounding of the others changes their order.
+pub(super) fn vector(rng: &mut Rng) -> Vec<f32> {
+    [100.0].into_iter().chain((0..3).map(|_| rng.below(128) as f32 / 64.0)).collect()
+}
+
+/// Within 30 km of a point on the antimeridian.
+fn place(rng: &mut Rng) -> [f64; 2] {
+    let (inward, latitude) = (rng.below(256) as f64 / 1024.0, rng.below(256) as f64 / 1024.0);
+    [if rng.chance(1, 2) { 180.0 - inward } else { inward - 180.0 }, latitude]
 }
 
 pub(super) fn text(rng: &mut Rng, words_max: u64) -> String {

@@ -27,14 +27,15 @@ use watcher::Watcher;
 
 const NAME: &str = "blog";
 const SCHEMA: &str = include_str!("schema.graphql");
-/// What the schema lacks until a backfill. Neither changes an answer.
-const LATE_INDEXES: [&str; 2] = [" @index(kind: TRIGRAM)", r#", per: "team""#];
+/// What the schema lacks until a backfill. None changes an answer.
+const LATE_INDEXES: [&str; 3] = [" @index(kind: TRIGRAM)", " @index(kind: GEO)", r#", per: "team""#];
 /// Those of [`LIST`].
-const VARIABLES: &str = "$search: PostSearch, $where: PostWhere";
+const VARIABLES: &str =
+    "$search: PostSearch, $where: PostWhere, $orderBy: [PostOrder!], $first: Int!, $isCounted: Boolean!";
 /// Enough for the planner to prefer an index.
 const FIRST_POSTS: u64 = 20;
 /// The questions of each caller in a step that reads.
-const QUESTIONS: usize = 2;
+const QUESTIONS: usize = 3;
 /// A misspelling, and the word that the live searches wait for. No drawn text has either.
 const AWAITED: [&str; 2] = ["zebar", "zebra"];
 /// A live query has the newest result within this time, even if it must move to another node.
@@ -73,7 +74,8 @@ impl Blog {
         Some(Blog { nodes, has_backfill, state: Rc::new(state) })
     }
 
-    /// Applies the schema, writes the first posts, and starts a live search for each caller.
+    /// Applies the schema, writes the first posts, and starts the live queries: a search for each caller, and the
+    /// nearest vectors.
     pub async fn open(self) -> Result<(), Violation> {
         let late = LATE_INDEXES.iter().filter(|_| self.has_backfill);
         self.apply(late.fold(SCHEMA.to_owned(), |sdl, index| sdl.replace(index, ""))).await?;
@@ -83,8 +85,10 @@ impl Blog {
             let text = format!("{} {}", self.draw(|rng| draw::text(rng, 2)), AWAITED[1]);
             let condition = Condition::Search { text, needs_all_words: false, prefix: false, typos: true, field: None };
             let question = Question { caller, team: Some(TEAMS[0]), condition };
-            self.state.watchers.borrow_mut().push(Watcher::start(self.nodes.clone(), question));
+            self.watch(question);
         }
+        let condition = Condition::NearestVectors(self.draw(draw::vector));
+        self.watch(Question { caller: Caller::User, team: None, condition });
         Ok(())
     }
 
@@ -137,6 +141,10 @@ impl Blog {
         }
     }
 
+    fn watch(&self, question: Question) {
+        self.state.watchers.borrow_mut().push(Watcher::start(self.nodes.clone(), question));
+    }
+
     async fn apply(&self, sdl: String) -> Result<(), Violation> {
         let apply = |database: Database| async move {
             match database.apply_schema(&sdl, ApplyOptions::default()).await {
@@ -168,7 +176,7 @@ impl Blog {
 
     /// Writes, and asks a drawn question in the same transaction.
     async fn write(&self, caller: Caller, mut write: Write) -> Result<(), Violation> {
-        let question = self.draw(|rng| draw::question(rng, caller));
+        let question = self.draw(|rng| draw::question_after(rng, caller, &write));
         let mut variables = question.variables();
         let (declared, field, selected) = match &write {
             Write::Create(posts) => {
