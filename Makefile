@@ -19,7 +19,7 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 check: ## Everything that CI runs
 	@./.ci/check
 
-long: test-long test-tools drawn-ddl tpch test-simulated sim-long sim-kills worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
+long: test-long test-planted test-tools drawn-ddl tpch test-simulated sim-long sim-kills worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
 
 # Lints
 
@@ -47,7 +47,8 @@ deny: ## Licences, bans and sources of all dependencies
 # Tests
 
 NEXTEST = cargo nextest run --locked
-SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | test(/planted_bug/) | \
+PLANTED = test(/planted_bug/)
+SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | $(PLANTED) | \
 	binary(=database) & test(/^(laws|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
 	package(=vivarium-consensus) & test(/state_transfer::/)
 LONG = test(/(^|::)long_[^:]*$$/)
@@ -69,7 +70,10 @@ test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=
 	$(NEXTEST) $(SELECTION) $(T)
 
 test-slow: nextest
-	$(NEXTEST) --workspace --filterset '$(SLOW)'
+	$(NEXTEST) --workspace --filterset '($(SLOW)) & not $(PLANTED)'
+
+test-planted: nextest ## The tests that run others with a planted bug. QUARTER=1 to 4 selects a part
+	$(NEXTEST) --workspace --filterset '$(PLANTED)' $(if $(QUARTER),--partition count:$(QUARTER)/4)
 
 test-long: nextest build-sim ## The Rust tests named long_..., and all browser tests
 	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG)'
