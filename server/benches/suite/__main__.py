@@ -10,7 +10,7 @@ import time
 import traceback
 from pathlib import Path
 
-from . import clusters, large, page, peers, reads, scans, writes
+from . import clusters, large, page, peers, reads, scans, search, writes
 from .process import CORES, idle_seconds, output
 from .run import FULL, NEW, OLD, SMOKE, Run
 
@@ -20,8 +20,9 @@ DEFAULT_PARTS = {
     "scans": scans.measure,
     "cluster": clusters.beside_etcd,
     "scale": clusters.scale,
+    "search": search.measure,
 }
-PARTS = {**DEFAULT_PARTS, "growth": large.growth, "cache": large.beyond_the_cache}
+PARTS = {**DEFAULT_PARTS, "growth": large.growth, "cache": large.beyond_the_cache, "search_growth": search.growth}
 
 
 def main() -> None:
@@ -33,7 +34,7 @@ def main() -> None:
     for part in arguments.parts:
         print(f"==> {part}", flush=True)
         began, machine = time.monotonic(), _describe_machine()
-        run = Run(builds, SMOKE if arguments.smoke else FULL, arguments.chinook)
+        run = Run(builds, SMOKE if arguments.smoke else FULL, arguments.chinook, arguments.search_data)
         try:
             with run.cleanup:
                 PARTS[part](run)
@@ -64,6 +65,7 @@ def _parse_arguments() -> argparse.Namespace:
     parser.add_argument("--old", type=existing, help="an earlier build, for a further column")
     parser.add_argument("--old-label", default=OLD, help="its name on the page")
     parser.add_argument("--chinook", type=existing, help="a folder with import/*.jsonl, in place of generated data")
+    parser.add_argument("--search-data", type=existing, help="a folder with texts, vectors and cities, likewise")
     parser.add_argument("--smoke", action="store_true", help="little data and one short round; does not write the page")
     return parser.parse_args()
 

@@ -11,6 +11,9 @@ from pathlib import Path
 from .process import Failure, Server, output
 
 PROGRAMS = Path(os.environ.get("POSTGRES_BIN", "/usr/lib/postgresql/15/bin"))
+EXTENDED = Path(
+    os.environ.get("POSTGRES_SEARCH_BIN", Path(__file__).resolve().parents[3] / "target/tools/postgres/bin")
+)
 # PostgreSQL refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else None
 SETTINGS = {
@@ -27,20 +30,21 @@ END_OF_ANSWER = "end-of-answer"
 
 
 class Postgres(Server):
-    def __init__(self, cleanup: ExitStack, folder: Path) -> None:
+    def __init__(self, cleanup: ExitStack, folder: Path, programs: Path = PROGRAMS, **settings: str) -> None:
         super().__init__(folder)
-        self.url, self.settings = f"postgres://bench@127.0.0.1:{self.port}/postgres", dict(SETTINGS)
+        self.url = f"postgres://bench@127.0.0.1:{self.port}/postgres"
+        self.programs, self.settings = programs, SETTINGS | settings
         if USER:
             shutil.chown(folder, USER)
         options = ["-D", "data", "-U", "bench", "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "--no-sync"]
-        subprocess.run([PROGRAMS / "initdb", *options], cwd=folder, user=USER, check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([programs / "initdb", *options], cwd=folder, user=USER, check=True, stdout=subprocess.DEVNULL)
         cleanup.callback(self.stop, signal.SIGQUIT)
         self.start()
 
     def start(self) -> None:
         settings = [f"--{name}={value}" for name, value in self.settings.items()]
         address = ["-h", "127.0.0.1", "-p", self.port, "-k", ""]
-        self.spawn([PROGRAMS / "postgres", "-D", "data", *address, *settings], {}, USER)
+        self.spawn([self.programs / "postgres", "-D", "data", *address, *settings], {}, USER)
         self.wait_until(lambda: output(PROGRAMS / "pg_isready", "-d", self.url))
 
     def shut_down(self) -> None:
@@ -49,6 +53,20 @@ class Postgres(Server):
     def set_cache(self, megabytes: float) -> None:
         """Takes effect at the next start."""
         self.settings["shared_buffers"] = f"{int(megabytes * 1e6 / 1024)}kB"
+
+
+def programs_with_extensions() -> Path:
+    """A PostgreSQL with pgvector and PostGIS, which is installed from conda-forge if it is missing."""
+    if not (EXTENDED / "postgres").exists():
+        if not shutil.which("micromamba"):
+            raise Failure("install micromamba, or name a PostgreSQL with pgvector and PostGIS in POSTGRES_SEARCH_BIN")
+        packages = ["--channel=conda-forge", "postgresql", "pgvector", "postgis"]
+        output("micromamba", "create", "--yes", "--quiet", "--prefix", EXTENDED.parent, *packages, seconds_max=1200)
+    return EXTENDED
+
+
+def literal(text: str) -> str:
+    return "'" + text.replace("'", "''") + "'"
 
 
 @contextmanager

@@ -21,6 +21,7 @@ class Unit(Enum):
     LATENCY_MS = "ms"
     RATE = "per second"
     MEGABYTES = "MB"
+    NDCG = "nDCG@10"
 
     def of(self, spent: Slice) -> float:
         return {
@@ -51,7 +52,7 @@ class Row:
         return list(map(self._ratio, self.figures[NEW], self.figures[self.against]))
 
     def _ratio(self, ours: float, theirs: float) -> float:
-        return ours / theirs if self.unit is Unit.RATE else theirs / ours
+        return ours / theirs if self.unit in (Unit.RATE, Unit.NDCG) else theirs / ours
 
 
 @dataclass(frozen=True)
@@ -70,6 +71,7 @@ class Run:
     builds: Mapping[str, Path]
     size: Size
     chinook: Path | None
+    search_data: Path | None = None
     cleanup: ExitStack = field(default_factory=ExitStack)
     rows: list[Row] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)

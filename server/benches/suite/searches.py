@@ -1,0 +1,200 @@
+"""The collections and requests of the search's parts, for Vivarium and for PostgreSQL with its extensions."""
+
+import json
+import random
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from .corpus import DIMENSIONS, Corpus
+
+TEAMS = 100
+# Words that no text has otherwise, each with the share of the posts that get it. Every side then finds as many.
+PLANTED = {f"zq{size}{variant}": share for size, share in (("x", 0.01), ("y", 0.05), ("z", 0.2)) for variant in "bcf"}
+GIN, TRIGRAMS, SCAN, HNSW, POSTGIS = "GIN", "pg_trgm", "pgvector", "pgvector, HNSW", "PostGIS"
+
+Values = Mapping[str, Any]
+
+
+@dataclass(frozen=True)
+class Case:
+    title: str
+    graphql: str
+    # Draws the variables. In their order they are also the parameters of each statement.
+    variables: Callable[[random.Random], Values]
+    # For each peer a statement, and the least ratio of its CPU time to Vivarium's.
+    peers: Mapping[str, tuple[str, float]]
+    # In each round.
+    requests: int
+    # The peer that must find the same records.
+    equal_to: str | None = None
+    # By how much more work ten times the records are.
+    growth: float = 10
+
+
+@dataclass(frozen=True)
+class Workload:
+    """One collection. Records and rows have a `no`, and the answers are lists of it."""
+
+    name: str
+    schema: str
+    record: Callable[[random.Random], Values]
+    # Creates the table `items`, whose first columns are `no` and the record's; and what follows its rows.
+    table: str
+    indexes: str
+    cases: list[Case]
+
+
+def all_of(corpus: Corpus, records: int) -> list[Workload]:
+    return [_texts(corpus, records), _tenants(corpus, records), _vectors(corpus), _places(corpus)]
+
+
+TEXTS = """create table items (no int, team int, body text,
+    words tsvector generated always as (to_tsvector('english', body)) stored)"""
+BEST = "select no from items, plainto_tsquery('english', $1) q where words @@ q {} order by ts_rank(words, q) desc limit 10"
+
+
+def _post(corpus: Corpus, rng: random.Random) -> Values:
+    planted = [f" {word}" * rng.randint(1, 3) for word, share in PLANTED.items() if rng.random() < share]
+    return {"team": rng.randrange(TEAMS), "body": corpus.text(rng) + "".join(planted)}
+
+
+def _planted(rng: random.Random, share: float) -> str:
+    return rng.choice([word for word in PLANTED if PLANTED[word] == share])
+
+
+def _texts(corpus: Corpus, records: int) -> Workload:
+    def best(share: float) -> Case:
+        return Case(
+            f"best 10 of {share * records:,.0f} hits",
+            "query($text:String!){posts(search:{text:$text},first:10){nodes{no}}}",
+            lambda rng: {"text": _planted(rng, share)},
+            {GIN: (BEST.format(""), 1 / 0.7)},
+            requests=round(2 / share),
+        )
+
+    insert = Case(
+        "insert of 1 kB of text",
+        "mutation($body:String!){createPost(data:{no:0,team:0,body:$body}){post{no}}}",
+        lambda rng: {"body": corpus.text(rng)},
+        {GIN: ("insert into items values (0, 0, $1) returning no", 1 / 2)},
+        requests=2500,
+        growth=1,
+    )
+    return Workload(
+        "Post",
+        'type Post @collection { id: ID! no: Int! team: Int! body: String! @search(language: "en") }',
+        lambda rng: _post(corpus, rng),
+        TEXTS,
+        "create index on items using gin (words)",
+        [*map(best, sorted(set(PLANTED.values()))), insert],
+    )
+
+
+def _tenants(corpus: Corpus, records: int) -> Workload:
+    share = max(PLANTED.values())
+    best = Case(
+        f"best 10 of a tenant's {share * records / TEAMS:,.0f} hits",
+        "query($text:String!,$team:Int!){posts(search:{text:$text},where:{team:{eq:$team}},first:10){nodes{no}}}",
+        lambda rng: {"text": _planted(rng, share), "team": rng.randrange(TEAMS)},
+        {GIN: (BEST.format("and team = $2"), 1 / 0.5)},
+        requests=200,
+    )
+    return Workload(
+        "Post",
+        'type Post @collection { id: ID! no: Int! team: Int! body: String! @search(language: "en", per: "team") }',
+        lambda rng: _post(corpus, rng),
+        TEXTS,
+        "create extension if not exists btree_gin; create index on items using gin (team, words)",
+        [best],
+    )
+
+
+def _vectors(corpus: Corpus) -> Workload:
+    def vector(rng: random.Random) -> Values:
+        return {"vector": json.loads(corpus.vector(rng))}
+
+    nearest = "items({}orderBy:{{distance:{{embedding:$vector}}}},first:10){{nodes{{no}}}}"
+    # With `+ 0` no index serves the order, so the answer is exact.
+    exact = "select no from items {} order by (embedding <=> $1) + 0 limit 10"
+    cases = [
+        Case(
+            "nearest 10 of all vectors",
+            f"query($vector:Vector!){{{nearest.format('')}}}",
+            vector,
+            {SCAN: (exact.format(""), 1 / 0.3), HNSW: ("select no from items order by embedding <=> $1 limit 10", 0.1)},
+            requests=20,
+            equal_to=SCAN,
+        ),
+        Case(
+            "nearest 10 of an indexed 1 %",
+            f"query($vector:Vector!,$team:Int!){{{nearest.format('where:{team:{eq:$team}},')}}}",
+            lambda rng: {**vector(rng), "team": rng.randrange(TEAMS)},
+            {SCAN: (exact.format("where team = $2"), 1)},
+            requests=300,
+            equal_to=SCAN,
+        ),
+        Case(
+            "insert of a vector",
+            "mutation($vector:Vector!){createItem(data:{no:0,team:0,embedding:$vector}){item{no}}}",
+            vector,
+            {HNSW: ("insert into items values (0, 0, $1) returning no", 1 / 0.2)},
+            requests=200,
+            growth=1,
+        ),
+    ]
+    return Workload(
+        "Item",
+        f"type Item @collection {{ id: ID! no: Int! team: Int! @index embedding: Vector! @vector(dimensions: {DIMENSIONS}) }}",
+        lambda rng: {"team": rng.randrange(TEAMS), "embedding": vector(rng)["vector"]},
+        f"create extension vector; create table items (no int, team int, embedding vector({DIMENSIONS}))",
+        "create index on items (team); create index on items using hnsw (embedding vector_cosine_ops)",
+        cases,
+    )
+
+
+def _places(corpus: Corpus) -> Workload:
+    def place(rng: random.Random) -> Values:
+        name, latitude, longitude = corpus.city(rng)
+        return {"name": name, "at": {"latitude": latitude, "longitude": longitude}}
+
+    def part_of_name(rng: random.Random) -> Values:
+        while not (len(name := corpus.city(rng)[0]) >= 7 and name.isascii() and name.isalpha()):
+            pass
+        return {"part": name[1:7]}
+
+    cases = [
+        Case(
+            "contains, on names",
+            "query($part:String!){places(where:{name:{contains:$part}},orderBy:{no:ASC},first:100){nodes{no}}}",
+            part_of_name,
+            {TRIGRAMS: ("select no from items where name like '%' || $1 || '%' order by no limit 100", 1 / 2)},
+            requests=1000,
+            equal_to=TRIGRAMS,
+        ),
+        Case(
+            "places within 25 km",
+            "query($at:GeoPoint!){places(where:{at:{near:{point:$at,meters:25000}}},orderBy:{no:ASC},first:100){nodes{no}}}",
+            lambda rng: {"at": place(rng)["at"]},
+            {POSTGIS: ("select no from items where st_dwithin(at, $1, 25000, false) order by no limit 100", 1)},
+            requests=1000,
+            equal_to=POSTGIS,
+        ),
+        Case(
+            "nearest 10 places",
+            "query($at:GeoPoint!){places(orderBy:{distance:{at:$at}},first:10){nodes{no}}}",
+            lambda rng: {"at": place(rng)["at"]},
+            {POSTGIS: ("select no from items order by at <-> $1 limit 10", 1)},
+            requests=1000,
+            equal_to=POSTGIS,
+            growth=1,
+        ),
+    ]
+    return Workload(
+        "Place",
+        "type Place @collection { id: ID! no: Int! name: String! @index(kind: TRIGRAM) at: GeoPoint! @index(kind: GEO) }",
+        place,
+        "create extension pg_trgm; create extension postgis; create table items (no int, name text, at geography(point))",
+        "create index on items using gin (name gin_trgm_ops); create index on items using gist (at)",
+        cases,
+    )
