@@ -172,10 +172,10 @@ bench: ## Beside PostgreSQL, PostGraphile and etcd; writes the performance page.
 	$(if $(BINARY),,deploy/dist.sh)
 	@server/benches/run.sh "$(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/dist/vivarium)" \
 		$(if $(PARTS),--parts $(PARTS)) $(if $(CHINOOK),--chinook "$(CHINOOK)") $(if $(SMOKE),--smoke) \
-		$(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
+		$(if $(SEARCH_DATA),--search-data "$(SEARCH_DATA)") $(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
 
 bench-large: ## The same for growth to ten million records, and for data ten times the cache
-	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth cache)"
+	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth cache search_growth)"
 
 instructions: binary ## Count the instructions of six requests, and fail if they have risen. RECORD=1 accepts them
 	PYTHONPATH=server/benches python3 -B -m suite.instructions $(VIVARIUM_BINARY) $(if $(RECORD),--record)
