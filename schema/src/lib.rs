@@ -6,6 +6,7 @@
 pub mod auth;
 mod blind_keys;
 mod cache;
+mod commit;
 pub mod database;
 mod erasure;
 pub mod execute;

@@ -2,11 +2,11 @@
 
 use super::Database;
 use super::compiled_schema::CompiledSchema;
-use super::transact::{self, OpenTransaction};
+use crate::commit::OpenTransaction;
+use crate::{Catalog, Session, TransactionError, commit};
 
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal, backup_only};
-use crate::{Catalog, Session, TransactionError};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
@@ -100,7 +100,7 @@ impl Database {
         deadline: Instant,
     ) -> Result<(OpenTransaction, Arc<CompiledSchema>), Error> {
         loop {
-            let mut transaction = transact::begin(self.node(), consistency, deadline).await?;
+            let mut transaction = commit::begin(self.node(), consistency, deadline).await?;
             match self.compiled_schema(&mut transaction).await {
                 Err(Error::Conflict | Error::Reopened) if runtime::now() < deadline => {
                     runtime::sleep(CATCH_UP_PAUSE).await

@@ -10,8 +10,8 @@ use super::past::begin_as_of;
 use super::prepared_operation::PreparedOperation;
 use super::request::{Request, Response};
 use super::response;
-use super::transact::{self, OpenTransaction};
-use crate::{ApiError, Code, Session, TransactionError};
+use crate::commit::OpenTransaction;
+use crate::{ApiError, Code, Session, TransactionError, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::Version;
@@ -128,7 +128,7 @@ impl Start<'_> {
     }
 
     async fn transaction(&self, consistency: Consistency) -> Result<OpenTransaction, Error> {
-        transact::begin(self.database.node(), consistency, self.deadline).await
+        commit::begin(self.database.node(), consistency, self.deadline).await
     }
 
     async fn begin_at(
@@ -144,7 +144,7 @@ impl Start<'_> {
         // An admin's cursor is trusted to name a version that this node will get.
         let is_trusted = is_of_cursor && drafted.as_ref().is_ok_and(|ready| ready.caller.policy().is_none());
         let deadline = if is_trusted { self.deadline } else { self.deadline.min(runtime::now() + VERSION_WAIT) };
-        match transact::begin(self.database.node(), consistency, deadline).await {
+        match commit::begin(self.database.node(), consistency, deadline).await {
             Ok(_) if self.bounds_staleness() => Ok(self.transaction(Consistency::Within(REVOCATION_LAG_MAX)).await?),
             Err(Error::DeadlineExceeded) if !is_trusted => match self.transaction(Consistency::Strong).await? {
                 newest if newest.version() >= version => Ok(newest),

@@ -1,7 +1,8 @@
 //! Erasures outside of GraphQL: their preview, and their repetition in a database that was restored from a backup.
 
 use super::Database;
-use super::transact::{Attempt, TransactOptions};
+use super::transact::Attempt;
+use crate::commit::TransactOptions;
 use crate::plan::Limits;
 use crate::plan::bind::IDS_MAX;
 use crate::view::View;

@@ -2,9 +2,10 @@
 
 use super::authorize::Authorization;
 use super::fingerprint::{Fingerprint, hash};
-use super::transact::{Attempt, Committed, TransactOptions};
+use super::transact::{Attempt, Committed};
 use super::{Database, mutate};
 use crate::auth::Scope;
+use crate::commit::TransactOptions;
 use crate::kv::{self, Change, Operation, Outcome, Request, Response, Write, Written};
 use crate::{ApiError, Code, Session, TransactionError};
 use vivarium_consensus::{self as consensus, Error, IdempotencyKey, ReadLimit};

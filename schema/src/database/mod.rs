@@ -40,7 +40,7 @@ mod schema_change;
 mod size;
 mod sweep;
 mod syntax;
-pub(crate) mod transact;
+mod transact;
 mod verify;
 mod versioned_record;
 #[cfg(madsim)]
@@ -52,7 +52,7 @@ use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::view::VectorCache;
 use crate::write::Sequences;
-use crate::{ApiError, Catalog, Session, TransactionError, blind_keys};
+use crate::{ApiError, Catalog, Session, TransactionError, blind_keys, commit};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
@@ -291,7 +291,7 @@ impl Database {
 
     /// The compiled schema of the newest catalog.
     async fn latest_schema(&self) -> Result<Arc<CompiledSchema>, Error> {
-        let mut transaction = transact::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
+        let mut transaction = commit::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
         transaction.read_only();
         Ok(self.compiled_schema(&mut transaction).await?)
     }

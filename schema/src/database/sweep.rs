@@ -3,7 +3,8 @@
 //! Dead links are already invisible, so a sweep may run on any node at any time, repeat, or crash.
 
 use super::Inner;
-use super::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::commit;
+use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use std::sync::Weak;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, Role, TombstoneId, Transaction, tombstones};
@@ -44,7 +45,7 @@ async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
     // Continue after the last row: rescanning from the start would step over all deleted ones.
     let mut range = tombstones(database);
     loop {
-        let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
+        let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
         if !transaction.may_have_tombstoned_links(database) {
             return Ok(());
         }

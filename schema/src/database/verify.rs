@@ -2,14 +2,14 @@
 //!
 //! Everything is read at one snapshot, a chunk at a time, so that memory does not grow with the data.
 
-use super::transact::{self, OpenTransaction};
 use super::{Database, Error};
 use crate::catalog::{Catalog, Collection, ElementKind, Index, foreign_keys};
+use crate::commit::OpenTransaction;
 use crate::field_path::collect;
 use crate::write::conformance::fits;
 use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
-use crate::{GlobalId, blind_keys, kv};
+use crate::{GlobalId, blind_keys, commit, kv};
 use serde::Serialize;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
@@ -149,7 +149,7 @@ pub fn verify(node: &Node, database: DatabaseId) -> BoxFuture<'_, Result<VerifyR
 }
 
 async fn begin(node: &Node, consistency: Consistency) -> Result<OpenTransaction, Error> {
-    let mut transaction = transact::begin(node, consistency, runtime::now() + BEGIN_TIMEOUT).await?;
+    let mut transaction = commit::begin(node, consistency, runtime::now() + BEGIN_TIMEOUT).await?;
     transaction.read_only();
     Ok(transaction)
 }

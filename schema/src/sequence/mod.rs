@@ -13,7 +13,7 @@ pub use reset::SequenceState;
 pub(crate) use tape::Tape;
 
 use crate::TransactionError;
-use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;

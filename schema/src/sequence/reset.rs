@@ -5,7 +5,7 @@
 
 use super::{RESERVE_TIMEOUT, Sequences, decode, key};
 use crate::catalog::{Catalog, Field};
-use crate::database::transact::{InternalAttempt, TransactOptions, transact_internal};
+use crate::commit::{InternalAttempt, TransactOptions, transact_internal};
 use crate::suggest::upgrade_advice;
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::{Error, FeatureLevel, Transaction};

@@ -3,12 +3,11 @@
 //! Invariant: a generation has an entry for every record that is stored at its version, hidden and expired ones too.
 
 use super::{Record, ScanSource, View};
-use crate::TransactionError;
 use crate::catalog::Catalog;
-use crate::database::transact;
 use crate::field_path::value_at;
 use crate::memory::{Limit, MemoryBudget, Reservation};
 use crate::search::code::Code;
+use crate::{TransactionError, commit};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -125,7 +124,7 @@ impl CachedField {
         database: DatabaseId,
         base: Option<Generation>,
     ) -> Result<Option<Generation>, TransactionError> {
-        let mut transaction = transact::begin(node, Consistency::Stale, runtime::now() + RETRY).await?;
+        let mut transaction = commit::begin(node, Consistency::Stale, runtime::now() + RETRY).await?;
         transaction.read_only();
         if transaction.catalog_version(database) != self.catalog_version {
             return Ok(None);

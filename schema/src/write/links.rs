@@ -147,8 +147,7 @@ mod tests {
                 NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(7), cluster: None };
             let node = Node::open(options).await?;
             let mut transaction =
-                crate::database::transact::begin(&node, Consistency::Strong, runtime::now() + Duration::from_secs(30))
-                    .await?;
+                crate::commit::begin(&node, Consistency::Strong, runtime::now() + Duration::from_secs(30)).await?;
             let catalog = sdl::declare(SCHEMA, None).unwrap();
             let mut view = View::new(&node, DatabaseId(1), &catalog, &mut transaction);
             let tags = catalog.collection_named("Tag").unwrap();

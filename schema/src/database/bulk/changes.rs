@@ -6,7 +6,8 @@ use super::change_batch::{Action, ChangeBatch, ChangeStep, ChangesWritten, POSIT
 use super::sql_texts;
 use super::{read, row};
 use crate::catalog::{Collection, Field, FieldKind};
-use crate::database::transact::{Attempt, TransactOptions};
+use crate::commit::TransactOptions;
+use crate::database::transact::Attempt;
 use crate::database::{Database, response};
 use crate::input_path::InputPath;
 use crate::spelling;

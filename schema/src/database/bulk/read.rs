@@ -6,11 +6,11 @@
 use super::order::in_import_order;
 use super::sql_texts;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys, natural_key};
-use crate::database::transact::{self, OpenTransaction};
+use crate::commit::OpenTransaction;
 use crate::database::{Database, read_catalog, response};
 use crate::field_path::referenced_ids;
 use crate::view::{View, relation_prefix};
-use crate::{ApiError, Code, GlobalId, TransactionError, scalar, spelling};
+use crate::{ApiError, Code, GlobalId, TransactionError, commit, scalar, spelling};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,7 +90,7 @@ impl Database {
     /// Node errors.
     pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, ApiError>> {
         Box::pin(async move {
-            let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
+            let begun = commit::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
             let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
             transaction.read_only();
             let compiled_schema =
@@ -113,7 +113,7 @@ impl Database {
 
     async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, TransactionError> {
         let consistency = options.version.map_or(Consistency::Strong, Consistency::At);
-        let mut transaction = transact::begin(self.node(), consistency, runtime::now() + BEGIN_TIMEOUT).await?;
+        let mut transaction = commit::begin(self.node(), consistency, runtime::now() + BEGIN_TIMEOUT).await?;
         transaction.read_only();
         // The catalog at the exported version, which may be older than the current one.
         let cell = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?.pop().flatten();

@@ -3,8 +3,9 @@
 use crate::auth::audit::{self, Event};
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Scope};
+use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::database::Database;
-use crate::database::transact::{Attempt, OnUnknownOutcome, TransactOptions};
+use crate::database::transact::Attempt;
 use crate::meta::CLUSTER;
 use crate::{Session, TransactionError};
 use vivarium_consensus::Transaction;

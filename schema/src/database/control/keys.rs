@@ -9,9 +9,9 @@ use crate::auth::cells::CellKind;
 use crate::auth::scram::Challenge;
 use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Scope, Secret, Token, TokenKind};
 use crate::database::registry;
-use crate::database::transact::{self, Attempt};
+use crate::database::transact::Attempt;
 use crate::meta::{self, CLUSTER, Marker};
-use crate::{ApiError, Code, Database, Session, TransactionError};
+use crate::{ApiError, Code, Database, Session, TransactionError, commit};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_storage::Space;
@@ -137,7 +137,7 @@ impl Database {
         consistency: Consistency,
     ) -> BoxFuture<'f, Result<Challenge, TransactionError>> {
         Box::pin(async move {
-            let mut transaction = transact::begin(self.node(), consistency, self.default_deadline()).await?;
+            let mut transaction = commit::begin(self.node(), consistency, self.default_deadline()).await?;
             transaction.read_only();
             let mut keys = KeyRing::read(&mut transaction, self.id()).await?.0;
             keys.extend(KeyRing::read(&mut transaction, CLUSTER).await?.0);

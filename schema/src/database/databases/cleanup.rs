@@ -2,8 +2,8 @@
 
 use super::Hosted;
 use crate::auth::{Scope, garbage};
+use crate::commit::{InternalAttempt, TransactOptions, transact_internal};
 use crate::database::registry::{self, DatabaseInfo};
-use crate::database::transact::{InternalAttempt, TransactOptions, transact_internal};
 use crate::meta::CREDENTIALS;
 use crate::{Session, TransactionError};
 use vivarium_consensus::{Consistency, FeatureLevel};

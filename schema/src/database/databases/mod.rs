@@ -9,10 +9,10 @@ use super::{Database, Error};
 use crate::auth::api_key::KeyRing;
 use crate::auth::time::DAY;
 use crate::auth::{Installed, KeyInfo, Scope, Secret};
-use crate::database::transact::{self, OpenTransaction};
+use crate::commit::OpenTransaction;
 use crate::meta::{CLUSTER, Marker};
 use crate::plan::Limits;
-use crate::{Session, TransactionError};
+use crate::{Session, TransactionError, commit};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -178,7 +178,7 @@ impl Hosted {
     }
 
     async fn read(&self, consistency: Consistency) -> Result<OpenTransaction, TransactionError> {
-        let mut transaction = transact::begin(self.main.node(), consistency, self.main.default_deadline()).await?;
+        let mut transaction = commit::begin(self.main.node(), consistency, self.main.default_deadline()).await?;
         transaction.read_only();
         Ok(transaction)
     }

@@ -2,8 +2,8 @@
 
 use super::clock::Clock;
 use super::queue::{Item, Queue};
+use crate::commit::TransactOptions;
 use crate::database::Database;
-use crate::database::transact::TransactOptions;
 use crate::kv::layout;
 use crate::view::{Expiring, Horizons, View};
 use crate::write::{Deferred, Dependents, Origin, Writer};

@@ -13,7 +13,7 @@ mod sweeper;
 
 use super::{Database, Inner};
 use crate::auth::Scope;
-use crate::database::transact;
+use crate::commit::begin;
 use crate::view::{Horizons, View};
 use crate::{Session, TransactionError};
 use lag::Lag;
@@ -61,7 +61,7 @@ impl Database {
     /// Node errors, also when a shard is unavailable: expired data is then hidden, but not deleted.
     pub fn expiry_status(&self) -> BoxFuture<'_, Result<ExpiryStatus, TransactionError>> {
         Box::pin(async move {
-            let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
+            let mut transaction = begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
             transaction.read_only();
             let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
             let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);

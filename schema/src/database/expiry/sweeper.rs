@@ -4,11 +4,11 @@ use super::clock::Clock;
 use super::commit::{Action, Candidates, Committer};
 use super::outage::Outage;
 use super::queue::{Item, Queue};
-use crate::TransactionError;
 use crate::database::Database;
-use crate::database::{jobs, transact};
+use crate::database::jobs;
 use crate::view::{Horizons, View};
 use crate::write::Dependents;
+use crate::{TransactionError, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, FeatureLevel};
 use vivarium_storage::runtime::{self, Instant, buggify_setting, mutant, sometimes};
@@ -87,7 +87,7 @@ impl Sweeper {
     async fn sweep(&mut self, database: &Database) -> Result<Duration, TransactionError> {
         let (lag, is_partial) = (&database.inner.expiry.lag, !self.outage.shards.is_empty());
         lag.start();
-        let mut snapshot = transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
+        let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         snapshot.read_only();
         snapshot.skip_shards(self.outage.shards);
         if snapshot.required_level()? < FeatureLevel::LIVE_DATA {

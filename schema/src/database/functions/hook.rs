@@ -3,10 +3,11 @@
 use super::PAYLOAD_BYTES_MAX;
 use super::call::Invocation;
 use super::tx::Purpose;
+use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::database::execution::Execution;
 use crate::database::operation::catch_panic;
 use crate::database::response;
-use crate::database::transact::{Attempt, OnUnknownOutcome, TransactOptions};
+use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, TransactionError};
 use serde_json::{Map, Value, json};
 use std::pin::pin;

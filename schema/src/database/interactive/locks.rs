@@ -4,8 +4,8 @@
 //! Clocks only decide when that may happen.
 
 use super::Interactive;
+use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, begin, transact_internal};
 use crate::database::Database;
-use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, begin, transact_internal};
 use crate::{TransactionError, meta};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,8 +5,8 @@ use super::control::{Control, Pause};
 use super::lane::pause;
 use super::row::{self, Job, JobState, Place, Work};
 use crate::auth::Scope;
-use crate::database::transact::{self, Attempt};
-use crate::{ApiError, Code, Database, Session, TransactionError, counted};
+use crate::database::transact::Attempt;
+use crate::{ApiError, Code, Database, Session, TransactionError, commit, counted};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
@@ -78,7 +78,7 @@ impl Database {
     /// Node errors.
     pub fn job_status(&self) -> BoxFuture<'_, Result<JobStatus, TransactionError>> {
         Box::pin(async move {
-            let mut snapshot = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
+            let mut snapshot = commit::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
             snapshot.read_only();
             let now = i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX);
             let waiting = row::places(&mut snapshot, JobState::Waiting.range(self.id()), COUNTED_MAX).await?;

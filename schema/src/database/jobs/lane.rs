@@ -2,11 +2,11 @@
 
 use super::control::{Control, Pause};
 use super::row::{self, Place};
-use crate::TransactionError;
 use crate::database::expiry::Clock;
 use crate::database::functions::lock;
 use crate::database::operation::catch_panic;
-use crate::database::{Database, Inner, transact};
+use crate::database::{Database, Inner};
+use crate::{TransactionError, commit};
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, Weak};
@@ -92,7 +92,7 @@ impl Lane {
         };
         // Taken before the snapshot, which therefore has the commit of every job that has left this set.
         let running = lock(&self.running).clone();
-        let mut snapshot = transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
+        let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         database.inner.registration.check_live(&mut snapshot)?;
         if pause(database, &mut snapshot, now)?.is_some() {
             return Ok(Wait::Poll);

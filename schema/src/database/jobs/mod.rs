@@ -61,7 +61,7 @@ pub(super) async fn run(database: Weak<Inner>) {
 
 /// Destinations with requests that this node's configuration lacks. In a lane they fail with that reason.
 async fn stray_lanes(database: &Database, known: &BTreeMap<String, Task>) -> Result<Vec<String>> {
-    let mut snapshot = super::transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
+    let mut snapshot = crate::commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
     snapshot.read_only();
     let mut strays = Vec::new();
     for gap in row::between_lanes(database.id(), &Vec::from_iter(known.keys())) {
@@ -116,7 +116,7 @@ pub(super) async fn has_any(transaction: &mut Transaction, database: DatabaseId)
 /// How many jobs and requests name each export. Those that were given up count, since they can be retried.
 pub(super) async fn queued_calls(node: &Node, database: DatabaseId) -> Result<BTreeMap<String, usize>> {
     let deadline = runtime::now() + Duration::from_secs(30);
-    let mut snapshot = super::transact::begin(node, Consistency::Strong, deadline).await?;
+    let mut snapshot = crate::commit::begin(node, Consistency::Strong, deadline).await?;
     snapshot.read_only();
     let mut calls = BTreeMap::new();
     let all = KeyRange { end: JobState::Failed.range(database).end, ..JobState::Waiting.range(database) };

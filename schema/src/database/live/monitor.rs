@@ -2,8 +2,7 @@
 
 use super::message::Interruption;
 use super::subscription_registry::Counter;
-use crate::database::transact;
-use crate::{ApiError, Code};
+use crate::{ApiError, Code, commit};
 use std::time::Duration;
 use tokio::sync::watch;
 use vivarium_consensus::{Consistency, Error, Node};
@@ -50,7 +49,7 @@ async fn probe(node: &Node, cut_offs: &Counter) -> Interruption {
     loop {
         runtime::sleep(pause).await;
         let asked = runtime::now();
-        match transact::begin(node, Consistency::Strong, asked + PROBE_TIMEOUT).await {
+        match commit::begin(node, Consistency::Strong, asked + PROBE_TIMEOUT).await {
             Ok(_) => (confirmed, pause) = (asked, PROBE_INTERVAL),
             Err(stopped @ Error::Stopped(_)) => return stopped.into(),
             Err(_) if runtime::now() - confirmed < CUT_OFF_AFTER => pause = RETRY_PAUSE,

@@ -5,10 +5,10 @@
 use super::message::{Interruption, Message};
 use super::subscriber::{begin_recent, retrying};
 use super::subscription_registry::{Reservation, SubscriptionRegistry};
+use crate::commit::OpenTransaction;
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::fingerprint::{self, Fingerprint, hash};
 use crate::database::prepared_operation::PreparedOperation;
-use crate::database::transact::OpenTransaction;
 use crate::database::{operation, response};
 use crate::{ApiError, Database, Request};
 use std::collections::BTreeMap;

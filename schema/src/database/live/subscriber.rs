@@ -2,10 +2,10 @@
 
 use super::message::Interruption;
 use super::monitor::CUT_OFF_AFTER;
+use crate::commit::OpenTransaction;
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::begin::REVOCATION_LAG_MAX;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::database::transact::OpenTransaction;
 use crate::{Database, Request, Session};
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,12 +2,12 @@
 
 use super::{describe, not_retained, too_old};
 use crate::catalog::{AccessOperation, Collection};
+use crate::commit::OpenTransaction;
 use crate::database::authorize::Authorization;
 use crate::database::begin::Begun;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
-use crate::database::transact::OpenTransaction;
 use crate::plan::tree::{Root, Slot};
 use crate::{ApiError, Code, Database, Request, Session, TransactionError};
 use std::sync::Arc;

@@ -6,9 +6,9 @@ use super::not_retained;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
-use crate::database::{operation, response, transact};
+use crate::database::{operation, response};
 use crate::plan::tree::Root;
-use crate::{ApiError, Code, Database, Request, Response, Session, TransactionError};
+use crate::{ApiError, Code, Database, Request, Response, Session, TransactionError, commit};
 use std::sync::Arc;
 use vivarium_consensus::{Consistency, Transaction};
 use vivarium_storage::Version;
@@ -39,7 +39,7 @@ impl Database {
             return Ok(None);
         }
         let deadline = self.default_deadline();
-        let mut transaction = transact::begin(self.node(), Consistency::At(version), deadline).await?;
+        let mut transaction = commit::begin(self.node(), Consistency::At(version), deadline).await?;
         transaction.read_only();
         let schema = self.schema_served_at(version, &mut transaction).await?;
         let caller = self.authorize_under(schema, session, &mut transaction).await?;

@@ -18,8 +18,9 @@ pub use report::{Loss, RestoreReport};
 pub use source::{Cursor, Origin, Page, Source};
 
 use super::Database;
-use super::transact::{Attempt, OnUnknownOutcome, TransactOptions};
+use super::transact::Attempt;
 use crate::auth::Scope;
+use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::{ApiError, Code, Session, TransactionError};
 use job::{Job, Stage};
 use plan::Plan;

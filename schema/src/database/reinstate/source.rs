@@ -4,10 +4,10 @@
 
 use crate::auth::account::Account;
 use crate::auth::user::User;
+use crate::commit::OpenTransaction;
 use crate::database::read_catalog;
 use crate::database::schema_change::{Archived, schema_version};
-use crate::database::transact::{self, OpenTransaction};
-use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, sdl};
+use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, commit, sdl};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -109,7 +109,7 @@ impl Source {
         version: Version,
     ) -> BoxFuture<'_, Result<Source, TransactionError>> {
         Box::pin(async move {
-            let mut newest = transact::begin(node, Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await?;
+            let mut newest = commit::begin(node, Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await?;
             newest.read_only();
             Ok(Source { database, version, newest, past: None, limit: 1 })
         })

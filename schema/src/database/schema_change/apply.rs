@@ -11,10 +11,9 @@ use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::transition;
 use super::validate::{self, Validator};
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff, sealing};
-use crate::database::transact;
 use crate::migrate::Migration;
 use crate::plan::Limits;
-use crate::{Catalog, sdl};
+use crate::{Catalog, commit, sdl};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, DiskSpace, Node};
 use vivarium_storage::DatabaseId;
@@ -138,7 +137,7 @@ async fn try_apply(
     unconfirmed: &mut Option<Vec<Change>>,
 ) -> Result<Attempt, Error> {
     let deadline = deadline();
-    let mut transaction = transact::begin(node, Consistency::Strong, deadline).await?;
+    let mut transaction = commit::begin(node, Consistency::Strong, deadline).await?;
     let mut stored = catalog_store::catalog(&mut transaction, database).await?;
     // The deletes of earlier changes may have to wait for room. This change then takes them over.
     let deferred =
@@ -235,7 +234,7 @@ async fn try_apply(
         catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros())?;
     }
     catalog_store::put_pending(&mut transaction, database, &pending);
-    match transact::commit_internal(transaction, deadline).await {
+    match commit::commit_internal(transaction, deadline).await {
         Ok(()) => {}
         Err(vivarium_consensus::Error::Conflict) => return Ok(Attempt::Retry),
         Err(vivarium_consensus::Error::UnknownOutcome) => {
@@ -256,7 +255,7 @@ async fn try_apply(
 
 /// Whether `target` was applied. Checks the history, because later changes may have replaced it.
 async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Result<bool, Error> {
-    let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
+    let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
     let applied = catalog_store::schema_version(&mut transaction, database, target.version).await?;
     Ok(applied.is_some_and(|applied| applied.is_of(target)))

@@ -10,8 +10,9 @@ use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
+use crate::commit;
+use crate::commit::OpenTransaction;
 use crate::database::size;
-use crate::database::transact::{self, OpenTransaction};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -202,7 +203,7 @@ impl<'a> Backfill<'a> {
         };
         transaction.check_reserve().await?;
         catalog_store::put_resume_point(&mut transaction, self.database, &resume_point);
-        let commit = transact::commit_internal(transaction, deadline());
+        let commit = commit::commit_internal(transaction, deadline());
         let (committed, following) = tokio::join!(commit, self.prefetch(task, &rest));
         committed?;
         self.resume_point = resume_point;
@@ -257,7 +258,7 @@ impl<'a> Backfill<'a> {
         rows_max: usize,
     ) -> BoxFuture<'f, Result<Batch, BackfillError>> {
         Box::pin(async move {
-            let mut transaction = transact::begin(self.node, Consistency::Strong, deadline()).await?;
+            let mut transaction = commit::begin(self.node, Consistency::Strong, deadline()).await?;
             // Reading the catalog version makes this batch conflict with any catalog change.
             transaction.catalog_version(self.database);
             if catalog_store::pending_version(&mut transaction, self.database).await? != Some(self.pending_version) {
@@ -345,7 +346,7 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
 /// Truncates a range after its current last row. Writers migrate later rows themselves, so a backfill terminates under
 /// any write load.
 pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
-    let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
+    let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
     transaction.leave_sealed();
     let scan = Scan { range: range.clone(), reverse: true, limit: 1 };

@@ -36,8 +36,7 @@ pub(super) use transition::{index_ids, tightened};
 use super::functions::ModuleSource;
 use super::{Database, Error};
 use crate::catalog::Module;
-use crate::database::transact;
-use crate::{Catalog, sdl};
+use crate::{Catalog, commit, sdl};
 use module_change::ModuleChange;
 use serde::Serialize;
 use std::fmt;
@@ -201,7 +200,7 @@ impl Database {
     /// Node errors.
     pub fn schema_history(&self, limit: usize) -> BoxFuture<'_, Result<Vec<SchemaVersion>, Error>> {
         Box::pin(async move {
-            let mut transaction = transact::begin(self.node(), Consistency::Strong, backfill::deadline()).await?;
+            let mut transaction = commit::begin(self.node(), Consistency::Strong, backfill::deadline()).await?;
             transaction.read_only();
             Ok(catalog_store::history(&mut transaction, self.id(), limit).await?)
         })
@@ -210,7 +209,7 @@ impl Database {
 
 /// The catalog that is applied; the empty one before the first.
 async fn applied(node: &Node, database: DatabaseId) -> Result<Catalog, Error> {
-    let mut transaction = transact::begin(node, Consistency::Strong, backfill::deadline()).await?;
+    let mut transaction = commit::begin(node, Consistency::Strong, backfill::deadline()).await?;
     transaction.read_only();
     Ok(catalog_store::catalog(&mut transaction, database).await?.unwrap_or_default())
 }

@@ -6,7 +6,8 @@
 use super::progress::ProgressReport;
 use super::{backfill, catalog_store, runner};
 use crate::catalog::{Catalog, PendingCatalog};
-use crate::database::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::commit;
+use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::database::{Error, Inner};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -163,7 +164,7 @@ struct PendingStatus {
 
 /// The pending change, by a stale local read. None while only deletes are left, and there is no room for them.
 async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<PendingStatus>, Error> {
-    let mut transaction = transact::begin(node, Consistency::Stale, backfill::deadline()).await?;
+    let mut transaction = commit::begin(node, Consistency::Stale, backfill::deadline()).await?;
     transaction.read_only();
     let Some((work, version)) = catalog_store::pending(&mut transaction, database).await? else { return Ok(None) };
     if work.build.is_none() && runner::full_disk(node, DiskSpace::Exhausted).is_some() {
@@ -201,7 +202,7 @@ pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Res
 /// Makes this node the runner, keeping the resume point. Conflicts if the old runner commits a batch concurrently.
 async fn take_over(node: &Node, database: DatabaseId, pending: PendingStatus) -> Result<(), Error> {
     let deadline = backfill::deadline();
-    let mut transaction = transact::begin(node, Consistency::Strong, deadline).await?;
+    let mut transaction = commit::begin(node, Consistency::Strong, deadline).await?;
     let found = catalog_store::pending(&mut transaction, database).await?.filter(|(_, found)| *found == pending.work);
     let Some((work, version)) = found else { return Ok(()) };
     let resume_point = catalog_store::resume_point(&mut transaction, database, version).await?;
@@ -213,6 +214,6 @@ async fn take_over(node: &Node, database: DatabaseId, pending: PendingStatus) ->
     if let Some((resume_point, _)) = resume_point {
         catalog_store::put_resume_point(&mut transaction, database, &resume_point);
     }
-    transact::commit_internal(transaction, deadline).await?;
+    commit::commit_internal(transaction, deadline).await?;
     Ok(())
 }

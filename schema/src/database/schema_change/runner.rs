@@ -9,7 +9,8 @@ use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, transition, validate};
 use crate::catalog::{Catalog, Conversion};
-use crate::database::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::commit;
+use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
 use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node};
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -62,7 +63,7 @@ pub(super) fn finish<'f>(
         let mut backfilled = 0;
         let mut invalid = None;
         loop {
-            let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
+            let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
             let Some((pending, version)) = catalog_store::pending(&mut transaction, database).await? else {
                 return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
             };
@@ -131,7 +132,7 @@ async fn run_backfill(
     build: &Build,
 ) -> Result<u64, BackfillError> {
     if !build.must_be_empty.is_empty() {
-        let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
+        let mut transaction = commit::begin(node, Consistency::Strong, deadline()).await?;
         validate::check_empty(&mut transaction, database, &build.previous, &build.must_be_empty).await?;
     }
     let now_micros = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);

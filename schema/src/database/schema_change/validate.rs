@@ -4,11 +4,10 @@ use super::backfill::{BackfillError, deadline, occupied_range, records};
 use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
-use crate::blind_keys;
 use crate::catalog::{Catalog, Collection};
 use crate::database::size;
-use crate::database::transact;
 use crate::migrate::{LostValues, Migration};
+use crate::{blind_keys, commit};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Consistency, Node, Transaction};
@@ -86,7 +85,7 @@ impl Validator<'_> {
         };
         let mut throttle = Throttle::new(self.node);
         loop {
-            let mut transaction = transact::begin(self.node, Consistency::Strong, deadline()).await?;
+            let mut transaction = commit::begin(self.node, Consistency::Strong, deadline()).await?;
             transaction.read_only();
             let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_DOCUMENTS };
             let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();

@@ -1,13 +1,13 @@
 //! What the body of a transaction works with.
 
-use super::{OpenTransaction, RetryCause};
+use crate::commit::{OpenTransaction, RetryCause};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::execution::Execution;
 use crate::{Catalog, TransactionError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey, Node};
+use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{BoxFuture, Instant};
@@ -38,12 +38,6 @@ pub(in crate::database) struct Attempt<'a> {
     pub execution: Option<Box<Execution<'a>>>,
     pub(super) commit: CommitOptions,
     pub(super) earlier: Option<CommitOutcome>,
-}
-
-/// One attempt of [`super::transact_internal`].
-pub(crate) struct InternalAttempt<'a> {
-    pub node: &'a Node,
-    pub transaction: OpenTransaction,
 }
 
 impl<'a> Attempt<'a> {

@@ -1,29 +1,21 @@
-//! The one way to commit: runs a body in a transaction, checks and commits its writes, and retries.
+//! The one way to commit a user's data: runs a body in a transaction, checks and commits its writes, and retries.
 //!
-//! Invariant: only `commit.rs` owns a transaction that can commit. All other code holds an [`OpenTransaction`].
 //! A body may run several times, so it must have no effect outside its transaction. Dropping the future stops the
 //! retries; a commit that was already submitted may still succeed.
 
 mod answer;
 mod attempt;
-mod commit;
-mod options;
-mod retry;
+mod checks;
 #[cfg(test)]
 mod tests;
 
 pub(super) use attempt::Attempt;
-pub(crate) use attempt::InternalAttempt;
-pub(crate) use commit::{OpenTransaction, begin};
-pub(super) use commit::{WriteChecks, commit_internal};
-pub(crate) use options::{OnUnknownOutcome, TransactOptions};
-pub use retry::Attempts;
-pub(super) use retry::RetryCause;
+pub(super) use checks::WriteChecks;
 
 use super::Database;
 use crate::TransactionError;
-use retry::Retry;
-use vivarium_consensus::{CommitOutcome, Consistency, Error, Node};
+use crate::commit::{Attempts, Retry, TransactOptions, commit_internal};
+use vivarium_consensus::CommitOutcome;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// How a client's request ended.
@@ -76,7 +68,7 @@ impl Database {
             }
             let (is_newest, key) = (attempt.transaction.is_newest(), attempt.commit.idempotency.clone());
             let abort = match result {
-                Ok(value) => match retry.commit(attempt).await {
+                Ok(value) => match attempt.check_and_commit(&mut retry).await {
                     Ok(outcome) => return Ok(Committed::Now(value, self.open_answer(key.as_ref(), outcome)?)),
                     Err(abort) => abort,
                 },
@@ -111,30 +103,10 @@ impl Database {
     }
 }
 
-/// As [`Database::transact`], but **without the dual write and the quota**. Only for writes that are no changes of a
-/// user's data: catalogs, sequences, and the removal of rows that are already invisible.
-///
-/// # Errors
-/// Those of `body` and of the node.
-pub(crate) async fn transact_internal<'a, T>(
-    node: &'a Node,
-    options: TransactOptions,
-    body: impl for<'t> Fn(&'t mut InternalAttempt<'a>) -> BoxFuture<'t, Result<T, Error>>,
-) -> Result<T, Error> {
-    let mut retry = Retry::new(node, options);
-    loop {
-        let mut attempt =
-            InternalAttempt { node, transaction: begin(node, Consistency::Strong, retry.deadline).await? };
-        let error = match body(&mut attempt).await {
-            Ok(value) => match retry.submit(attempt.transaction, Default::default()).await {
-                Ok(_) => return Ok(value),
-                Err(error) => error,
-            },
-            Err(error) => {
-                drop(attempt);
-                error
-            }
-        };
-        retry.after_error(error).await?;
+impl Attempts {
+    /// Waits before the next attempt.
+    pub fn back_off<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, ()> {
+        database.counters().count_retry();
+        Box::pin(self.pause(database.node()))
     }
 }

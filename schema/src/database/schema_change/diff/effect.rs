@@ -6,10 +6,10 @@
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
 use crate::database::schema_change::backfill::deadline;
-use crate::database::{Size, size, transact};
+use crate::database::{Size, size};
 use crate::migrate::LostValues;
 use crate::view::relation_prefix;
-use crate::{Catalog, compute, counted};
+use crate::{Catalog, commit, compute, counted};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Consistency, Node, Result};
 use vivarium_storage::engine::Scan;
@@ -223,7 +223,7 @@ impl DataCounter<'_> {
         passes: impl Fn(ValueRef<'_>) -> bool,
     ) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
-        let mut transaction = transact::begin(self.node, Consistency::Stale, deadline()).await?;
+        let mut transaction = commit::begin(self.node, Consistency::Stale, deadline()).await?;
         transaction.read_only();
         let mut range = key::documents(self.database, id);
         let mut value_count = ValueCount { with: 0, of: 0, whole: false };

@@ -1,12 +1,7 @@
 //! The state that outlives an attempt: the deadline, the backoff, and the place in the leader's retry queue.
 
-use super::commit::{before_commit, submit};
 use super::options::RetryLimit;
-use super::{Attempt, OnUnknownOutcome, OpenTransaction, TransactOptions, WriteChecks, begin};
-use crate::TransactionError;
-use crate::database::Database;
-use crate::database::execution::Execution;
-use crate::database::functions::Reported;
+use super::{OnUnknownOutcome, OpenTransaction, TransactOptions, begin, submit};
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey, Node, RetryTicket};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
@@ -23,13 +18,13 @@ const COMMITTED: [u8; 1] = [1];
 /// The retry state of one unit of work. Its retries keep their place in the leader's queue.
 #[derive(Default)]
 pub struct Attempts {
-    pub(super) ticket: RetryTicket,
+    pub(crate) ticket: RetryTicket,
     failed: u32,
 }
 
 /// Why a body runs again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::database) enum RetryCause {
+pub(crate) enum RetryCause {
     Conflict,
     Reopened,
     UnknownOutcome,
@@ -38,23 +33,17 @@ pub(in crate::database) enum RetryCause {
 }
 
 /// The attempts of one transaction.
-pub(super) struct Retry<'a> {
+pub(crate) struct Retry<'a> {
     node: &'a Node,
-    options: TransactOptions,
+    pub(crate) options: TransactOptions,
     attempts: Attempts,
     /// Of the current attempt.
-    pub(super) deadline: Instant,
-    pub(super) cause: Option<RetryCause>,
+    pub(crate) deadline: Instant,
+    pub(crate) cause: Option<RetryCause>,
 }
 
 impl Attempts {
-    /// Waits before the next attempt.
-    pub fn back_off<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, ()> {
-        database.counters().count_retry();
-        Box::pin(self.pause(database.node()))
-    }
-
-    async fn pause(&mut self, node: &Node) {
+    pub(crate) async fn pause(&mut self, node: &Node) {
         self.failed += 1;
         let Some(doublings) = self.failed.checked_sub(ATTEMPTS_AT_ONCE) else { return };
         let longest = (BACKOFF_MICROS << doublings.min(16)).min(BACKOFF_MICROS_MAX);
@@ -63,7 +52,7 @@ impl Attempts {
 }
 
 impl<'a> Retry<'a> {
-    pub(super) fn new(node: &'a Node, options: TransactOptions) -> Retry<'a> {
+    pub(crate) fn new(node: &'a Node, options: TransactOptions) -> Retry<'a> {
         let deadline = match options.limit {
             RetryLimit::Deadline(deadline) => deadline,
             RetryLimit::Attempts { timeout, .. } => runtime::now() + timeout,
@@ -71,38 +60,9 @@ impl<'a> Retry<'a> {
         Retry { node, options, attempts: Attempts::default(), deadline, cause: None }
     }
 
-    /// Checks and commits an attempt whose body has succeeded.
-    pub(super) fn commit<'f>(
-        &'f mut self,
-        attempt: Attempt<'f>,
-    ) -> BoxFuture<'f, Result<CommitOutcome, TransactionError>> {
-        Box::pin(async move {
-            let Attempt {
-                database,
-                mut transaction,
-                schema,
-                has_diagnostics,
-                dual_write_refused,
-                quoted,
-                execution,
-                commit,
-                ..
-            } = attempt;
-            let (catalog, has_quota) = (&*schema.catalog, self.options.has_quota);
-            let triggers = (self.options.has_triggers && !catalog.logic.triggers.is_empty()).then(|| {
-                let anonymous = || Box::new(Execution::anonymous(database, schema.clone(), self.deadline));
-                (execution.unwrap_or_else(anonymous), Reported::default())
-            });
-            let checks = WriteChecks { catalog, triggers, has_diagnostics, has_quota, dual_write_refused };
-            before_commit(database, &mut transaction, checks).await?;
-            let mut commit = database.seal_answer(&transaction, commit)?;
-            quoted.append(database.id(), &mut commit.answer);
-            Ok(self.submit(transaction, commit).await?)
-        })
-    }
-
     /// Commits a transaction that needs no further checks.
-    pub(super) async fn submit(
+    #[expect(clippy::disallowed_methods, reason = "its callers are restricted too")]
+    pub(crate) async fn submit(
         &mut self,
         transaction: OpenTransaction,
         commit: CommitOptions,
@@ -136,7 +96,7 @@ impl<'a> Retry<'a> {
     ///
     /// # Errors
     /// `error`, if it cannot be retried or the limit is reached.
-    pub(super) fn after_error(&mut self, error: Error) -> BoxFuture<'_, Result<(), Error>> {
+    pub(crate) fn after_error(&mut self, error: Error) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let cause = match error {
                 Error::Conflict => RetryCause::Conflict,
@@ -151,7 +111,7 @@ impl<'a> Retry<'a> {
     }
 
     /// As [`Retry::after_error`], for a refusal that the newest snapshot has to confirm.
-    pub(super) async fn after_stale_refusal(&mut self) -> Result<(), Error> {
+    pub(crate) async fn after_stale_refusal(&mut self) -> Result<(), Error> {
         if self.back_off(RetryCause::StaleRefusal).await { Ok(()) } else { Err(Error::Conflict) }
     }
 
@@ -170,6 +130,7 @@ impl<'a> Retry<'a> {
 
     /// The final outcome under `key` after a conflict: a resent commit can conflict with its own first copy. An empty
     /// commit under the same key either returns that copy's outcome, or keeps it from committing later.
+    #[expect(clippy::disallowed_methods, reason = "it writes nothing")]
     async fn settle(&self, key: IdempotencyKey) -> Result<CommitOutcome, Error> {
         while runtime::now() < self.deadline {
             let transaction = begin(self.node, Consistency::Strong, self.deadline).await?;

@@ -1,21 +1,15 @@
-//! The only file of this crate that owns a [`Transaction`] and commits it, and the steps before every commit.
-//!
-//! `Transaction::commit` takes `self`, and an [`OpenTransaction`] only lends its transaction. `schema/clippy.toml`
-//! forbids beginning or committing one elsewhere.
+//! The steps before every commit of a user's data: triggers, the dual write, the reserve and the quota.
 
-use super::Attempts;
+use super::Attempt;
+use crate::commit::{Attempts, OpenTransaction, Retry, submit};
 use crate::database::execution::Execution;
 use crate::database::functions::Reported;
 use crate::database::{Database, schema_change};
 use crate::{ApiError, Catalog, TransactionError};
-use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicBool, Ordering};
-use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, Node, ReadSet, RetryTicket, Transaction};
+use vivarium_consensus::{CommitOptions, CommitOutcome, Error, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{BoxFuture, Instant};
-
-/// A transaction that can read and buffer writes, but not commit itself. Dropping it rolls it back.
-pub(crate) struct OpenTransaction(Transaction);
 
 /// What the steps before a commit depend on.
 pub(in crate::database) struct WriteChecks<'a> {
@@ -30,42 +24,13 @@ pub(in crate::database) struct WriteChecks<'a> {
     pub dual_write_refused: Option<&'a AtomicBool>,
 }
 
-/// Begins a transaction.
-///
-/// # Errors
-/// As [`Node::begin`].
-#[expect(clippy::disallowed_methods, reason = "the one place that begins a transaction")]
-pub(crate) async fn begin(node: &Node, consistency: Consistency, deadline: Instant) -> Result<OpenTransaction, Error> {
-    node.begin(consistency, deadline).await.map(OpenTransaction)
-}
-
-impl OpenTransaction {
-    /// Ends the transaction and returns its recorded reads.
-    pub(crate) fn into_reads(self) -> ReadSet {
-        self.0.into_reads()
-    }
-}
-
-impl Deref for OpenTransaction {
-    type Target = Transaction;
-
-    fn deref(&self) -> &Transaction {
-        &self.0
-    }
-}
-
-impl DerefMut for OpenTransaction {
-    fn deref_mut(&mut self) -> &mut Transaction {
-        &mut self.0
-    }
-}
-
 impl Database {
     /// Checks and commits an interactive transaction, whose client retries it.
     ///
     /// # Errors
     /// Those of triggers; `CHECK_VIOLATION` or `UNIQUE_VIOLATION` if a write does not fit a pending schema; `NOT_FOUND` in a dropped
     /// database; `FORBIDDEN` beyond its quota; `DISK_FULL`; those of [`Transaction::commit`].
+    #[expect(clippy::disallowed_methods, reason = "the checks come first")]
     pub(in crate::database) async fn commit(
         &self,
         mut transaction: OpenTransaction,
@@ -80,17 +45,41 @@ impl Database {
     }
 }
 
-/// One commit **without the dual write, the quota and retries**. Only for the steps of a schema change that continue
-/// with a different transaction after a failure.
-///
-/// # Errors
-/// As [`Transaction::commit`].
-pub(in crate::database) async fn commit_internal(transaction: OpenTransaction, deadline: Instant) -> Result<(), Error> {
-    submit(transaction, CommitOptions::default(), None, deadline).await.map(drop)
+impl<'f> Attempt<'f> {
+    /// Checks and commits an attempt whose body has succeeded.
+    #[expect(clippy::disallowed_methods, reason = "the checks come first")]
+    pub(super) fn check_and_commit(
+        self,
+        retry: &'f mut Retry<'_>,
+    ) -> BoxFuture<'f, Result<CommitOutcome, TransactionError>> {
+        Box::pin(async move {
+            let Attempt {
+                database,
+                mut transaction,
+                schema,
+                has_diagnostics,
+                dual_write_refused,
+                quoted,
+                execution,
+                commit,
+                ..
+            } = self;
+            let (catalog, has_quota) = (&*schema.catalog, retry.options.has_quota);
+            let triggers = (retry.options.has_triggers && !catalog.logic.triggers.is_empty()).then(|| {
+                let anonymous = || Box::new(Execution::anonymous(database, schema.clone(), retry.deadline));
+                (execution.unwrap_or_else(anonymous), Reported::default())
+            });
+            let checks = WriteChecks { catalog, triggers, has_diagnostics, has_quota, dual_write_refused };
+            before_commit(database, &mut transaction, checks).await?;
+            let mut commit = database.seal_answer(&transaction, commit)?;
+            quoted.append(database.id(), &mut commit.answer);
+            Ok(retry.submit(transaction, commit).await?)
+        })
+    }
 }
 
 /// The steps between the last write of a user's data and its commit. They run once per transaction.
-pub(super) fn before_commit<'f>(
+fn before_commit<'f>(
     database: &'f Database,
     transaction: &'f mut Transaction,
     checks: WriteChecks<'f>,
@@ -122,18 +111,4 @@ pub(super) fn before_commit<'f>(
             Ok(()) => database.check_quota(transaction).await,
         }
     })
-}
-
-/// Hands a transaction to the leader.
-#[expect(clippy::disallowed_methods, reason = "the one place that commits")]
-pub(super) fn submit(
-    OpenTransaction(transaction): OpenTransaction,
-    options: CommitOptions,
-    ticket: Option<&mut RetryTicket>,
-    deadline: Instant,
-) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
-    match ticket {
-        Some(ticket) => transaction.commit_with_ticket(options, ticket, deadline),
-        None => transaction.commit(options, deadline),
-    }
 }

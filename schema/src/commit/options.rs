@@ -11,8 +11,8 @@ pub(crate) struct TransactOptions {
     pub(super) is_queued: bool,
     pub(super) is_nested: bool,
     pub(super) is_dry_run: bool,
-    pub(super) has_quota: bool,
-    pub(super) has_triggers: bool,
+    pub(crate) has_quota: bool,
+    pub(crate) has_triggers: bool,
 }
 
 /// When retries end.
