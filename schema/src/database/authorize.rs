@@ -3,7 +3,7 @@
 use super::Database;
 use super::compiled_api::CompiledApi;
 use super::compiled_schema::CompiledSchema;
-use super::fingerprint::{Fingerprint, hash};
+use super::request::fingerprint::{Fingerprint, hash};
 use crate::access::{Arguments, Principal, Roles, all_roles};
 use crate::auth::Identity;
 use crate::commit::OpenTransaction;

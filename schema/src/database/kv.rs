@@ -1,9 +1,10 @@
 //! Key-value requests without GraphQL: each is one linearizable transaction, which is retried on conflict.
 
+use super::Database;
 use super::authorize::Authorization;
-use super::fingerprint::{Fingerprint, hash};
+use super::request::fingerprint::{Fingerprint, hash};
+use super::request::mutate;
 use super::transact::{Attempt, Committed};
-use super::{Database, mutate};
 use crate::auth::Scope;
 use crate::commit::TransactOptions;
 use crate::kv::{self, Change, Operation, Outcome, Request, Response, Write, Written};

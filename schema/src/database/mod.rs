@@ -4,10 +4,7 @@ mod access_report;
 mod account_record;
 mod authenticate;
 mod authorize;
-mod begin;
-mod bound_mutation;
 pub mod bulk;
-mod cancellation;
 mod compiled_api;
 mod compiled_schema;
 mod control;
@@ -15,34 +12,24 @@ mod counters;
 mod databases;
 mod encryption;
 mod erasure;
-mod execution;
 mod expiry;
-mod fingerprint;
-mod freshness;
 mod functions;
 mod index_usage;
 pub mod interactive;
 mod jobs;
 mod kv;
 mod live;
-mod mutate;
-mod operation;
-mod operation_kind;
 mod outage;
 mod past;
-mod prepared_operation;
 mod quota;
 mod registry;
 pub mod reinstate;
 mod request;
-mod response;
 mod schema_change;
 mod size;
 mod sweep;
-mod syntax;
 mod transact;
 mod verify;
-mod versioned_record;
 #[cfg(madsim)]
 mod witness;
 
@@ -57,6 +44,7 @@ use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
 use registry::Registration;
+use request::{operation, response};
 use schema_change::ActiveChanges;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -68,7 +56,6 @@ use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
 pub use access_report::AccessReport;
-pub use cancellation::Cancellation;
 pub use counters::Counters;
 pub use databases::Databases;
 pub use encryption::EncryptionStatus;
@@ -78,9 +65,8 @@ pub use functions::{Endpoints, HookRequest, LogLevel, LogLine, ModuleSource, Out
 pub use index_usage::IndexUse;
 pub use jobs::{DELIVERY_TIMEOUT, Delivery, JobInfo, JobKind, JobState, JobStatus, Pause, Reply};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
-pub use operation_kind::OperationKind;
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
-pub use request::{Explain, Request, Response, Timing};
+pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, VersionedRecord};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
@@ -89,7 +75,6 @@ pub use schema_change::{
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
-pub use versioned_record::VersionedRecord;
 #[cfg(madsim)]
 pub use witness::{Draws, Witness, WitnessedCommit};
 

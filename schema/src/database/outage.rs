@@ -1,6 +1,7 @@
 //! Adds the cause and the way out to the errors of a node that has lost the majority.
 
-use super::{Database, response};
+use super::Database;
+use super::request::response;
 use crate::{ApiError, Code, TransactionError};
 
 impl Database {

@@ -2,7 +2,8 @@
 //!
 //! Each execution of a witnessed mutation draws from a seed of its own, and stores that seed behind its answer.
 
-use super::{Database, Request, Response, mutate};
+use super::request::mutate;
+use super::{Database, Request, Response};
 use crate::TransactionError;
 use crate::sequence::{Sequences, Tape};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -6,7 +6,7 @@
 use crate::auth::account::Account;
 use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_login};
 use crate::database::account_record::new_user;
-use crate::database::execution::Execution;
+use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, GlobalId, TransactionError};
 use vivarium_storage::Space;

@@ -7,7 +7,7 @@ use super::call::Ending;
 use super::log::{LogLevel, LogLine};
 use super::meter::exceeded;
 use super::operation::FailedOperation;
-use crate::database::execution::Execution;
+use crate::database::request::execution::Execution;
 use crate::{ApiError, Catalog, Code, TransactionError};
 use std::sync::atomic::Ordering::Relaxed;
 use vivarium_script::Thrown;

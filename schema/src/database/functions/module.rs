@@ -3,7 +3,7 @@
 use super::engine::Engine;
 use super::{Meter, lock};
 use crate::catalog::Module;
-use crate::database::fingerprint::hash;
+use crate::database::request::fingerprint::hash;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::{ApiError, Code, Database, TransactionError};

@@ -5,10 +5,11 @@
 use super::JSON_BYTES_MAX;
 use super::meter::exceeded;
 use super::tx::Purpose;
-use crate::database::bound_mutation::BoundMutation;
-use crate::database::execution::Execution;
-use crate::database::prepared_operation::PreparedOperation;
-use crate::database::{Request, operation};
+use crate::database::Request;
+use crate::database::request::bound_mutation::BoundMutation;
+use crate::database::request::execution::Execution;
+use crate::database::request::operation;
+use crate::database::request::prepared_operation::PreparedOperation;
 use crate::execute::ResponseData;
 use crate::{ApiError, Code, TransactionError};
 use serde::Deserialize;

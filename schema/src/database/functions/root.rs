@@ -3,8 +3,8 @@
 use super::call::Invocation;
 use super::operation::is_fatal;
 use super::tx::Purpose;
-use crate::database::execution::Execution;
-use crate::database::prepared_operation::PreparedOperation;
+use crate::database::request::execution::Execution;
+use crate::database::request::prepared_operation::PreparedOperation;
 use crate::execute::Returned;
 use crate::function::result_value;
 use crate::plan::call::CallPlan;

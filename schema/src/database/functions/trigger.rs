@@ -6,7 +6,7 @@ use super::JSON_BYTES_MAX;
 use super::changes::{Change, Reported};
 use super::meter::exceeded;
 use crate::catalog::{Catalog, Trigger};
-use crate::database::execution::Execution;
+use crate::database::request::execution::Execution;
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{BoxFuture, sometimes};

@@ -1,7 +1,7 @@
 //! The aggregates of an interactive transaction: a quicker way to what its caller could compute from a scan.
 
 use super::Interactive;
-use crate::database::prepared_operation::binder;
+use crate::database::request::prepared_operation::binder;
 use crate::filter::Criterion;
 use crate::plan::variables::Variables;
 use crate::query::{Aggregate, AggregateRow, Outputs, Reader, RequiredStatistics, Select, SelectPlan, Window};

@@ -26,9 +26,9 @@ pub use write::Inserted;
 
 use super::Database;
 use super::authorize::Authorization;
-use super::begin::REVOCATION_LAG_MAX;
-use super::execution::Execution;
 use super::functions::Reported;
+use super::request::begin::REVOCATION_LAG_MAX;
+use super::request::execution::Execution;
 use super::schema_change::{BufferedChange, delete_dropped_later};
 use super::transact::WriteChecks;
 use crate::catalog::Collection;

@@ -2,7 +2,7 @@
 
 use super::Interactive;
 use crate::catalog::{Collection, FieldKind};
-use crate::database::prepared_operation::binder;
+use crate::database::request::prepared_operation::binder;
 use crate::filter::{Criterion, Operator};
 use crate::plan::bind::Binder;
 use crate::plan::explain::SelectExplainer;

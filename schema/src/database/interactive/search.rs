@@ -1,7 +1,7 @@
 //! The search of texts in an interactive transaction.
 
 use super::Interactive;
-use crate::database::prepared_operation::binder;
+use crate::database::request::prepared_operation::binder;
 use crate::plan::variables::Variables;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
 use crate::search::Search;

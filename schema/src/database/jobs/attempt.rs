@@ -3,8 +3,8 @@
 use super::control::Control;
 use super::row::{self, Job, JobState, Place, Work};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
-use crate::database::execution::Execution;
 use crate::database::functions::date_time;
+use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, TransactionError};
 use serde_json::json;

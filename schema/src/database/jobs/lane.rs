@@ -4,7 +4,7 @@ use super::control::{Control, Pause};
 use super::row::{self, Place};
 use crate::database::expiry::Clock;
 use crate::database::functions::lock;
-use crate::database::operation::catch_panic;
+use crate::database::request::operation::catch_panic;
 use crate::database::{Database, Inner};
 use crate::{TransactionError, commit};
 use std::collections::BTreeSet;

@@ -10,7 +10,7 @@ mod delivery;
 mod lane;
 mod row;
 
-use super::execution::Execution;
+use super::request::execution::Execution;
 use super::{Database, Inner};
 use crate::catalog::Logic;
 use lane::{Lane, POLL_INTERVAL};

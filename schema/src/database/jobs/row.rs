@@ -4,7 +4,7 @@
 
 use crate::catalog::Schedule;
 use crate::database::Outgoing;
-use crate::database::fingerprint::hash;
+use crate::database::request::fingerprint::hash;
 use crate::meta::{self, JOBS};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Result, Transaction};

@@ -1,6 +1,7 @@
 //! What a subscription yields: messages, and the reason for its end.
 
-use crate::database::{Request, Response, response};
+use crate::database::request::response;
+use crate::database::{Request, Response};
 use crate::{ApiError, Code, ResumeToken, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::Error;

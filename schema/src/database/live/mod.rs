@@ -20,9 +20,10 @@ pub use message::{EndReason, Message, SubscriptionEnd};
 pub use subscription_registry::LiveMetrics;
 pub(super) use subscription_registry::SubscriptionRegistry;
 
-use super::operation::{self, catch_panic};
-use super::prepared_operation::PreparedOperation;
-use super::{Database, Request, Response, response};
+use super::request::operation::{self, catch_panic};
+use super::request::prepared_operation::PreparedOperation;
+use super::request::response;
+use super::{Database, Request, Response};
 use crate::{ApiError, Code, Session};
 use change_stream::ChangeStream;
 use continuity::Continuity;

@@ -8,7 +8,7 @@ use crate::TransactionError;
 use crate::catalog::{AccessOperation, Catalog, OnDelete, foreign_keys};
 use crate::database::expiry::Queue;
 use crate::database::past::{describe, too_old};
-use crate::database::prepared_operation::PreparedOperation;
+use crate::database::request::prepared_operation::PreparedOperation;
 use crate::filter::RelationKind;
 use crate::view::{Expiring, Horizons, IndexRef, View};
 use std::collections::{BTreeMap, BTreeSet};

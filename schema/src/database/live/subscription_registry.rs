@@ -4,7 +4,7 @@ use super::message::Interruption;
 use super::monitor::Monitor;
 use super::race::race;
 use super::shared_live_query::SharedLiveQueries;
-use crate::database::operation::catch_panic;
+use crate::database::request::operation::catch_panic;
 use crate::plan::Limits;
 use crate::{ApiError, Code};
 use std::future::pending;

@@ -4,9 +4,9 @@
 
 use super::not_retained;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::database::prepared_operation::PreparedOperation;
+use crate::database::request::prepared_operation::PreparedOperation;
+use crate::database::request::{operation, response};
 use crate::database::schema_change::Archived;
-use crate::database::{operation, response};
 use crate::plan::tree::Root;
 use crate::{ApiError, Code, Database, Request, Response, Session, TransactionError, commit};
 use std::sync::Arc;

@@ -11,7 +11,7 @@ pub(super) use as_of::begin_as_of;
 
 use super::authorize::Authorization;
 use super::compiled_schema::CompiledSchema;
-use super::prepared_operation::PreparedOperation;
+use super::request::prepared_operation::PreparedOperation;
 use super::schema_change::Archived;
 use super::{Database, Request};
 use crate::catalog::{Catalog, Collection};

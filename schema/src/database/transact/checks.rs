@@ -2,8 +2,8 @@
 
 use super::Attempt;
 use crate::commit::{Attempts, OpenTransaction, Retry, submit};
-use crate::database::execution::Execution;
 use crate::database::functions::Reported;
+use crate::database::request::execution::Execution;
 use crate::database::{Database, schema_change};
 use crate::{ApiError, Catalog, TransactionError};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,6 +1,23 @@
-//! Requests and responses.
+//! Requests and responses, and the way of one operation from the first to the second.
 
-use super::Cancellation;
+pub(super) mod begin;
+pub(super) mod bound_mutation;
+mod cancellation;
+pub(super) mod execution;
+pub(super) mod fingerprint;
+mod freshness;
+pub(super) mod mutate;
+pub(super) mod operation;
+mod operation_kind;
+pub(super) mod prepared_operation;
+pub(super) mod response;
+mod syntax;
+mod versioned_record;
+
+pub use cancellation::Cancellation;
+pub use operation_kind::OperationKind;
+pub use versioned_record::VersionedRecord;
+
 use crate::{Code, ResumeToken};
 use std::time::Duration;
 use vivarium_storage::Version;
@@ -39,7 +56,7 @@ pub struct Request {
     pub cancellation: Cancellation,
     /// Lets the simulator find out whether a mutation committed.
     #[cfg(madsim)]
-    pub witness: Option<std::sync::Arc<super::Witness>>,
+    pub witness: Option<std::sync::Arc<crate::database::Witness>>,
 }
 
 impl Request {

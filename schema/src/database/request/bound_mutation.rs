@@ -1,10 +1,10 @@
 //! A mutation whose arguments are bound. It runs its root fields in a transaction, and commits nothing.
 
-use super::Database;
 use super::execution::Execution;
 use super::operation::{new_json_writer, too_large};
-use super::past::name_collection;
 use super::prepared_operation::{PreparedOperation, binder};
+use crate::database::Database;
+use crate::database::past::name_collection;
 use crate::execute::mutation::{MutationAttempt, RootWork, abort_at_root};
 use crate::execute::{JsonWriter, ResponseData};
 use crate::plan::bind_write::{self, BoundWrite};
@@ -17,7 +17,7 @@ use vivarium_storage::IndexId;
 use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
-pub(super) struct BoundMutation<'a> {
+pub(in crate::database) struct BoundMutation<'a> {
     ready: &'a PreparedOperation,
     /// One for each root field.
     writes: Vec<Option<BoundWrite<'a>>>,
@@ -26,7 +26,7 @@ pub(super) struct BoundMutation<'a> {
 impl<'a> BoundMutation<'a> {
     /// # Errors
     /// Those of the arguments of all writes.
-    pub(super) fn new(
+    pub(in crate::database) fn new(
         database: &'a Database,
         ready: &'a PreparedOperation,
     ) -> Result<BoundMutation<'a>, Vec<ApiError>> {
@@ -50,7 +50,7 @@ impl<'a> BoundMutation<'a> {
     ///
     /// # Errors
     /// The first error. The transaction then has a part of the writes.
-    pub(super) fn run<'f>(
+    pub(in crate::database) fn run<'f>(
         &'f self,
         execution: &'f mut Execution<'_>,
         transaction: &'f mut Transaction,
@@ -70,7 +70,7 @@ impl<'a> BoundMutation<'a> {
     }
 
     /// The indexes that it uses to find records.
-    pub(super) fn indexes(&self) -> Vec<IndexId> {
+    pub(in crate::database) fn indexes(&self) -> Vec<IndexId> {
         let mut found = index_usage::indexes(&self.ready.plan, &self.ready.bound);
         found.extend(self.writes.iter().flatten().filter_map(|write| write.by.as_ref()?.index()));
         found

@@ -1,12 +1,12 @@
 //! An operation that is parsed, validated, planned and bound for one caller.
 
-use super::authorize::Authorization;
 use super::freshness::Freshness;
-use super::request::{Explain, Request};
 use super::response::Extensions;
-use super::{Database, size};
+use super::{Explain, Request};
 use crate::access::Principal;
 use crate::api::federation;
+use crate::database::authorize::Authorization;
+use crate::database::{Database, size};
 use crate::plan::Plan;
 use crate::plan::bind::Binder;
 use crate::plan::bound::Bound;
@@ -26,20 +26,20 @@ use std::time::Duration;
 use vivarium_storage::runtime::{self, mutant};
 
 /// An operation that is ready to run.
-pub(super) struct PreparedOperation {
-    pub(super) caller: Authorization,
-    pub(super) prepared: Arc<PreparedDocument>,
-    pub(super) plan: Arc<Plan>,
-    pub(super) variables: Variables,
-    pub(super) bound: Bound,
+pub(in crate::database) struct PreparedOperation {
+    pub(in crate::database) caller: Authorization,
+    pub(in crate::database) prepared: Arc<PreparedDocument>,
+    pub(in crate::database) plan: Arc<Plan>,
+    pub(in crate::database) variables: Variables,
+    pub(in crate::database) bound: Bound,
     pub(super) freshness: Freshness,
-    pub(super) known: bool,
-    pub(super) prepare: Duration,
+    pub(in crate::database) known: bool,
+    pub(in crate::database) prepare: Duration,
 }
 
 impl PreparedOperation {
     /// Parses, validates, plans and binds a request.
-    pub(super) async fn new(
+    pub(in crate::database) async fn new(
         database: &Database,
         caller: Authorization,
         request: &Request,
@@ -94,17 +94,17 @@ impl PreparedOperation {
     }
 
     /// Whether callers with equal rules and values can get different results.
-    pub(super) fn names_user(&self) -> bool {
+    pub(in crate::database) fn names_user(&self) -> bool {
         self.plan.names_user || self.variables.names_user
     }
 
     /// Whether the response may have a plan, warnings and timings, all of which depend on hidden data.
-    pub(super) fn has_diagnostics(&self) -> bool {
+    pub(in crate::database) fn has_diagnostics(&self) -> bool {
         self.caller.has_diagnostics() || mutant("diagnostics-shown-to-everyone")
     }
 
     /// The response extensions that are known so far.
-    pub(super) fn extensions(&self, request: &Request) -> Extensions {
+    pub(in crate::database) fn extensions(&self, request: &Request) -> Extensions {
         if !self.has_diagnostics() {
             return Extensions { cost: Some(self.bound.cost), ..Extensions::default() };
         }
@@ -153,7 +153,7 @@ impl PreparedOperation {
 }
 
 /// A binder for the caller's API and rules.
-pub(super) fn binder<'a>(
+pub(in crate::database) fn binder<'a>(
     database: &'a Database,
     caller: &'a Authorization,
     variables: &'a Variables,

@@ -2,7 +2,7 @@
 //!
 //! The version travels in the data, because a response that is replayed under an idempotency key has nothing else.
 
-use super::Response;
+use crate::database::Response;
 use crate::scalar;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;

@@ -1,14 +1,14 @@
 //! One request from its text to its response. Queries run here, mutations in `mutate`.
 
-use super::Database;
-use super::authorize::CHANGES_MAX;
 use super::begin::begin;
 use super::execution::Execution;
 use super::mutate::{self, MutationResult};
-use super::past::name_collection;
 use super::prepared_operation::PreparedOperation;
-use super::request::{Explain, Request, Response, Timing};
 use super::response::{self, DATA};
+use super::{Explain, Request, Response, Timing};
+use crate::database::Database;
+use crate::database::authorize::CHANGES_MAX;
+use crate::database::past::name_collection;
 use crate::execute::{JsonWriter, Resolver, ResponseData, Returned, read_roots};
 use crate::plan::bound::Bound;
 use crate::plan::{Limits, index_usage};
@@ -32,13 +32,17 @@ const PREPARING_A_BYTE: Duration = Duration::from_nanos(50);
 const INTROSPECTING: Duration = Duration::from_millis(10);
 
 /// The estimated CPU time of a request before its first read.
-pub(super) fn preparing(request: &Request) -> Duration {
+pub(in crate::database) fn preparing(request: &Request) -> Duration {
     let introspecting = if request.query.contains("__schema") { INTROSPECTING } else { Duration::ZERO };
     introspecting + PREPARING_A_BYTE * u32::try_from(request.text_bytes()).unwrap_or(u32::MAX)
 }
 
 /// Executes a request. A panic is caught and reported as an error.
-pub(super) fn execute(database: Database, request: Arc<Request>, session: Session) -> BoxFuture<'static, Response> {
+pub(in crate::database) fn execute(
+    database: Database,
+    request: Arc<Request>,
+    session: Session,
+) -> BoxFuture<'static, Response> {
     // Keeps its log lines in the request's span on any thread.
     let span = tracing::Span::current();
     Box::pin(async move {
@@ -48,7 +52,7 @@ pub(super) fn execute(database: Database, request: Arc<Request>, session: Sessio
 }
 
 /// The plan of an operation as text.
-pub(super) fn explain(
+pub(in crate::database) fn explain(
     database: Database,
     request: Request,
     session: Session,
@@ -114,13 +118,13 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
     response::rolled_back(request, vec![response::write_failure(Error::Conflict.into())])
 }
 
-pub(super) fn deadline(limits: &Limits, request: &Request) -> Instant {
+pub(in crate::database) fn deadline(limits: &Limits, request: &Request) -> Instant {
     let longest = Duration::from_millis(limits.timeout_ms);
     runtime::now() + request.timeout.map_or(longest, |timeout| timeout.min(longest))
 }
 
 /// Reads the data of a query, or one result of a live query.
-pub(super) async fn query(
+pub(in crate::database) async fn query(
     database: &Database,
     (request, ready): (&Request, &PreparedOperation),
     transaction: &mut Transaction,
@@ -137,7 +141,7 @@ pub(super) async fn query(
 }
 
 /// Reads the root fields of a query whose functions have returned.
-pub(super) async fn read(
+pub(in crate::database) async fn read(
     database: &Database,
     (ready, returned): (&PreparedOperation, Vec<Returned>),
     transaction: &mut Transaction,
@@ -178,7 +182,7 @@ pub(super) async fn read(
 }
 
 /// An empty response, preallocated to a typical size.
-pub(super) fn new_json_writer<'a>(
+pub(in crate::database) fn new_json_writer<'a>(
     bound: &'a Bound,
     version: Version,
     introspection: &'a [(String, Vec<u8>)],
@@ -199,7 +203,7 @@ pub(super) fn new_json_writer<'a>(
     }
 }
 
-pub(super) fn too_large(limits: &Limits) -> ApiError {
+pub(in crate::database) fn too_large(limits: &Limits) -> ApiError {
     larger_than(limits.answer_bytes_max, "limits.answer_bytes_max")
 }
 
@@ -209,7 +213,7 @@ fn larger_than(limit: usize, setting: &str) -> ApiError {
 }
 
 /// Runs a future, and converts a panic to an internal error.
-pub(super) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, ApiError> {
+pub(in crate::database) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, ApiError> {
     std::future::poll_fn(move |context| {
         // After a panic the future is dropped, and with it everything that it held.
         match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {

@@ -1,16 +1,16 @@
 //! Mutations: one transaction per operation, retried on conflict, with the response stored under its idempotency key.
 
-use super::Database;
-use super::authorize::Authorization;
 use super::bound_mutation::BoundMutation;
 use super::execution::Execution;
 use super::fingerprint::{self, Fingerprint, hash};
-use super::functions::Meter;
 use super::prepared_operation::PreparedOperation;
-use super::request::{Request, Response};
 use super::response::{self, Extensions};
-use super::transact::{Attempt, Committed};
+use super::{Request, Response};
 use crate::commit::{OpenTransaction, RetryCause, TransactOptions};
+use crate::database::Database;
+use crate::database::authorize::Authorization;
+use crate::database::functions::Meter;
+use crate::database::transact::{Attempt, Committed};
 use crate::error::bad_input;
 use crate::execute::{Placeholder, ResponseData};
 use crate::{ApiError, Code, Input, Session, TransactionError};
@@ -27,7 +27,7 @@ const KEY_CHARS_MAX: usize = 255;
 ///
 /// # Errors
 /// If the outcome cannot be read. The mutation may then have committed, so the caller must not report a final refusal.
-pub(super) async fn remembered(
+pub(in crate::database) async fn remembered(
     database: &Database,
     request: &Request,
     session: &Session,
@@ -245,7 +245,7 @@ impl<'a> Mutation<'a> {
 }
 
 /// The response to the first request with a key. `logs` are not stored: they are what this request's code printed.
-pub(super) fn replayed(
+pub(in crate::database) fn replayed(
     request: &Request,
     outcome: &CommitOutcome,
     logs: Vec<String>,
@@ -267,7 +267,7 @@ pub(super) fn replayed(
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }
 
-pub(super) fn check_not_erased(outcome: &CommitOutcome) -> Result<(), ApiError> {
+pub(in crate::database) fn check_not_erased(outcome: &CommitOutcome) -> Result<(), ApiError> {
     if !outcome.answer.is_empty() {
         return Ok(());
     }
@@ -278,7 +278,7 @@ pub(super) fn check_not_erased(outcome: &CommitOutcome) -> Result<(), ApiError> 
     Err(failure.with("version", outcome.version.to_string()))
 }
 
-pub(super) fn unreadable(error: &postcard::Error) -> TransactionError {
+pub(in crate::database) fn unreadable(error: &postcard::Error) -> TransactionError {
     ApiError::new(Code::InternalServerError, format!("a stored response cannot be used: {error}")).into()
 }
 
@@ -294,7 +294,11 @@ fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Res
     scoped(database, &ready.caller, text).map(Some)
 }
 
-pub(super) fn scoped(database: &Database, caller: &Authorization, text: &str) -> Result<IdempotencyKey, ApiError> {
+pub(in crate::database) fn scoped(
+    database: &Database,
+    caller: &Authorization,
+    text: &str,
+) -> Result<IdempotencyKey, ApiError> {
     if text.is_empty() || text.chars().count() > KEY_CHARS_MAX {
         return Err(bad_input(&format!("An idempotency key has 1 to {KEY_CHARS_MAX} characters."), &[]));
     }

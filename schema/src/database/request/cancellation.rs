@@ -2,8 +2,7 @@
 //!
 //! Invariant: a mutation either submits its commit or is cancelled, never both. `CANCELLED` means that it wrote nothing.
 
-use super::request::{Request, Response};
-use super::response;
+use super::{Request, Response, response};
 use crate::{ApiError, Code};
 use std::sync::atomic::{AtomicU8, Ordering::SeqCst};
 use vivarium_storage::runtime::mutant;

@@ -3,15 +3,15 @@
 //! Invariant: variables with equal values have one fingerprint, however they are written. An outbox in a JSON column
 //! returns them with their keys in another order.
 
-use super::request::Request;
+use super::Request;
 use crate::scalar;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-pub(super) type Fingerprint = [u8; 32];
+pub(in crate::database) type Fingerprint = [u8; 32];
 
 /// The fingerprint over the canonical form of the variables.
-pub(super) fn of(request: &Request) -> Fingerprint {
+pub(in crate::database) fn of(request: &Request) -> Fingerprint {
     let given = request.variables.as_deref().unwrap_or_default();
     let canonical = serde_json::from_str(given).map(|mut variables: Value| {
         variables.sort_all_objects();
@@ -22,12 +22,12 @@ pub(super) fn of(request: &Request) -> Fingerprint {
 }
 
 /// The fingerprint over the variables as they were sent: the only one that releases up to 0.1 write and compare.
-pub(super) fn verbatim(request: &Request) -> Fingerprint {
+pub(in crate::database) fn verbatim(request: &Request) -> Fingerprint {
     with_variables(request, request.variables.as_deref().unwrap_or_default())
 }
 
 /// Whether a stored fingerprint of either kind matches this request.
-pub(super) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
+pub(in crate::database) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
     *fingerprint == verbatim(request) || *fingerprint == of(request)
 }
 
@@ -53,7 +53,7 @@ fn shorten(value: &mut Value) {
 }
 
 /// Hashes each part with its length, so that different lists of parts have different encodings.
-pub(super) fn hash<'p>(parts: impl Iterator<Item = &'p [u8]>) -> Fingerprint {
+pub(in crate::database) fn hash<'p>(parts: impl Iterator<Item = &'p [u8]>) -> Fingerprint {
     let mut hasher = Sha256::new();
     for part in parts {
         hasher.update((part.len() as u64).to_be_bytes());

@@ -1,32 +1,32 @@
 //! What one attempt has beside its transaction: its caller, its time and chance, and what its functions have used up.
 
-use super::authorize::Authorization;
-use super::compiled_schema::CompiledSchema;
-use super::functions::Meter;
-use super::{Database, Request};
+use crate::database::authorize::Authorization;
+use crate::database::compiled_schema::CompiledSchema;
+use crate::database::functions::Meter;
+use crate::database::{Database, Request};
 use crate::write::{Deferred, Sequences};
 use std::sync::Arc;
 use vivarium_storage::runtime::{Instant, Runtime};
 
 /// The state that an operation shares with the functions, their operations and the triggers of the same attempt.
-pub(super) struct Execution<'a> {
-    pub(super) database: &'a Database,
-    pub(super) caller: Authorization,
-    pub(super) runtime: Runtime,
-    pub(super) sequences: Sequences,
-    pub(super) now_micros: i64,
-    pub(super) deadline: Instant,
-    pub(super) deferred: Deferred,
+pub(in crate::database) struct Execution<'a> {
+    pub(in crate::database) database: &'a Database,
+    pub(in crate::database) caller: Authorization,
+    pub(in crate::database) runtime: Runtime,
+    pub(in crate::database) sequences: Sequences,
+    pub(in crate::database) now_micros: i64,
+    pub(in crate::database) deadline: Instant,
+    pub(in crate::database) deferred: Deferred,
     /// For the log. If it is empty, a failure makes one up.
-    pub(super) request_id: &'a str,
+    pub(in crate::database) request_id: &'a str,
     /// Whether errors and the console of functions are shown to the client.
-    pub(super) has_diagnostics: bool,
+    pub(in crate::database) has_diagnostics: bool,
     /// Made on first use.
-    pub(super) meter: Option<Arc<Meter>>,
+    pub(in crate::database) meter: Option<Arc<Meter>>,
 }
 
 impl<'a> Execution<'a> {
-    pub(super) fn new(database: &'a Database, caller: Authorization, deadline: Instant) -> Execution<'a> {
+    pub(in crate::database) fn new(database: &'a Database, caller: Authorization, deadline: Instant) -> Execution<'a> {
         let runtime = database.node().runtime().clone();
         Execution {
             database,
@@ -43,7 +43,11 @@ impl<'a> Execution<'a> {
     }
 
     /// For work that no user has asked for. `tx.run` has the rules of `public`.
-    pub(super) fn anonymous(database: &'a Database, schema: Arc<CompiledSchema>, deadline: Instant) -> Execution<'a> {
+    pub(in crate::database) fn anonymous(
+        database: &'a Database,
+        schema: Arc<CompiledSchema>,
+        deadline: Instant,
+    ) -> Execution<'a> {
         Execution::new(database, database.authorize_principal(schema, Arc::default(), None), deadline)
     }
 
@@ -51,12 +55,12 @@ impl<'a> Execution<'a> {
         Execution { request_id: &request.request_id, ..self }
     }
 
-    pub(super) fn meter(&mut self) -> Arc<Meter> {
+    pub(in crate::database) fn meter(&mut self) -> Arc<Meter> {
         self.meter.get_or_insert_with(|| Arc::new(Meter::new(self.database.limits(), self.has_diagnostics))).clone()
     }
 
     /// What its functions have logged, if the client may see it.
-    pub(super) fn console(&self) -> Vec<String> {
+    pub(in crate::database) fn console(&self) -> Vec<String> {
         self.meter.as_ref().map(|meter| meter.console()).unwrap_or_default()
     }
 }

@@ -1,6 +1,6 @@
 //! The response's JSON: errors, data, extensions, in this order.
 
-use super::request::{Request, Response};
+use super::{Request, Response};
 use crate::execute::{Placeholder, ResponseData};
 use crate::{ApiError, Code, ResumeToken, TransactionError, scalar};
 use serde_json::{Map, Value, json};
@@ -15,17 +15,17 @@ const REOPENING_MS: u64 = 500;
 
 /// The `extensions` of a response.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Extensions {
-    pub(super) cost: Option<u64>,
-    pub(super) warnings: Vec<String>,
+pub(in crate::database) struct Extensions {
+    pub(in crate::database) cost: Option<u64>,
+    pub(in crate::database) warnings: Vec<String>,
     /// The plan that `x-explain` requested.
-    pub(super) plan: Option<Value>,
+    pub(in crate::database) plan: Option<Value>,
     /// Of a message of a change stream. It is written only together with the version.
-    pub(super) token: Option<ResumeToken>,
+    pub(in crate::database) token: Option<ResumeToken>,
 }
 
 /// The response to a request that was not executed.
-pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<ApiError>) -> Response {
+pub(in crate::database) fn refused(request: &Request, mutation: bool, failures: Vec<ApiError>) -> Response {
     let code = failures.first().map_or(Code::InternalServerError, |failure| failure.code);
     let mut body = b"{\"errors\":".to_vec();
     write_errors(request, &failures, &mut body);
@@ -42,7 +42,7 @@ pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<ApiError>
 }
 
 /// The response to a mutation that was rolled back.
-pub(super) fn rolled_back(request: &Request, failures: Vec<ApiError>) -> Response {
+pub(in crate::database) fn rolled_back(request: &Request, failures: Vec<ApiError>) -> Response {
     let refused = refused(request, true, failures);
     let mut body = refused.body;
     body.pop();
@@ -51,7 +51,7 @@ pub(super) fn rolled_back(request: &Request, failures: Vec<ApiError>) -> Respons
 }
 
 /// A response with data, which begins with [`DATA`].
-pub(super) fn executed(
+pub(in crate::database) fn executed(
     request: &Request,
     answer: ResponseData,
     extensions: &Extensions,
@@ -81,7 +81,12 @@ pub(super) fn executed(
 }
 
 /// The plan, without executing it. It has no data, so it is not a GraphQL response.
-pub(super) fn planned(request: &Request, extensions: &Extensions, version: Version, mutation: bool) -> Response {
+pub(in crate::database) fn planned(
+    request: &Request,
+    extensions: &Extensions,
+    version: Version,
+    mutation: bool,
+) -> Response {
     let answer = ResponseData { data: b"{".to_vec(), ..ResponseData::default() };
     let planned = executed(request, answer, extensions, version, mutation);
     let mut body = planned.body;
@@ -203,7 +208,7 @@ fn retry_after(failures: &[ApiError]) -> Option<Duration> {
 }
 
 /// As [`failure`], for a mutation: it also says that nothing was written, if the error might leave a doubt.
-pub(super) fn write_failure(abort: TransactionError) -> ApiError {
+pub(in crate::database) fn write_failure(abort: TransactionError) -> ApiError {
     let is_unwritten = matches!(
         abort,
         TransactionError::Consensus(
@@ -224,7 +229,7 @@ pub(super) fn write_failure(abort: TransactionError) -> ApiError {
 }
 
 /// The client's error for an aborted operation, which may be a read.
-pub(super) fn failure(abort: TransactionError) -> ApiError {
+pub(in crate::database) fn failure(abort: TransactionError) -> ApiError {
     let error = match abort {
         TransactionError::Failed(failure) => return *failure,
         TransactionError::Consensus(error) => error,
@@ -281,7 +286,7 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
             format!("The snapshot {version} is gone, the oldest that is kept is {oldest}: start from the first page."),
         ),
         Error::NotRetained { version, oldest, .. } => {
-            super::past::not_retained("A collection that this operation reads", version, oldest)
+            crate::database::past::not_retained("A collection that this operation reads", version, oldest)
         }
         Error::VersionLost { version, kept } => ApiError::new(
             Code::InvalidCursor,

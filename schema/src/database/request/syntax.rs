@@ -1,8 +1,8 @@
 //! Request properties that are needed before validation: the operation type, and the arguments of `@asOf`.
 
-use super::Request;
 use super::operation_kind::{OperationKind, TOKENS_MAX};
 use crate::catalog::Scalar;
+use crate::database::Request;
 use crate::{ApiError, Code, Input, scalar};
 use apollo_compiler::Node;
 use apollo_compiler::ast::{self, OperationDefinition, OperationType};
@@ -31,7 +31,7 @@ impl Request {
     }
 
     /// The version that a query's `@asOf` specifies. `None` without the directive, or if its arguments are null.
-    pub(super) fn as_of(&self, tokens_max: usize) -> Result<Option<Version>, ApiError> {
+    pub(in crate::database) fn as_of(&self, tokens_max: usize) -> Result<Option<Version>, ApiError> {
         if !self.query.contains('@') || !self.query.contains("asOf") {
             return Ok(None);
         }

@@ -1,6 +1,6 @@
 //! Which snapshot a query reads: from `@consistency`, its cursors and `Prefer-Version`.
 
-use super::request::Request;
+use super::Request;
 use crate::catalog::Scalar;
 use crate::plan::Plan;
 use crate::plan::bound::Bound;
@@ -21,7 +21,7 @@ pub(super) enum Freshness {
 }
 
 impl Freshness {
-    pub(super) fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, ApiError> {
+    pub(in crate::database) fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, ApiError> {
         let Some(asked) = &plan.consistency else { return Ok(Freshness::Newest) };
         let level = asked.level.bind(variables);
         let level = if let Some(Input::Enum(level)) = level.as_deref() { level.as_str() } else { "" };
@@ -49,7 +49,7 @@ impl Freshness {
     }
 
     /// The consistency to begin the transaction with.
-    pub(super) fn consistency(self, request: &Request, bound: &Bound) -> Consistency {
+    pub(in crate::database) fn consistency(self, request: &Request, bound: &Bound) -> Consistency {
         let age_max = match self {
             Freshness::Newest => return Consistency::Strong,
             Freshness::Snapshot(version) => return Consistency::AtLeast(version),

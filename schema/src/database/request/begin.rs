@@ -3,14 +3,13 @@
 //!
 //! Invariant: a request is refused only as of the newest snapshot, or of one that its `@consistency` accepts.
 
-use super::Database;
-use super::authorize::CHANGES_MAX;
 use super::freshness::Freshness;
-use super::past::begin_as_of;
 use super::prepared_operation::PreparedOperation;
-use super::request::{Request, Response};
-use super::response;
+use super::{Request, Response, response};
 use crate::commit::OpenTransaction;
+use crate::database::Database;
+use crate::database::authorize::CHANGES_MAX;
+use crate::database::past::begin_as_of;
 use crate::{ApiError, Code, Session, TransactionError, commit};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
@@ -18,15 +17,15 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// How long after its revocation a credential can still make stale reads.
-pub(super) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
+pub(in crate::database) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// How long a node waits for a version that a client specifies, before it asks the leader whether that version exists.
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 
 type Prepared = Result<PreparedOperation, Vec<ApiError>>;
-pub(super) type Begun = Result<(PreparedOperation, OpenTransaction), Vec<ApiError>>;
+pub(in crate::database) type Begun = Result<(PreparedOperation, OpenTransaction), Vec<ApiError>>;
 
 /// Prepares the operation for the catalog and the caller of the snapshot that it will read.
-pub(super) async fn begin(
+pub(in crate::database) async fn begin(
     database: &Database,
     request: &Request,
     session: &Session,
