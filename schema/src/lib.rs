@@ -1,16 +1,21 @@
 //! The meaning of a request: SDL to catalog, catalog to API, operation to plan, plan to response, input to writes.
 //!
 //! A request goes one way: `database` -> `plan` -> `execute` -> `query` (reads) and `write` (mutations) -> `view` -> a
-//! transaction. The catalog, the SDL and the API are in `vivarium-catalog`, and are re-exported here.
+//! transaction. `bulk`, `control`, `databases`, `interactive` and `reinstate` only use a [`Database`].
+//! The catalog, the SDL and the API are in `vivarium-catalog`, and are re-exported here.
 
 pub mod auth;
 mod blind_keys;
+pub mod bulk;
 mod cache;
 mod commit;
+pub mod control;
 pub mod database;
+mod databases;
 mod erasure;
 pub mod execute;
 mod feature_level;
+pub mod interactive;
 pub mod kv;
 mod login;
 pub mod memory;
@@ -18,6 +23,7 @@ mod meta;
 pub mod plan;
 pub mod query;
 mod record_key;
+pub mod reinstate;
 mod resume_token;
 mod sequence;
 pub mod surrogate;
@@ -30,13 +36,14 @@ pub use database::{
     Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
     SubscriptionEnd, Timing,
 };
+pub use databases::Databases;
 pub use resume_token::ResumeToken;
 pub use transaction_error::TransactionError;
 pub use vivarium_catalog::counted;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
 pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, scalar, sdl, search, spelling};
 
-use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, reinstate, suggest};
+use vivarium_catalog::{enum_value, error, field_path, function, input_path, migrate, suggest};
 
 #[doc(hidden)]
 pub use ApiError as Failure;

@@ -8,9 +8,8 @@ use std::fs;
 use std::path::Path;
 use vivarium_http::admin_key;
 use vivarium_http::config::Settings;
-use vivarium_schema::TransactionError;
 use vivarium_schema::auth::{Installed, Secret, Token, TokenKind};
-use vivarium_schema::database::Databases;
+use vivarium_schema::{Databases, TransactionError};
 
 /// The name of the key from `--admin-key-file`.
 const KEY_NAME: &str = "admin";

@@ -15,13 +15,13 @@ use vivarium_consensus::Transaction;
 use vivarium_storage::{DocumentId, ValueRef};
 
 /// The caller of a sign-up.
-pub(super) fn new_user(id: DocumentId) -> Arc<Principal> {
+pub(crate) fn new_user(id: DocumentId) -> Arc<Principal> {
     Arc::new(Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() })
 }
 
 impl Database {
     /// Creates a user's record as that user, under the rules. `data_json` has its other fields.
-    pub(super) async fn create_account(
+    pub(crate) async fn create_account(
         &self,
         transaction: &mut Transaction,
         login: &str,
@@ -43,7 +43,7 @@ impl Database {
     }
 
     /// Sets a user's `verified` field to now, if the schema has one.
-    pub(super) async fn mark_verified(
+    pub(crate) async fn mark_verified(
         &self,
         transaction: &mut Transaction,
         user: DocumentId,

@@ -75,7 +75,7 @@ impl Database {
     }
 
     /// Commits the token activity that authentication recorded: uses, and reuses of replaced tokens.
-    pub(super) async fn flush_activity(&self) -> Result<(), TransactionError> {
+    pub(crate) async fn flush_activity(&self) -> Result<(), TransactionError> {
         let queue = &self.inner.authenticator.activity;
         let pending = &queue.pending();
         if !pending.is_empty() {

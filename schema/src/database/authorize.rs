@@ -27,10 +27,10 @@ pub(super) const CHANGES_MAX: usize = 5;
 
 /// A caller's API and permissions under one catalog.
 #[derive(Clone)]
-pub(super) struct Authorization {
-    pub(super) schema: Arc<CompiledSchema>,
-    pub(super) api: Arc<CompiledApi>,
-    pub(super) principal: Arc<Principal>,
+pub(crate) struct Authorization {
+    pub(crate) schema: Arc<CompiledSchema>,
+    pub(crate) api: Arc<CompiledApi>,
+    pub(crate) principal: Arc<Principal>,
     /// `None` for an admin.
     restriction: Option<Arc<Restriction>>,
     /// When the credential has to be verified again, in microseconds.
@@ -114,7 +114,7 @@ impl Database {
     }
 
     /// Authorizes a session at the newest snapshot.
-    pub(super) async fn authorize_newest(
+    pub(crate) async fn authorize_newest(
         &self,
         session: &Session,
         deadline: Instant,
@@ -122,7 +122,7 @@ impl Database {
         self.authorize_at(session, Consistency::Strong, deadline).await
     }
 
-    pub(super) async fn authorize_at(
+    pub(crate) async fn authorize_at(
         &self,
         session: &Session,
         consistency: Consistency,
@@ -190,7 +190,7 @@ impl Database {
     }
 
     /// Authorizes a principal that has no credential: a new user, or by default nobody.
-    pub(super) fn authorize_principal(
+    pub(crate) fn authorize_principal(
         &self,
         schema: Arc<CompiledSchema>,
         principal: Arc<Principal>,
@@ -229,7 +229,7 @@ impl Database {
         (api, restriction)
     }
 
-    pub(super) async fn user_record(
+    pub(crate) async fn user_record(
         &self,
         catalog: &Catalog,
         principal: &Principal,
@@ -253,7 +253,7 @@ impl Authorization {
         Authorization { schema, api, principal, restriction, fresh_until, upgrades: None, as_of: None }
     }
 
-    pub(super) fn policy(&self) -> Option<&Policy> {
+    pub(crate) fn policy(&self) -> Option<&Policy> {
         self.restriction.as_ref().map(|restriction| &restriction.policy)
     }
 
@@ -303,18 +303,18 @@ impl Authorization {
     }
 
     /// Gives an admin a schema that its transaction has yet to commit.
-    pub(super) fn adopt(&mut self, schema: Arc<CompiledSchema>) {
+    pub(crate) fn adopt(&mut self, schema: Arc<CompiledSchema>) {
         assert!(self.restriction.is_none(), "only an admin changes the schema");
         (self.api, self.schema) = (schema.admin_api.clone(), schema);
     }
 
     /// Whether the caller gets plans, warnings and timings.
-    pub(super) fn has_diagnostics(&self) -> bool {
+    pub(crate) fn has_diagnostics(&self) -> bool {
         self.policy().is_none_or(|policy| policy.diagnostics)
     }
 
     /// Whether an operation that was prepared for `other` is valid for this authorization too.
-    pub(super) fn is_equivalent(&self, other: &Authorization) -> bool {
+    pub(crate) fn is_equivalent(&self, other: &Authorization) -> bool {
         let rights = |each: &Authorization| each.restriction.as_ref().map(|restriction| restriction.fingerprint);
         self.schema.version == other.schema.version
             && rights(self) == rights(other)
@@ -322,7 +322,7 @@ impl Authorization {
     }
 
     /// The database as this caller sees it.
-    pub(super) fn view<'a>(&'a self, database: &'a Database, transaction: &'a mut Transaction) -> View<'a> {
+    pub(crate) fn view<'a>(&'a self, database: &'a Database, transaction: &'a mut Transaction) -> View<'a> {
         View::new(database.node(), database.id(), &self.schema.catalog, transaction)
             .restricted(self.policy())
             .upgrading(self.upgrades.as_deref())

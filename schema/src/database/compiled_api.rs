@@ -18,9 +18,9 @@ use std::sync::{Arc, OnceLock};
 const DOCUMENT_BYTES: usize = 4 << 10;
 
 /// The API of admins, or of one set of roles.
-pub(super) struct CompiledApi {
+pub(crate) struct CompiledApi {
     /// The catalog that it is generated from.
-    pub(super) catalog: Arc<Catalog>,
+    pub(crate) catalog: Arc<Catalog>,
     /// Generated on first use: SQL needs only the catalog.
     generated: OnceLock<Generated>,
     /// The schema with the federation fields; compiled on a gateway's first request.

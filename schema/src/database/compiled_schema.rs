@@ -18,10 +18,10 @@ const ROLE_APIS_MAX: usize = 32;
 const CALLERS_MAX: usize = 4_096;
 
 /// Everything that is derived from one version of the catalog.
-pub(super) struct CompiledSchema {
+pub(crate) struct CompiledSchema {
     /// The commit that wrote the catalog; 0 before the first.
-    pub(super) version: Version,
-    pub(super) catalog: Arc<Catalog>,
+    pub(crate) version: Version,
+    pub(crate) catalog: Arc<Catalog>,
     /// A blind index lacked its key, so the plans that are cached here may avoid it.
     pub(super) is_locked: bool,
     pub(super) admin_api: Arc<CompiledApi>,

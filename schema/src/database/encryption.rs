@@ -1,6 +1,6 @@
 //! The state of a database's encryption, and the rotation of its keys.
 
-use super::{Applied, Database, Databases, Error, schema_change};
+use super::{Applied, Database, Error, schema_change};
 use crate::auth::Scope;
 use crate::{ApiError, Code, Session, TransactionError};
 use std::collections::BTreeSet;
@@ -86,24 +86,6 @@ impl Database {
             let guard = self.inner.active_changes.begin().await;
             schema_change::reseal((self.node(), self.id(), guard.report()), generation, actor).await
         })
-    }
-}
-
-impl Databases {
-    /// A master key that this node lacks although a live database seals its writes under it, by the local store.
-    ///
-    /// # Errors
-    /// Node errors.
-    pub fn missing_master_key(&self) -> Result<Option<(Fingerprint, String)>, TransactionError> {
-        let own = self.main().node().master_keys().fingerprints();
-        for (database, keyring) in self.main().node().keyrings()? {
-            if let Some(master) = keyring.required_master().filter(|master| !own.contains(master))
-                && let Some(info) = self.list_local()?.into_iter().find(|info| info.id == database && info.is_live())
-            {
-                return Ok(Some((master, info.name)));
-            }
-        }
-        Ok(None)
     }
 }
 

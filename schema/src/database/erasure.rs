@@ -84,7 +84,7 @@ impl Database {
     ) -> BoxFuture<'_, Result<BTreeSet<GlobalId>, TransactionError>> {
         Box::pin(async move {
             // Without its background work, which would delete what has expired since the backup.
-            let database = Database::new(node, (id, ""), Limits::default(), None);
+            let database = Database::first(node, id, Limits::default());
             let collections = records.chunk_by(|one, next| one.collection == next.collection);
             let mut batches = Vec::from_iter(collections.flat_map(|ids| ids.chunks(BATCH)));
             let mut erased = BTreeSet::new();

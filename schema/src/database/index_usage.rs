@@ -44,7 +44,7 @@ impl Database {
     }
 
     /// Counts an operation that was executed.
-    pub(super) fn note_use(&self, indexes: &[IndexId]) {
+    pub(crate) fn note_use(&self, indexes: &[IndexId]) {
         if !indexes.is_empty() {
             self.inner.uses.note(indexes, self.node().runtime().now_micros());
         }

@@ -1,34 +1,30 @@
 //! One database: the entry point for every request and every control-plane call.
 
 mod access_report;
-mod account_record;
+pub(crate) mod account_record;
 mod authenticate;
-mod authorize;
-pub mod bulk;
+pub(crate) mod authorize;
 mod compiled_api;
 mod compiled_schema;
-mod control;
 mod counters;
-mod databases;
 mod encryption;
 mod erasure;
 mod expiry;
-mod functions;
+pub(crate) mod functions;
 mod index_usage;
-pub mod interactive;
 mod jobs;
 mod kv;
 mod live;
 mod outage;
 mod past;
 mod quota;
-mod registry;
-pub mod reinstate;
-mod request;
-mod schema_change;
+pub(crate) mod registry;
+mod renamed;
+pub(crate) mod request;
+pub(crate) mod schema_change;
 mod size;
 mod sweep;
-mod transact;
+pub(crate) mod transact;
 mod verify;
 #[cfg(madsim)]
 mod witness;
@@ -57,7 +53,6 @@ use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtim
 
 pub use access_report::AccessReport;
 pub use counters::Counters;
-pub use databases::Databases;
 pub use encryption::EncryptionStatus;
 pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
@@ -66,6 +61,7 @@ pub use index_usage::IndexUse;
 pub use jobs::{DELIVERY_TIMEOUT, Delivery, JobInfo, JobKind, JobState, JobStatus, Pause, Reply};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
+pub use renamed::{Databases, bulk, interactive, reinstate};
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, VersionedRecord};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
@@ -77,6 +73,9 @@ pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
 #[cfg(madsim)]
 pub use witness::{Draws, Witness, WitnessedCommit};
+
+/// How long [`Database::catalog`] waits for a leader.
+const CATALOG_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A database served by a node. Cheap to clone.
 #[derive(Clone)]
@@ -97,20 +96,21 @@ struct Inner {
     counters: Counters,
     authenticator: Authenticator,
     registration: Registration,
-    /// Shared by all databases of the node.
-    subscriptions: Arc<live::SubscriptionRegistry>,
-    /// Also shared.
-    memory: MemoryBudget,
-    /// Also shared: the part of `memory` for vector caches.
-    vector_memory: MemoryBudget,
-    /// Also shared.
-    engines: Arc<functions::Engines>,
-    /// Also shared.
-    outbox: Arc<jobs::Outbox>,
+    shared: Arc<Shared>,
     functions: functions::Functions,
     expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
+}
+
+/// What all databases of a node share.
+struct Shared {
+    subscriptions: Arc<live::SubscriptionRegistry>,
+    memory: MemoryBudget,
+    /// The part of `memory` for vector caches.
+    vector_memory: MemoryBudget,
+    engines: functions::Engines,
+    outbox: jobs::Outbox,
 }
 
 /// The errors of control-plane calls.
@@ -165,7 +165,7 @@ impl Database {
     /// Node errors.
     pub fn open(node: Node, database: DatabaseId, limits: Limits) -> BoxFuture<'static, Result<Database, Error>> {
         Box::pin(async move {
-            let opened = Database::new(node, (database, if database == MAIN { MAIN_NAME } else { "" }), limits, None);
+            let opened = Database::first(node, database, limits);
             opened.load().await?;
             opened.spawn_tasks();
             Ok(opened)
@@ -200,6 +200,21 @@ impl Database {
         })
     }
 
+    /// The newest catalog.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, ApiError>> {
+        Box::pin(async move {
+            let begun = commit::begin(self.node(), Consistency::Strong, runtime::now() + CATALOG_TIMEOUT).await;
+            let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
+            transaction.read_only();
+            let compiled_schema =
+                self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
+            Ok(compiled_schema.catalog.clone())
+        })
+    }
+
     /// The version of the schema that it served last; 0 before any.
     pub fn schema_version(&self) -> u32 {
         self.inner.compiled_schema.load().catalog.version
@@ -215,19 +230,40 @@ impl Database {
         self.inner.id
     }
 
+    /// The limits of its operations.
+    pub fn limits(&self) -> &Limits {
+        &self.inner.limits
+    }
+
     /// The memory budget of the node, which all its databases share.
     pub fn memory(&self) -> &MemoryBudget {
-        &self.inner.memory
+        &self.inner.shared.memory
     }
 
     /// The part of that budget which the vector caches of all databases hold.
     pub fn vector_cache_bytes(&self) -> usize {
-        self.inner.vector_memory.bytes()
+        self.inner.shared.vector_memory.bytes()
     }
 
-    /// A handle that has read nothing yet. The first request loads the catalog. `sibling` is another of the same node.
-    fn new(node: Node, (id, name): (DatabaseId, &str), limits: Limits, sibling: Option<&Inner>) -> Database {
-        let memory = sibling.map_or_else(|| MemoryBudget::new(limits.node_memory_bytes_max), |it| it.memory.clone());
+    /// The first handle of a node. It has read nothing yet: the first request loads the catalog.
+    pub(crate) fn first(node: Node, id: DatabaseId, limits: Limits) -> Database {
+        let memory = MemoryBudget::new(limits.node_memory_bytes_max);
+        let shared = Shared {
+            subscriptions: Arc::default(),
+            vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),
+            memory,
+            engines: functions::Engines::new(&limits),
+            outbox: jobs::Outbox::default(),
+        };
+        Database::new(node, id, if id == MAIN { MAIN_NAME } else { "" }, limits, Arc::new(shared))
+    }
+
+    /// As [`Database::first`], for another database of this one's node.
+    pub(crate) fn sibling(&self, id: DatabaseId, name: &str) -> Database {
+        Database::new(self.node().clone(), id, name, self.limits().clone(), self.inner.shared.clone())
+    }
+
+    fn new(node: Node, id: DatabaseId, name: &str, limits: Limits, shared: Arc<Shared>) -> Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -238,14 +274,7 @@ impl Database {
             registration: Registration::new(id),
             expiry: expiry::Expiry::default(),
             measured_bytes: AtomicU64::new(0),
-            subscriptions: sibling.map_or_else(Arc::default, |it| it.subscriptions.clone()),
-            vector_memory: sibling.map_or_else(
-                || VectorCache::budget(&memory, limits.vector_cache_bytes_max),
-                |it| it.vector_memory.clone(),
-            ),
-            memory,
-            engines: sibling.map_or_else(|| Arc::new(functions::Engines::new(&limits)), |it| it.engines.clone()),
-            outbox: sibling.map_or_else(Arc::default, |it| it.outbox.clone()),
+            shared,
             functions: functions::Functions::default(),
             node,
             id,
@@ -256,21 +285,25 @@ impl Database {
     }
 
     /// Adopts an older release's pending schema change, and loads the newest catalog.
-    async fn load(&self) -> Result<(), Error> {
+    pub(crate) async fn load(&self) -> Result<(), Error> {
         schema_change::adopt(self.node(), self.id()).await?;
         self.latest_schema().await?;
         self.expire_overdue().await;
         Ok(())
     }
 
-    fn spawn_tasks(&self) {
+    pub(crate) fn spawn_tasks(&self) {
         runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&self.inner))).detach();
         runtime::spawn("expiry", expiry::run(Arc::downgrade(&self.inner))).detach();
         runtime::spawn("jobs", jobs::run(Arc::downgrade(&self.inner))).detach();
         runtime::spawn("sweep", sweep::run(Arc::downgrade(&self.inner))).detach();
     }
 
-    fn default_deadline(&self) -> runtime::Instant {
+    pub(crate) fn sequences(&self) -> &Sequences {
+        &self.inner.sequences
+    }
+
+    pub(crate) fn default_deadline(&self) -> runtime::Instant {
         runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms)
     }
 
@@ -300,7 +333,8 @@ impl Database {
         };
         blind_keys::unlock_available(transaction, self.id(), &catalog)?;
         let mut compiled_schema = CompiledSchema::new(version, catalog, &self.inner.limits);
-        compiled_schema.vectors = VectorCache::new(compiled_schema.catalog.clone(), version, &self.inner.vector_memory);
+        compiled_schema.vectors =
+            VectorCache::new(compiled_schema.catalog.clone(), version, &self.inner.shared.vector_memory);
         let compiled_schema = Arc::new(compiled_schema);
         if current.catalog.version == 0 {
             for warning in crate::sdl::stored_warnings(&compiled_schema.catalog) {
@@ -312,7 +346,7 @@ impl Database {
     }
 }
 
-fn read_catalog(bytes: &[u8]) -> vivarium_consensus::Result<Catalog> {
+pub(crate) fn read_catalog(bytes: &[u8]) -> vivarium_consensus::Result<Catalog> {
     serde_json::from_slice(bytes).map(crate::sdl::with_sql_names).map_err(|error| {
         let corrupt = StorageError::Corrupt { what: "catalog", path: PathBuf::new(), detail: error.to_string() };
         vivarium_consensus::Error::Storage(corrupt)

@@ -1,7 +1,7 @@
 //! Advisory locks, where no SQL client could arrange the case.
 
 use crate::live::fixture::{DAY, Host, Session, TASKS};
-use vivarium_schema::database::interactive::{AdvisoryLock, LockHolder, Mode};
+use vivarium_schema::interactive::{AdvisoryLock, Interactive, LockHolder, Mode};
 use vivarium_storage::runtime::now;
 
 #[tokio::test]
@@ -22,7 +22,7 @@ async fn no_evicted_holder_commits_although_several_share_a_cell() {
         }
     }
     let admin = Session::admin();
-    let mut block = host.main.begin(&admin, Mode::ReadWrite, now() + DAY).await.unwrap();
+    let mut block = Interactive::begin(&host.main, &admin, Mode::ReadWrite, now() + DAY).await.unwrap();
     assert!(block.depend_on_locks(&taker).is_ok());
     assert_eq!(holders.iter().filter(|holder| block.depend_on_locks(holder).is_ok()).count(), 0);
 }

@@ -5,6 +5,7 @@ use super::context::{PAGE_MAX, database_of, scope, session_of};
 use super::error::refused;
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_schema::auth::AuditEntry;
+use vivarium_schema::control::AuditLog;
 
 /// A change of keys, rules, users, databases or members.
 #[derive(SimpleObject)]
@@ -48,7 +49,8 @@ impl AuditQuery {
         #[graphql(desc = "Read the cluster's log. Needs a cluster admin.", default)] cluster: bool,
     ) -> Result<Vec<AuditRow>> {
         let (before, limit) = (before.map(|before| before.0), first.min(PAGE_MAX));
-        let entries = database_of(context)?.audit_log(session_of(context)?, scope(cluster), before, limit).await;
+        let entries =
+            AuditLog::of(database_of(context)?).entries(session_of(context)?, scope(cluster), before, limit).await;
         Ok(entries.map_err(refused)?.into_iter().map(AuditRow::from).collect())
     }
 
@@ -59,7 +61,7 @@ impl AuditQuery {
         #[graphql(default)] cluster: bool,
     ) -> Result<AuditVerification> {
         let report =
-            database_of(context)?.verify_audit_log(session_of(context)?, scope(cluster)).await.map_err(refused)?;
+            AuditLog::of(database_of(context)?).verify(session_of(context)?, scope(cluster)).await.map_err(refused)?;
         Ok(AuditVerification {
             rows: report.entries.into(),
             newest_hash: report.newest.map(|hash| hash.to_string()),

@@ -14,6 +14,7 @@ use vivarium_consensus::shards::ShardMap;
 use vivarium_consensus::{self as consensus, Error as NodeError, Node, REMOVED};
 use vivarium_http::AppState;
 use vivarium_schema::auth::Scope;
+use vivarium_schema::control::AuditLog;
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sleep};
 
 /// Timeout of a membership change: enough for several elections and for a learner to catch up.
@@ -252,7 +253,10 @@ pub(super) fn audit<'a>(
         if !context.data::<AppState>()?.databases().is_closed().map_err(refused)? {
             return Ok(());
         }
-        database_of(context)?.record_audit(session_of(context)?, Scope::Cluster, action, detail).await.map_err(refused)
+        AuditLog::of(database_of(context)?)
+            .record(session_of(context)?, Scope::Cluster, action, detail)
+            .await
+            .map_err(refused)
     })
 }
 

@@ -5,8 +5,7 @@ use super::context::{database_of, session_of};
 use super::error::{coded, refused};
 use async_graphql::{Context, InputObject, MaybeUndefined, Object, Result, SimpleObject};
 use vivarium_http::AppState;
-use vivarium_schema::Code;
-use vivarium_schema::database::{self, Databases};
+use vivarium_schema::{Code, Databases, database};
 
 /// A database.
 #[derive(SimpleObject)]

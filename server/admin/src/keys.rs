@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_http::{AppState, Caller, Privilege, admin_key};
 use vivarium_schema::auth::{self, Expiry, KeyInfo, NewKey, ROTATION_GRACE, Secret, Token};
+use vivarium_schema::control::Keys;
 use vivarium_schema::{Code, Session};
 use vivarium_storage::runtime::BoxFuture;
 
@@ -55,9 +56,9 @@ impl KeyQuery {
         let (database, caller) = (database_of(context)?, context.data::<Caller>()?);
         let mut keys = Vec::new();
         if caller.has(Privilege::ClusterAdmin) {
-            keys = database.keys(&caller.session, auth::Scope::Cluster).await.map_err(refused)?;
+            keys = Keys::of(database).list(&caller.session, auth::Scope::Cluster).await.map_err(refused)?;
         }
-        keys.extend(database.keys(&caller.session, auth::Scope::Database).await.map_err(refused)?);
+        keys.extend(Keys::of(database).list(&caller.session, auth::Scope::Database).await.map_err(refused)?);
         Ok(keys.into_iter().map(|info| Key::of(info, caller)).collect())
     }
 }
@@ -87,7 +88,7 @@ impl KeyMutation {
         };
         let key = NewKey { name, roles: roles.into_iter().collect(), expiry };
         let issued =
-            database_of(context)?.create_key(session_of(context)?, scope(cluster), key).await.map_err(refused)?;
+            Keys::of(database_of(context)?).create(session_of(context)?, scope(cluster), key).await.map_err(refused)?;
         let file = if issued.first { save(key_file(context)?, issued.token.clone()).await } else { None };
         Ok(IssuedKey::of(issued, file, context.data()?))
     }
@@ -102,7 +103,7 @@ impl KeyMutation {
     ) -> Result<IssuedKey> {
         let grace = if grace { ROTATION_GRACE } else { Duration::ZERO };
         let is_saved = cluster && is_saved(context, &name).await?;
-        let rotated = database_of(context)?.rotate_key(session_of(context)?, scope(cluster), &name, grace).await;
+        let rotated = Keys::of(database_of(context)?).rotate(session_of(context)?, scope(cluster), &name, grace).await;
         let issued = rotated.map_err(refused)?;
         let file = if is_saved { save(key_file(context)?, issued.token.clone()).await } else { None };
         Ok(IssuedKey::of(issued, file, context.data()?))
@@ -111,7 +112,7 @@ impl KeyMutation {
     /// Revokes a key on all nodes, and returns true. A cluster admin key that outlives all others cannot be revoked.
     async fn revoke_key(&self, context: &Context<'_>, name: String, #[graphql(default)] cluster: bool) -> Result<bool> {
         let is_saved = cluster && is_saved(context, &name).await?;
-        database_of(context)?.revoke_key(session_of(context)?, scope(cluster), &name).await.map_err(refused)?;
+        Keys::of(database_of(context)?).revoke(session_of(context)?, scope(cluster), &name).await.map_err(refused)?;
         if is_saved {
             match std::fs::remove_file(key_file(context)?) {
                 Ok(()) => {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use vivarium_consensus::{NodeStatus, Role};
 use vivarium_http::AppState;
 use vivarium_schema::auth::Scope;
+use vivarium_schema::control::AuditLog;
 use vivarium_schema::{Database, Session, TransactionError};
 use vivarium_storage::runtime::BoxFuture;
 
@@ -45,11 +46,11 @@ pub fn audit_members(state: AppState) -> BoxFuture<'static, ()> {
 
 async fn record(database: &Database, members: &str) -> Result<(), TransactionError> {
     let session = Session::admin();
-    let rows = database.audit_log(&session, Scope::Cluster, None, SEARCH_ROWS_MAX).await?;
+    let rows = AuditLog::of(database).entries(&session, Scope::Cluster, None, SEARCH_ROWS_MAX).await?;
     if rows.iter().find(|row| row.action == ACTION).is_some_and(|row| row.detail == members) {
         return Ok(());
     }
-    database.record_audit(&session, Scope::Cluster, ACTION, members).await
+    AuditLog::of(database).record(&session, Scope::Cluster, ACTION, members).await
 }
 
 fn describe(status: &NodeStatus) -> String {

@@ -4,7 +4,7 @@ use super::big_int::BigInt;
 use super::context::{database_of, session_of};
 use super::error::refused;
 use async_graphql::{Context, Object, Result, SimpleObject};
-use vivarium_schema::database::reinstate::{self, Choice};
+use vivarium_schema::reinstate::{self, Choice, Restores};
 
 /// A dropped collection or field whose history is retained.
 #[derive(SimpleObject)]
@@ -66,7 +66,7 @@ pub struct UndropQuery;
 impl UndropQuery {
     /// The collections and fields that `undrop` can bring back, newest first.
     async fn dropped(&self, context: &Context<'_>) -> Result<Vec<Dropped>> {
-        let all = database_of(context)?.dropped(session_of(context)?).await.map_err(refused)?;
+        let all = Restores::of(database_of(context)?).dropped(session_of(context)?).await.map_err(refused)?;
         let convert = |each: reinstate::Dropped| Dropped {
             name: each.name,
             fields: each.fields,
@@ -79,7 +79,7 @@ impl UndropQuery {
 
     /// The undrop or restore of collections that is running or was interrupted, as far as it has come.
     async fn unfinished_restore(&self, context: &Context<'_>) -> Result<Option<RestoreReport>> {
-        let report = database_of(context)?.unfinished_restore(session_of(context)?).await.map_err(refused)?;
+        let report = Restores::of(database_of(context)?).unfinished(session_of(context)?).await.map_err(refused)?;
         Ok(report.map(RestoreReport::from))
     }
 }
@@ -99,12 +99,16 @@ impl UndropMutation {
         accept_access: bool,
     ) -> Result<RestoreReport> {
         let choice = Choice { names, accept_access };
-        Ok(database_of(context)?.undrop(session_of(context)?, &choice, schema_version).await.map_err(refused)?.into())
+        Ok(Restores::of(database_of(context)?)
+            .undrop(session_of(context)?, &choice, schema_version)
+            .await
+            .map_err(refused)?
+            .into())
     }
 
     /// Gives up the unfinished undrop or restore. What it has declared stays closed. False if there is none.
     async fn cancel_restore(&self, context: &Context<'_>) -> Result<bool> {
-        database_of(context)?.cancel_restore(session_of(context)?).await.map_err(refused)
+        Restores::of(database_of(context)?).cancel(session_of(context)?).await.map_err(refused)
     }
 }
 

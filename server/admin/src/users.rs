@@ -6,6 +6,7 @@ use super::error::{coded, refused};
 use async_graphql::{Context, ID, Object, Result, SimpleObject};
 use vivarium_http::check_password_hash;
 use vivarium_schema::auth::{Secret, UserInfo};
+use vivarium_schema::control::Users;
 use vivarium_schema::{Code, GlobalId};
 
 /// A record of the `@account` collection.
@@ -55,7 +56,8 @@ impl UserQuery {
         let invalid = || coded("`after` is not the id of a user.".into(), Code::BadUserInput);
         let after = after.map(|id| GlobalId::parse(&id).ok_or_else(invalid)).transpose()?;
         let first = first.clamp(1, PAGE_MAX);
-        let users = database_of(context)?.users(session_of(context)?, after, first + 1).await.map_err(refused)?;
+        let users =
+            Users::of(database_of(context)?).list(session_of(context)?, after, first + 1).await.map_err(refused)?;
         let next = (users.len() > first).then(|| users[first - 1].id.to_string());
         Ok(UserPage { users: users.into_iter().take(first).map(User::from).collect(), next })
     }
@@ -68,29 +70,37 @@ pub struct UserMutation;
 impl UserMutation {
     /// Ends a user's sessions, refuses further sign-ins, and returns true. `user` is an id, a login or a JWT subject.
     async fn block_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
-        database_of(context)?.block_user(session_of(context)?, &user).await.map(|()| true).map_err(refused)
+        Users::of(database_of(context)?).block(session_of(context)?, &user).await.map(|()| true).map_err(refused)
     }
 
     /// Allows a blocked user to sign in again, and returns true.
     async fn unblock_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
-        database_of(context)?.unblock_user(session_of(context)?, &user).await.map(|()| true).map_err(refused)
+        Users::of(database_of(context)?).unblock(session_of(context)?, &user).await.map(|()| true).map_err(refused)
     }
 
     /// Ends a user's sessions, refuses the JWTs issued for the user so far, and returns true.
     async fn sign_out_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
-        database_of(context)?.sign_out_user(session_of(context)?, &user).await.map(|()| true).map_err(refused)
+        Users::of(database_of(context)?).sign_out(session_of(context)?, &user).await.map(|()| true).map_err(refused)
     }
 
     /// Refuses the JWTs issued so far for a subject, which needs no record, and returns true.
     async fn sign_out_subject(&self, context: &Context<'_>, subject: String) -> Result<bool> {
-        database_of(context)?.sign_out_subject(session_of(context)?, &subject).await.map(|()| true).map_err(refused)
+        Users::of(database_of(context)?)
+            .sign_out_subject(session_of(context)?, &subject)
+            .await
+            .map(|()| true)
+            .map_err(refused)
     }
 
     /// Sets a user's password to an argon2 hash in the PHC format, ends the user's sessions, and returns true.
     async fn set_password_hash(&self, context: &Context<'_>, user: String, hash: String) -> Result<bool> {
         let hash = Secret::new(hash);
         check_password_hash(&hash).map_err(|failure| coded(failure.message, failure.code))?;
-        database_of(context)?.set_password(session_of(context)?, &user, &hash).await.map(|()| true).map_err(refused)
+        Users::of(database_of(context)?)
+            .set_password(session_of(context)?, &user, &hash)
+            .await
+            .map(|()| true)
+            .map_err(refused)
     }
 }
 

@@ -6,8 +6,8 @@ use serde_json::{Map, Value};
 use std::io::{Cursor, Read};
 use vivarium_import::read::{Column, InputError, ReadOptions, Reading, Row, RowError, Stop};
 use vivarium_schema::Catalog;
+use vivarium_schema::bulk::OnConflict;
 use vivarium_schema::catalog::Collection;
-use vivarium_schema::database::bulk::OnConflict;
 
 /// The default number of rows in a preview.
 const ROWS_SHOWN: usize = 100;

@@ -6,9 +6,8 @@ use crate::master_keys::KeyLoader;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use vivarium_consensus::Node;
-use vivarium_schema::Database;
-use vivarium_schema::database::Databases;
 use vivarium_schema::plan::Limits;
+use vivarium_schema::{Database, Databases};
 
 /// A node and its databases. Cheap to clone.
 #[derive(Clone)]

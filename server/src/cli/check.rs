@@ -11,9 +11,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Error, Node, NodeOptions, inspect};
 use vivarium_http::config::{EncryptionFlags, ServeFlags, Settings};
-use vivarium_schema::counted;
-use vivarium_schema::database::{self, Databases, MAIN, VerifyReport};
+use vivarium_schema::database::{self, MAIN, VerifyReport};
 use vivarium_schema::plan::Limits;
+use vivarium_schema::{Databases, counted};
 use vivarium_storage::engine::{Shard, Verification};
 use vivarium_storage::{DataFolder, Error as Storage, Store};
 

@@ -14,8 +14,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use vivarium_backup::atomic_file::AtomicFile;
 use vivarium_schema::Catalog;
+use vivarium_schema::bulk::in_import_order;
 use vivarium_schema::catalog::Collection;
-use vivarium_schema::database::bulk::in_import_order;
 
 /// The size of the download buffer.
 const PART_BYTES: usize = 256 << 10;

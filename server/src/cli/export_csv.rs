@@ -3,8 +3,8 @@
 use serde_json::{Map, Value};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use vivarium_import::read::{NULL, spreadsheet};
+use vivarium_schema::bulk::natural_key;
 use vivarium_schema::catalog::{Collection, FieldKind, Scalar};
-use vivarium_schema::database::bulk::natural_key;
 use vivarium_schema::{Catalog, spelling};
 
 /// The byte order mark.

@@ -11,10 +11,9 @@ use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use vivarium_import::read::{self, ReadOptions, is_dump};
+use vivarium_schema::bulk::{OnConflict, in_import_order};
 use vivarium_schema::catalog::Collection;
-use vivarium_schema::counted;
-use vivarium_schema::database::bulk::{OnConflict, in_import_order};
-use vivarium_schema::{Catalog, sdl};
+use vivarium_schema::{Catalog, counted, sdl};
 use vivarium_sql::dump::Selection;
 
 /// Import CSV and JSON files, or a PostgreSQL database.

@@ -15,10 +15,10 @@ use tokio::runtime::Runtime;
 use vivarium_backup::Contents;
 use vivarium_consensus::Node;
 use vivarium_http::config::EncryptionFlags;
-use vivarium_schema::TransactionError;
-use vivarium_schema::database::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
-use vivarium_schema::database::{DatabaseInfo, Databases};
+use vivarium_schema::database::DatabaseInfo;
 use vivarium_schema::plan::Limits;
+use vivarium_schema::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
+use vivarium_schema::{Databases, TransactionError};
 
 /// The options for restoring into a running database.
 #[derive(Args)]

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vivarium_schema::counted;
-use vivarium_schema::database::reinstate::RestoreReport;
+use vivarium_schema::reinstate::RestoreReport;
 
 const REPORT: &str =
     "names declared records existing values links losses { coordinate reason count ids detail } incomplete notes";

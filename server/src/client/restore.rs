@@ -2,7 +2,7 @@
 
 use super::{AdminResponse, Client};
 use crate::terminal::CliError;
-use vivarium_schema::database::reinstate::{RestoreProgress, RestoreStep};
+use vivarium_schema::reinstate::{RestoreProgress, RestoreStep};
 
 const RESUME: &str = "Run the same command again to resume.";
 

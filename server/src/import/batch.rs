@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use vivarium_import::read::Row;
 use vivarium_schema::Catalog;
+use vivarium_schema::bulk::has_identity;
 use vivarium_schema::catalog::Collection;
-use vivarium_schema::database::bulk::has_identity;
 
 /// Rows per batch: enough to amortize an fsync, few enough that a small file still has concurrent batches.
 pub const BATCH_ROWS: usize = 500;

@@ -5,8 +5,8 @@ use super::send::{BatchError, Sender};
 use super::source::SourceIdentity;
 use sha2::{Digest, Sha256};
 use vivarium_import::read::Reading;
+use vivarium_schema::bulk::{OnConflict, RunFile, RunStep, RunToken};
 use vivarium_schema::catalog::Collection;
-use vivarium_schema::database::bulk::{OnConflict, RunFile, RunStep, RunToken};
 
 /// What keeps the rows of a file in order.
 #[derive(Clone, Default)]

@@ -18,8 +18,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use vivarium_import::read::{NextRow, ReadOptions, Reading, RowError, RowProblem, Stop};
 use vivarium_schema::Catalog;
+use vivarium_schema::bulk::{OnConflict, Stage};
 use vivarium_schema::catalog::{Collection, Field};
-use vivarium_schema::database::bulk::{OnConflict, Stage};
 use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::mutant;
 

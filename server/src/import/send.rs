@@ -10,8 +10,8 @@ use std::fmt::Write;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
-use vivarium_schema::database::bulk::{
-    BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep, RunToken, Stage,
+use vivarium_schema::bulk::{
+    Bulk, BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep, RunToken, Stage,
 };
 use vivarium_schema::{ApiError, Code, Database};
 use vivarium_storage::runtime::mutant;
@@ -133,7 +133,7 @@ impl Sender<'_> {
         let client = match self.destination {
             Destination::Server(client) => client,
             Destination::InProcess(database, session, tasks) => {
-                tasks.block_on(database.recheck_admin(session))?;
+                tasks.block_on(Bulk::of(database).recheck_admin(session))?;
                 return self.write(database, tasks, rows, stage);
             }
         };
@@ -149,7 +149,7 @@ impl Sender<'_> {
         let request = RunRequest { collection: self.collection.to_owned(), file: file.to_owned(), step };
         let client = match self.destination {
             Destination::Server(client) => client,
-            Destination::InProcess(database, _, tasks) => return Ok(tasks.block_on(database.bulk_run(&request))?),
+            Destination::InProcess(database, _, tasks) => return Ok(tasks.block_on(Bulk::of(database).run(&request))?),
         };
         let body = serde_json::to_vec(&request).expect("texts and numbers have a JSON form");
         let post = || {
@@ -205,7 +205,7 @@ impl Sender<'_> {
         let rows = rows.iter().map(row).collect();
         let (collection, run) = (self.collection.to_owned(), self.run.clone());
         let batch = BulkBatch { collection, on_conflict: self.on_conflict, stage, run, rows };
-        Ok(tasks.block_on(database.bulk_write(&batch))?.into())
+        Ok(tasks.block_on(Bulk::of(database).write(&batch))?.into())
     }
 }
 

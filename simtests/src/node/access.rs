@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Expiry, NewKey, Scope, Secret, SignedUp, Token};
+use vivarium_schema::control::{Accounts, Keys, Users};
 use vivarium_schema::{Code, Database, Request, Response, Session, TransactionError};
 use vivarium_storage::runtime::now;
 use vivarium_storage::{DatabaseId, Version};
@@ -89,7 +90,7 @@ async fn issue(database: &Database, kind: GrantKind) -> Result<Grant, TaskError>
         let role = if kind == GrantKind::Rule { &name } else { "member" };
         create_key(database, Scope::Database, &name, role).await?
     } else {
-        match database.sign_up(&name, &Secret::new("hash".into()), None).await? {
+        match Accounts::of(database).sign_up(&name, &Secret::new("hash".into()), None).await? {
             SignedUp::SignedIn(signed_in) => signed_in.token,
             SignedUp::Pending(_) => unreachable!("the schema does not verify logins"),
         }
@@ -105,9 +106,9 @@ async fn revoke(database: &Database, grant: &Grant) -> Result<Version, TaskError
     let (admin, name) = (Session::admin(), &grant.name);
     let user = format!("where: {{ name: {{ eq: \"{name}\" }} }}");
     match grant.kind {
-        GrantKind::Key => ignore(database.revoke_key(&admin, Scope::Database, name).await, Code::NotFound)?,
-        GrantKind::Session => ignore(database.sign_out(&session(grant)).await, Code::Unauthenticated)?,
-        GrantKind::Block => ignore(database.block_user(&admin, name).await, Code::NotFound)?,
+        GrantKind::Key => ignore(Keys::of(database).revoke(&admin, Scope::Database, name).await, Code::NotFound)?,
+        GrantKind::Session => ignore(Accounts::of(database).sign_out(&session(grant)).await, Code::Unauthenticated)?,
+        GrantKind::Block => ignore(Users::of(database).block(&admin, name).await, Code::NotFound)?,
         GrantKind::User => return mutate(database, &format!("deleteUsers({user})")).await,
         GrantKind::Role => return mutate(database, &format!("updateUsers({user}, data: {{ role: null }})")).await,
         GrantKind::Rule => edit_schema(database, &format!("\"{name}\", "), "").await?,
@@ -121,7 +122,7 @@ async fn revoke(database: &Database, grant: &Grant) -> Result<Version, TaskError
 
 async fn create_key(database: &Database, scope: Scope, name: &str, role: &str) -> Result<Secret, TransactionError> {
     let new = NewKey { name: name.into(), roles: [role.into()].into(), expiry: Expiry::Default };
-    Ok(database.create_key(&Session::admin(), scope, new).await?.token)
+    Ok(Keys::of(database).create(&Session::admin(), scope, new).await?.token)
 }
 
 /// Replaces a piece of the schema's text.

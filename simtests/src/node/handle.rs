@@ -11,9 +11,9 @@ use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 use vivarium_consensus::{QueueDepths, Token};
-use vivarium_schema::database::bulk::BulkBatch;
-use vivarium_schema::database::{Databases, VerifyReport};
-use vivarium_schema::{Request, Response};
+use vivarium_schema::bulk::BulkBatch;
+use vivarium_schema::database::VerifyReport;
+use vivarium_schema::{Databases, Request, Response};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::BoxFuture;
 

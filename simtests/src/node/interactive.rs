@@ -12,8 +12,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_consensus::Error;
 use vivarium_schema::database::Error as SchemaError;
-use vivarium_schema::database::interactive::{Attempts, Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
 use vivarium_schema::filter::{Criterion, Operator};
+use vivarium_schema::interactive::{Attempts, Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
 use vivarium_schema::view::Record;
 use vivarium_schema::{ApiError, Code, Database, Input, Session, TransactionError};
 use vivarium_storage::runtime::{Instant, now, sometimes};
@@ -107,7 +107,7 @@ impl Block<'_> {
         mode: Mode,
         deadline: Instant,
     ) -> Result<Block<'_>, TransactionError> {
-        Ok(Block { database, open: database.begin(&Session::admin(), mode, deadline).await?, deadline })
+        Ok(Block { database, open: Interactive::begin(database, &Session::admin(), mode, deadline).await?, deadline })
     }
 
     /// The time between two statements.

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_consensus::Error;
-use vivarium_schema::database::interactive::{AdvisoryLock, Attempts, LockHolder, Mode, Placeholder};
+use vivarium_schema::interactive::{AdvisoryLock, Attempts, LockHolder, Mode, Placeholder};
 use vivarium_schema::{Code, Database, GlobalId, Input, TransactionError};
 use vivarium_storage::runtime::{Instant, now, sometimes};
 use vivarium_storage::{DocumentId, Value};

@@ -38,10 +38,10 @@ use tokio::sync::{mpsc, oneshot};
 use vivarium_consensus::{
     ClusterOptions, Consistency, Error as NodeError, Node, NodeOptions, NodeStatus, Role, Token, TwoPhaseOptions,
 };
-use vivarium_schema::database::bulk::BulkBatch;
-use vivarium_schema::database::{ApplyOptions, Databases, Error};
+use vivarium_schema::bulk::{Bulk, BulkBatch};
+use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Database, Session};
+use vivarium_schema::{Database, Databases, Session};
 use vivarium_storage::runtime::{Runtime, now};
 use vivarium_storage::{StoreOptions, WalOptions};
 
@@ -413,7 +413,7 @@ async fn declare(database: &Database, workload: Workloads) -> Result<(), String>
 
 /// Writes records as `/admin/import` does: `data` is the answer.
 async fn import(database: &Database, batch: &BulkBatch) -> Reply {
-    let written = database.bulk_write(batch).await;
+    let written = Bulk::of(database).write(batch).await;
     let errors = written.as_ref().err().map(|failure| (json!(failure.code), failure.message.clone()));
     let errors = errors.into_iter().map(|(code, message)| (code.as_str().unwrap_or_default().to_owned(), message));
     Reply { data: written.map_or(Value::Null, |written| json!(written)), errors: errors.collect(), version: None }

@@ -2,7 +2,7 @@
 
 use super::interactive::{BLOCK_TIME_MAX, Block};
 use std::borrow::Cow;
-use vivarium_schema::database::interactive::Mode;
+use vivarium_schema::interactive::Mode;
 use vivarium_schema::write::Edit;
 use vivarium_schema::{Database, Input, TransactionError};
 use vivarium_storage::runtime::{now, sometimes};

@@ -13,8 +13,8 @@ use madsim::time::sleep;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use vivarium_schema::database::{ApplyOptions, DatabaseInfo, Databases, Quotas};
-use vivarium_schema::{Code, Database, Request, Session, TransactionError};
+use vivarium_schema::database::{ApplyOptions, DatabaseInfo, Quotas};
+use vivarium_schema::{Code, Database, Databases, Request, Session, TransactionError};
 use vivarium_storage::runtime::sometimes;
 
 /// Its collection has the name and the number of one in many workloads, so only the database keeps them apart.

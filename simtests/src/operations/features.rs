@@ -7,8 +7,8 @@ use crate::releases;
 use madsim::time::sleep;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::database::{ApplyOptions, Databases, Error, MAIN_NAME, ModuleSource, Quotas};
-use vivarium_schema::{Code, Session, TransactionError};
+use vivarium_schema::database::{ApplyOptions, Error, MAIN_NAME, ModuleSource, Quotas};
+use vivarium_schema::{Code, Databases, Session, TransactionError};
 use vivarium_storage::runtime::{now, sometimes};
 
 /// The database of [`Feature::Expiry`], and its schema.

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
+use vivarium_schema::bulk::Bulk;
 use vivarium_schema::database::{ApplyOptions, Quotas};
 use vivarium_schema::{Database, Request, Session};
 use vivarium_storage::cipher::Sealed;
@@ -95,9 +96,9 @@ impl Vault {
         let (ssn, text) =
             (format!("{CANARY}-imported-{}", self.patients.len()), format!("{CANARY} {}", self.patients.len()));
         let batch = json!({ "collection": "Patient", "rows": [{ "record": { "ssn": ssn, "note": text } }] });
-        self.insist(
-            move |database| async move { database.bulk_write(&serde_json::from_value(batch).ok()?).await.ok() },
-        )
+        self.insist(move |database| async move {
+            Bulk::of(&database).write(&serde_json::from_value(batch).ok()?).await.ok()
+        })
         .await;
         self.patients.insert(ssn, text);
     }

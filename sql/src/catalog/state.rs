@@ -5,7 +5,7 @@ use super::layout::Rows;
 use super::objects::{DATABASE_OID, Kind};
 use crate::tables::Table;
 use std::sync::Arc;
-use vivarium_schema::database::interactive::{AdvisoryLock, LockOwner};
+use vivarium_schema::interactive::{AdvisoryLock, LockOwner};
 use vivarium_sql_engine::{Result, Value};
 
 /// What a transaction knows beside the schema.

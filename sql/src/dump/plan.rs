@@ -6,7 +6,7 @@ use super::decoding::Datum;
 use super::mapping::{Mapping, Shape};
 use super::net_changes::NetChanges;
 use std::collections::BTreeMap;
-use vivarium_schema::database::bulk::{Action, CLEAR_MAX, Step};
+use vivarium_schema::bulk::{Action, CLEAR_MAX, Step};
 use vivarium_storage::DocumentId;
 
 /// The steps that apply net changes.

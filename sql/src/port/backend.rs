@@ -4,7 +4,7 @@ use super::{RunningStatement, Socket, lock};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use vivarium_schema::database::interactive::AdvisoryLock;
+use vivarium_schema::interactive::AdvisoryLock;
 use vivarium_storage::runtime::{self, Instant};
 
 /// A connection.

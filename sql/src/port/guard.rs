@@ -6,9 +6,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_schema::auth::Identity;
-use vivarium_schema::database::Databases;
 use vivarium_schema::memory::MemoryBudget;
-use vivarium_schema::{ApiError, Database, Session};
+use vivarium_schema::{ApiError, Database, Databases, Session};
 use vivarium_sql_engine::SqlState;
 
 /// A stream of plaintext in both directions.

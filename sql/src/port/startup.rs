@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Secret, backup_only};
+use vivarium_schema::control::Keys;
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, Session};
 use vivarium_sql_engine::{Error, SqlState};
@@ -195,7 +196,8 @@ impl SignIn<'_> {
     fn authenticate(&mut self, database: &Database, startup: &Startup) -> Result<Session, SessionError> {
         // A throttled address costs the leader nothing, and can still sign in with a key that this node knows.
         let consistency = if self.guard.is_throttled() { Consistency::Stale } else { Consistency::Strong };
-        let challenge = self.port.handle.block_on(database.challenge(&startup.user, consistency)).map_err(of_abort)?;
+        let challenge =
+            self.port.handle.block_on(Keys::of(database).challenge(&startup.user, consistency)).map_err(of_abort)?;
         if let Some(session) = self.guard.keyless().filter(|_| !challenge.has_key()) {
             return Ok(session);
         }

@@ -1,7 +1,7 @@
 //! Distances between positions, by the functions that the database's own scans use.
 
 use crate::tables::{Content, Start, Table};
-use vivarium_schema::database::interactive;
+use vivarium_schema::interactive;
 use vivarium_schema::search::distance::Origin;
 use vivarium_schema::search::point::Point;
 use vivarium_schema::search::vector::{self, Metric, Target, VectorSpace};

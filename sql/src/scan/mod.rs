@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use vivarium_schema::Catalog;
-use vivarium_schema::database::interactive::Interactive;
+use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::{self, Instant};

@@ -5,8 +5,8 @@
 use super::{distance, text};
 use crate::tables::{Column, Content, IndexKind, Start, Table};
 use vivarium_schema::catalog::FieldKind;
-use vivarium_schema::database::interactive::{Nearest, Query, SortKey};
 use vivarium_schema::filter::{Criterion, Operator, TextOperator};
+use vivarium_schema::interactive::{Nearest, Query, SortKey};
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::search::region::Region;
 use vivarium_schema::{Catalog, GlobalId, Input};

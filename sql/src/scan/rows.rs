@@ -8,7 +8,7 @@ use crate::tables::{Column, Content, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_schema::catalog::{Field, FieldKind};
-use vivarium_schema::database::interactive;
+use vivarium_schema::interactive;
 use vivarium_schema::view::Record;
 use vivarium_sql_engine::{Explained, Result, Row, Scan, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};

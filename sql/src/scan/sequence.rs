@@ -4,7 +4,7 @@ use super::TableSource;
 use crate::port::lock;
 use crate::tables::{Sequence, Start, Table};
 use std::collections::BTreeMap;
-use vivarium_schema::database::interactive::SequenceState;
+use vivarium_schema::interactive::SequenceState;
 use vivarium_sql_engine::{
     self as engine, Column, Error, Result, Returns, Scan, Scanned, Session, Signature, SqlState, Type, Value,
 };

@@ -8,7 +8,7 @@ use crate::session::{Context, functions};
 use crate::tables::{self, INFORMATION_SCHEMA, PG_CATALOG};
 use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
-use vivarium_schema::database::interactive::Interactive;
+use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
     DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session, Signature,
     SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,

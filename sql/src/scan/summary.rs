@@ -6,7 +6,7 @@ use super::TableSource;
 use super::pushdown::exact_criteria;
 use super::rows::id_of;
 use crate::tables::{Column, Content, Start, Table, spelling};
-use vivarium_schema::database::interactive::{Grouped, GroupedQuery};
+use vivarium_schema::interactive::{Grouped, GroupedQuery};
 use vivarium_schema::query::{AggregateRow, AggregationResult, RequiredStatistics};
 use vivarium_sql_engine::{GroupSummary, Measure, Numeric, Result, Row, Summarized, Summary, Type, Value};
 use vivarium_storage::runtime::mutant;

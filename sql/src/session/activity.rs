@@ -6,6 +6,7 @@ use super::Context;
 use super::sqlstate::of_failure;
 use crate::catalog::{LockEntry, SessionEntry};
 use crate::port::{Activity, Signal};
+use vivarium_schema::interactive::{AdvisoryLock, LockOwner};
 use vivarium_sql_engine::Result;
 
 impl Context {
@@ -40,11 +41,11 @@ impl Context {
 
     /// The rows of `pg_locks`: the holders on all nodes, and the waiters among [`Context::sessions`].
     pub fn advisory_locks(&self) -> Result<Vec<LockEntry>> {
-        let held = self.wait(self.database.advisory_locks(self.deadline()))?;
+        let held = self.wait(AdvisoryLock::held(&self.database, self.deadline()))?;
         let held = held.into_iter().map(|(lock, owner)| LockEntry { lock, owner, is_granted: true });
         let awaited = self.guard.sessions().into_iter().filter_map(|(backend, _)| {
             let lock = backend.report().awaited?;
-            Some(LockEntry { lock, owner: self.database.lock_owner(backend.id), is_granted: false })
+            Some(LockEntry { lock, owner: LockOwner::of(&self.database, backend.id), is_granted: false })
         });
         Ok(held.chain(awaited).collect())
     }

@@ -8,7 +8,7 @@ use crate::port::lock;
 use crate::port::wire::SessionError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use vivarium_schema::database::interactive::{AdvisoryLock, Interactive, LockHolder};
+use vivarium_schema::interactive::{AdvisoryLock, Interactive, LockHolder};
 use vivarium_sql_engine::{Error, Result, Returns, Signature, SqlState, Type, Value};
 use vivarium_storage::runtime;
 

@@ -15,7 +15,7 @@ use crate::write::{Cells, Insert, Memory, positions};
 use sqlparser::ast::{self, CopySource, CopyTarget};
 use std::borrow::Cow;
 use std::rc::Rc;
-use vivarium_schema::database::interactive::Mode;
+use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, Rows, SqlState, Value, object_name, parse};
 
 /// A bound `COPY`.

@@ -3,8 +3,8 @@
 use super::sqlstate::{of_abort, of_failure};
 use super::{Session, SessionStep};
 use crate::port::message::Severity;
-use vivarium_schema::database::{Databases, Quotas};
-use vivarium_schema::{Code, TransactionError};
+use vivarium_schema::database::Quotas;
+use vivarium_schema::{Code, Databases, TransactionError};
 use vivarium_sql_engine::{Error, Result, SqlState};
 
 impl Session<'_> {

@@ -12,7 +12,7 @@ use crate::{ddl, write};
 use sqlparser::ast;
 use std::rc::Rc;
 use std::sync::Arc;
-use vivarium_schema::database::interactive::Mode;
+use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{
     self as engine, Error, Execution, MEMORY_BYTES_MAX, Result, Row, SqlState, Value, identifier,
 };

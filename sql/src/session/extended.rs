@@ -7,7 +7,7 @@ use crate::port::StatementText;
 use crate::port::message::{Fields, Format, Formats, utf8};
 use crate::port::wire::SessionError;
 use std::rc::Rc;
-use vivarium_schema::database::interactive::Mode;
+use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{Error, Result, Row, SqlState, Type, Value, parse};
 
 impl Session<'_> {

@@ -6,7 +6,7 @@ use super::memory::Held;
 use super::settings::Settings;
 use super::statement::Statements;
 use super::{Session, SessionStep};
-use vivarium_schema::database::interactive::Attempts;
+use vivarium_schema::interactive::Attempts;
 use vivarium_sql_engine::{Error, SqlState};
 use vivarium_storage::runtime::{self, Instant, mutant};
 

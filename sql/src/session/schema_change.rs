@@ -14,8 +14,8 @@ use crate::write::{of_new_constraint, refuse_pending_references};
 use sqlparser::ast;
 use std::rc::Rc;
 use vivarium_schema::ApiError;
-use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal, Violation};
 use vivarium_schema::database::{ApplyOptions, Error as SchemaError, Safety};
+use vivarium_schema::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal, Violation};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
 
@@ -247,7 +247,12 @@ impl Session<'_> {
     /// Confirms the admin and the step's conditions at the newest snapshot. Returns the admin's name.
     fn check_step(&self, step: &SchemaChangeStep, version: u32) -> Result<String> {
         let context = &self.context;
-        let mut open = context.wait(context.database.begin(&self.credential, Mode::ReadOnly, context.deadline()))?;
+        let mut open = context.wait(Interactive::begin(
+            &context.database,
+            &self.credential,
+            Mode::ReadOnly,
+            context.deadline(),
+        ))?;
         let actor = admin(&open)?;
         if open.whole_catalog().version != version {
             return Err(of_abort(vivarium_consensus::Error::Conflict.into()));

@@ -9,7 +9,7 @@ use crate::port::wire::SessionError;
 use sqlparser::ast::{self, AccessExpr, DataType, Expr, ObjectName, SelectItem, Statement as Syntax};
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use vivarium_schema::database::interactive::Mode;
+use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{Block, Column, Error, Result, SqlState, Type, Value, identifier, object_name};
 
 /// The functions of one session.

@@ -11,7 +11,7 @@ use super::temporary_function::TemporaryFunctions;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
-use vivarium_schema::database::interactive::{Interactive, Mode};
+use vivarium_schema::interactive::{Interactive, Mode};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime::{self, Instant};
 
@@ -141,8 +141,12 @@ impl Session<'_> {
             source.refresh();
             return Ok(source.clone());
         }
-        let mut open =
-            self.context.wait(self.context.database.begin(&self.credential, mode, self.context.deadline()))?;
+        let mut open = self.context.wait(Interactive::begin(
+            &self.context.database,
+            &self.credential,
+            mode,
+            self.context.deadline(),
+        ))?;
         if let Some(now_micros) = self.transaction.now_micros {
             open.backdate(now_micros);
         }

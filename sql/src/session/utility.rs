@@ -9,7 +9,7 @@ use crate::port::message::Severity;
 use crate::tables::Deferral;
 use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax};
 use std::rc::Rc;
-use vivarium_schema::database::interactive::Mode;
+use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{
     Binder, Column, Command, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, object_name,
 };

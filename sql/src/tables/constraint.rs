@@ -4,7 +4,7 @@ use super::deparse::SqlText;
 use super::names::{self, quote};
 use super::{Column, Table};
 use vivarium_schema::catalog::{Deferral, ReferentialAction};
-use vivarium_schema::database::interactive::Placeholder;
+use vivarium_schema::interactive::Placeholder;
 use vivarium_sql_engine::{Result, Utc, Value};
 use vivarium_storage::{CollectionId, IndexId};
 

@@ -9,7 +9,7 @@ use crate::scan::TableSource;
 use crate::session::sqlstate::of_failure;
 use crate::tables::{Column, Deferral, ForeignKey, ReferentialAction, Start, Table};
 use std::collections::BTreeSet;
-use vivarium_schema::database::interactive::{AbsentKey, Dangling, Placeholder};
+use vivarium_schema::interactive::{AbsentKey, Dangling, Placeholder};
 use vivarium_sql_engine::{Error, Result, Row, SqlState, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 

@@ -8,7 +8,7 @@ use crate::session::sqlstate::of_abort;
 use crate::tables::{Filled, ForeignKey, Index, Table};
 use std::collections::BTreeSet;
 use std::slice;
-use vivarium_schema::database::interactive::Inserted;
+use vivarium_schema::interactive::Inserted;
 use vivarium_sql_engine::{Error, Execution, Expression, Query, Result, Row, SqlState, Value};
 use vivarium_storage::{DocumentId, IndexId};
 

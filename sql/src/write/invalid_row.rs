@@ -3,7 +3,7 @@
 use super::violation::{dangling, key_text, named, read};
 use crate::scan::TableSource;
 use crate::tables::{Index, Table, Tables};
-use vivarium_schema::database::interactive::Violation;
+use vivarium_schema::interactive::Violation;
 use vivarium_schema::{Catalog, GlobalId, sdl};
 use vivarium_sql_engine::{Error, Row, SqlState};
 

@@ -7,7 +7,7 @@ use super::{Action, Write, Written};
 use crate::scan::{Schema, TableSource};
 use crate::tables::Table;
 use sqlparser::ast::{self, SetExpr, Statement};
-use vivarium_schema::database::interactive::Interactive;
+use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, SqlState, Supplied};
 use vivarium_storage::runtime::mutant;
 

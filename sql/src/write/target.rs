@@ -5,7 +5,7 @@ use crate::scan::{TableScan, TableSource, document_id};
 use crate::session::sqlstate::of_abort;
 use crate::tables::{Filled, ReferentialAction, Start, Table};
 use vivarium_schema::TransactionError;
-use vivarium_schema::database::interactive::Interactive;
+use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Type, Utc, Value};
 use vivarium_storage::DocumentId;
 

@@ -11,7 +11,7 @@ use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
 /// The written records as triggers have last seen them. All others are as in the transaction's snapshot.
 #[derive(Clone, Default)]
-pub(in crate::database) struct Reported(BTreeMap<(CollectionId, DocumentId), Option<Record>>);
+pub(crate) struct Reported(BTreeMap<(CollectionId, DocumentId), Option<Record>>);
 
 /// What has happened to one record.
 pub(super) struct Change {
@@ -25,7 +25,7 @@ pub(super) struct Change {
 
 impl Reported {
     /// Takes all writes so far as reported.
-    pub(in crate::database) async fn all_written(
+    pub(crate) async fn all_written(
         database: &Database,
         catalog: &Catalog,
         transaction: &mut Transaction,

@@ -45,7 +45,7 @@ impl Engine {
         meter: Arc<Meter>,
         deadline: Instant,
     ) -> Result<Engine, TransactionError> {
-        let permit = until(deadline, database.inner.engines.permits.clone().acquire_owned()).await?;
+        let permit = until(deadline, database.inner.shared.engines.permits.clone().acquire_owned()).await?;
         let engine = Engine::unaccounted(meter, deadline);
         let mut state = lock(&engine.host.0);
         state.share = Some((permit.expect("the semaphore is never closed"), database.memory().reserve()));

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::Semaphore;
 
-pub(super) use changes::Reported;
+pub(crate) use changes::Reported;
 pub use hook::HookRequest;
 pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;
@@ -76,6 +76,7 @@ impl Database {
     /// first call counts. A process that merely opens a folder does not call it.
     pub fn start_jobs(&self, endpoints: BTreeMap<String, Endpoints>) {
         self.inner
+            .shared
             .engines
             .endpoints
             .get_or_init(|| endpoints.into_iter().map(|(name, each)| (name, Arc::new(each))).collect());
@@ -83,7 +84,7 @@ impl Database {
 
     /// `None` before [`Database::start_jobs`].
     pub(super) fn endpoints(&self) -> Option<Arc<Endpoints>> {
-        Some(self.inner.engines.endpoints.get()?.get(&self.inner.name).cloned().unwrap_or_default())
+        Some(self.inner.shared.engines.endpoints.get()?.get(&self.inner.name).cloned().unwrap_or_default())
     }
 }
 

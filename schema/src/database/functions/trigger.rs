@@ -16,7 +16,7 @@ const ROUNDS_MAX: usize = 8;
 
 impl Execution<'_> {
     /// Runs the triggers on all changes since `reported`, and then on their own, until none is left.
-    pub(in crate::database) fn fire_triggers<'f>(
+    pub(crate) fn fire_triggers<'f>(
         &'f mut self,
         transaction: &'f mut Transaction,
         mut reported: Reported,

@@ -77,9 +77,9 @@ impl Delivery {
 impl Database {
     /// Waits for the next request of any database of this node. Dropping the future loses none.
     pub fn next_delivery(&self) -> BoxFuture<'_, Delivery> {
-        Box::pin(
-            async move { self.inner.outbox.receiver.lock().await.recv().await.expect("the outbox holds a sender") },
-        )
+        Box::pin(async move {
+            self.inner.shared.outbox.receiver.lock().await.recv().await.expect("the outbox holds a sender")
+        })
     }
 
     /// Sends the request at `place`, if it is still there, and commits what follows from the answer.
@@ -118,7 +118,7 @@ impl Database {
         let (outcome, receiver) = oneshot::channel();
         let delivery =
             Delivery { database: self.inner.name.clone(), id: row::id_text(id), request, wants_body, outcome };
-        assert!(self.inner.outbox.sender.send(delivery).is_ok(), "the outbox holds the receiver");
+        assert!(self.inner.shared.outbox.sender.send(delivery).is_ok(), "the outbox holds the receiver");
         receiver
     }
 

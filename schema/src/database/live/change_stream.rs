@@ -64,9 +64,10 @@ impl ChangeStream {
             if runtime::now() >= heartbeat {
                 Box::pin(refresh_idle_version(database.node(), self.position.version)).await;
             }
-            let batch =
-                retrying(|| database.inner.subscriptions.evaluate(self.took, read(subscriber.clone(), self.position)))
-                    .await?;
+            let batch = retrying(|| {
+                database.inner.shared.subscriptions.evaluate(self.took, read(subscriber.clone(), self.position))
+            })
+            .await?;
             let is_empty = batch.is_empty;
             let (advanced, message) = ChangeStream::after(batch);
             *self = advanced;

@@ -61,7 +61,7 @@ impl LiveQuery {
             // Frees its slot, in case the node is at its limit.
             self.source = None;
             runtime::sleep(pause_after(self.took)).await;
-            let subscriptions = &subscriber.database.inner.subscriptions;
+            let subscriptions = &subscriber.database.inner.shared.subscriptions;
             let (restarted, message) =
                 retrying(|| subscriptions.evaluate(self.took, restart(subscriber.clone(), at_least))).await?;
             if std::mem::replace(self, restarted).digest != self.digest {

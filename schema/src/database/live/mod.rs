@@ -92,7 +92,7 @@ impl Database {
 
     /// The counters of the subscriptions of all databases of this node.
     pub fn live_metrics(&self) -> LiveMetrics {
-        self.inner.subscriptions.metrics()
+        self.inner.shared.subscriptions.metrics()
     }
 }
 
@@ -106,7 +106,7 @@ impl Subscription {
         Box::pin(async move {
             match self.next.as_mut().map_err(|end| end.clone())?.await {
                 Ok((active, message)) => {
-                    active.subscriber.database.inner.subscriptions.messages.increment();
+                    active.subscriber.database.inner.shared.subscriptions.messages.increment();
                     self.next = Ok(active.step());
                     Ok(message)
                 }
@@ -156,7 +156,7 @@ fn start_or_refuse(
 
 async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscription, Interruption> {
     let Subscriber { database, request, .. } = &**subscriber;
-    let (subscriptions, limits) = (&database.inner.subscriptions, &database.inner.limits);
+    let (subscriptions, limits) = (&database.inner.shared.subscriptions, &database.inner.limits);
     let mut reserved =
         vec![subscriptions.admit_subscription(limits)?, subscriptions.reserve_memory(limits, request.text_bytes())?];
     let (caller, mut transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;

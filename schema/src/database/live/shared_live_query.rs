@@ -85,7 +85,8 @@ impl SharedLiveQuery {
         at_least: Version,
         transaction: OpenTransaction,
     ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
-        let (key, sources) = (LiveQueryKey::new(database, request, &ready), &database.inner.subscriptions.sources);
+        let (key, sources) =
+            (LiveQueryKey::new(database, request, &ready), &database.inner.shared.subscriptions.sources);
         let known = sources.lock().get(&key).and_then(Weak::upgrade);
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
@@ -103,7 +104,7 @@ impl SharedLiveQuery {
     }
 
     fn start(key: LiveQueryKey, query: Query, answer: LiveResult, reads: ReadSet) -> Result<SharedLiveQuery, ApiError> {
-        let (subscriptions, limits) = (query.database.inner.subscriptions.clone(), &query.database.inner.limits);
+        let (subscriptions, limits) = (query.database.inner.shared.subscriptions.clone(), &query.database.inner.limits);
         let reserved =
             [subscriptions.admit_source(limits)?, subscriptions.reserve_memory(limits, query.request.text_bytes())?];
         let memory = query.reserve_memory(&answer, &reads)?;
@@ -191,7 +192,7 @@ impl Query {
         (mut latest, mut reads): (LiveResult, ReadSet),
         mut memory: Reservation,
     ) -> Result<(), Interruption> {
-        let (node, subscriptions) = (self.database.node(), &self.database.inner.subscriptions);
+        let (node, subscriptions) = (self.database.node(), &self.database.inner.shared.subscriptions);
         loop {
             let (mut since, rested) = (latest.message.version, runtime::now() + pause_after(latest.took));
             if mutant("paused-live-query-misses-commit") {
@@ -234,7 +235,7 @@ impl Query {
         mut transaction: OpenTransaction,
     ) -> Result<(LiveResult, ReadSet), Interruption> {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
-        database.inner.subscriptions.evaluations.increment();
+        database.inner.shared.subscriptions.evaluations.increment();
         let ready = ready.with_history(database, &self.request, &mut transaction).await?;
         let data =
             operation::query(database, (&self.request, &ready), &mut transaction, database.default_deadline()).await?;
@@ -249,7 +250,7 @@ impl Query {
 
     fn reserve_memory(&self, answer: &LiveResult, reads: &ReadSet) -> Result<Reservation, ApiError> {
         let inner = &self.database.inner;
-        inner.subscriptions.reserve_memory(&inner.limits, answer.message.body.len() + reads.bytes())
+        inner.shared.subscriptions.reserve_memory(&inner.limits, answer.message.body.len() + reads.bytes())
     }
 }
 

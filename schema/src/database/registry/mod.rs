@@ -6,7 +6,7 @@ mod ownership;
 mod registration;
 
 pub use ownership::backup_filter;
-pub(super) use ownership::{data_ranges, ranges};
+pub(crate) use ownership::{data_ranges, ranges};
 pub(super) use registration::Registration;
 
 use crate::auth::time::DAY;
@@ -68,15 +68,15 @@ impl DatabaseInfo {
         entries().covers(key).then(|| meta::decode(value).ok()).flatten()
     }
 
-    pub(super) fn new(id: DatabaseId, name: &str, created_at: u64, quotas: Quotas) -> DatabaseInfo {
+    pub(crate) fn new(id: DatabaseId, name: &str, created_at: u64, quotas: Quotas) -> DatabaseInfo {
         DatabaseInfo { id, name: name.to_owned(), created_at, dropped_at: None, purging: false, quotas }
     }
 
-    pub(super) fn is_live(&self) -> bool {
+    pub(crate) fn is_live(&self) -> bool {
         self.dropped_at.is_none()
     }
 
-    pub(super) fn save(&self, transaction: &mut Transaction) -> Result<(), Error> {
+    pub(crate) fn save(&self, transaction: &mut Transaction) -> Result<(), Error> {
         // On every write, because the backup of a single database has no counter.
         if last_id(transaction)? < self.id {
             meta::put(transaction, key(CLUSTER), &self.id);
@@ -86,26 +86,26 @@ impl DatabaseInfo {
         Ok(())
     }
 
-    pub(super) fn delete(&self, transaction: &mut Transaction) {
+    pub(crate) fn delete(&self, transaction: &mut Transaction) {
         transaction.delete(Space::Meta, key(self.id));
         Marker::Registry.touch(transaction);
     }
 }
 
 /// All databases by id, dropped ones included.
-pub(super) async fn all(transaction: &mut Transaction) -> Result<Vec<DatabaseInfo>, Error> {
+pub(crate) async fn all(transaction: &mut Transaction) -> Result<Vec<DatabaseInfo>, Error> {
     meta::get_all(transaction, entries()).await.map(with_main)
 }
 
 /// As [`all`], outside a transaction.
-pub(super) fn all_in(snapshot: &Snapshot) -> Result<Vec<DatabaseInfo>, Error> {
+pub(crate) fn all_in(snapshot: &Snapshot) -> Result<Vec<DatabaseInfo>, Error> {
     let scan = Scan { range: entries(), reverse: false, limit: usize::MAX };
     let rows = snapshot.scan(Space::Meta, &scan, snapshot.version())?;
     rows.map(|row| meta::decode(&row?.1.value)).collect::<Result<_, _>>().map(with_main)
 }
 
 /// The greatest id that the registry has written.
-pub(super) fn last_id(transaction: &mut Transaction) -> Result<DatabaseId, Error> {
+pub(crate) fn last_id(transaction: &mut Transaction) -> Result<DatabaseId, Error> {
     Ok(meta::get(transaction, &key(CLUSTER))?.unwrap_or(MAIN))
 }
 

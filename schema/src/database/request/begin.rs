@@ -17,7 +17,7 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// How long after its revocation a credential can still make stale reads.
-pub(in crate::database) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
+pub(crate) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// How long a node waits for a version that a client specifies, before it asks the leader whether that version exists.
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use vivarium_storage::runtime::{Instant, Runtime};
 
 /// The state that an operation shares with the functions, their operations and the triggers of the same attempt.
-pub(in crate::database) struct Execution<'a> {
+pub(crate) struct Execution<'a> {
     pub(in crate::database) database: &'a Database,
     pub(in crate::database) caller: Authorization,
     pub(in crate::database) runtime: Runtime,
-    pub(in crate::database) sequences: Sequences,
-    pub(in crate::database) now_micros: i64,
+    pub(crate) sequences: Sequences,
+    pub(crate) now_micros: i64,
     pub(in crate::database) deadline: Instant,
     pub(in crate::database) deferred: Deferred,
     /// For the log. If it is empty, a failure makes one up.
@@ -26,7 +26,7 @@ pub(in crate::database) struct Execution<'a> {
 }
 
 impl<'a> Execution<'a> {
-    pub(in crate::database) fn new(database: &'a Database, caller: Authorization, deadline: Instant) -> Execution<'a> {
+    pub(crate) fn new(database: &'a Database, caller: Authorization, deadline: Instant) -> Execution<'a> {
         let runtime = database.node().runtime().clone();
         Execution {
             database,

@@ -1,16 +1,16 @@
 //! Requests and responses, and the way of one operation from the first to the second.
 
-pub(super) mod begin;
+pub(crate) mod begin;
 pub(super) mod bound_mutation;
 mod cancellation;
-pub(super) mod execution;
+pub(crate) mod execution;
 pub(super) mod fingerprint;
 mod freshness;
 pub(super) mod mutate;
 pub(super) mod operation;
 mod operation_kind;
-pub(super) mod prepared_operation;
-pub(super) mod response;
+pub(crate) mod prepared_operation;
+pub(crate) mod response;
 mod syntax;
 mod versioned_record;
 

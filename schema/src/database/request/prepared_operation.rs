@@ -153,7 +153,7 @@ impl PreparedOperation {
 }
 
 /// A binder for the caller's API and rules.
-pub(in crate::database) fn binder<'a>(
+pub(crate) fn binder<'a>(
     database: &'a Database,
     caller: &'a Authorization,
     variables: &'a Variables,

@@ -229,7 +229,7 @@ pub(in crate::database) fn write_failure(abort: TransactionError) -> ApiError {
 }
 
 /// The client's error for an aborted operation, which may be a read.
-pub(in crate::database) fn failure(abort: TransactionError) -> ApiError {
+pub(crate) fn failure(abort: TransactionError) -> ApiError {
     let error = match abort {
         TransactionError::Failed(failure) => return *failure,
         TransactionError::Consensus(error) => error,

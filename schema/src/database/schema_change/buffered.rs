@@ -76,14 +76,14 @@ impl From<InvalidDocument> for SchemaRefusal {
 
 /// All edits of one transaction. They become one version of the schema.
 #[derive(Clone)]
-pub(in crate::database) struct BufferedChange {
+pub(crate) struct BufferedChange {
     /// The schema of the transaction's snapshot.
-    pub(in crate::database) base: Arc<CompiledSchema>,
+    pub(crate) base: Arc<CompiledSchema>,
     /// The schema after the last edit.
-    pub(in crate::database) schema: Arc<CompiledSchema>,
-    pub(in crate::database) sequences: Sequences,
+    pub(crate) schema: Arc<CompiledSchema>,
+    pub(crate) sequences: Sequences,
     /// The written records as they were after the last edit. Triggers see only later changes.
-    pub(in crate::database) reported: Reported,
+    pub(crate) reported: Reported,
     migrations: Vec<Arc<CommittedMigration>>,
     /// An edit has read the records of a collection that others can write, if only to index them.
     has_read_records: bool,
@@ -96,7 +96,7 @@ impl BufferedChange {
     ///
     /// # Errors
     /// `Conflict` while another change has a backfill.
-    pub(in crate::database) fn begin(
+    pub(crate) fn begin(
         database: &Database,
         transaction: &Transaction,
         base: Arc<CompiledSchema>,
@@ -117,12 +117,12 @@ impl BufferedChange {
     }
 
     /// Whether an edit has read the records of a collection that others can write.
-    pub(in crate::database) fn has_migrated(&self) -> bool {
+    pub(crate) fn has_migrated(&self) -> bool {
         self.has_read_records || !self.migrations.is_empty()
     }
 
     /// Makes an edit. After a failure, the transaction has a part of its writes.
-    pub(in crate::database) async fn edit(
+    pub(crate) async fn edit(
         &mut self,
         database: &Database,
         transaction: &mut Transaction,
@@ -165,12 +165,12 @@ impl BufferedChange {
     }
 
     /// Whether rows have to be deleted after the commit.
-    pub(in crate::database) fn has_drops(&self) -> bool {
+    pub(crate) fn has_drops(&self) -> bool {
         !self.drop_collections.is_empty() || !self.drop_indexes.is_empty()
     }
 
     /// Writes what the commit of any schema change has. For the end of the transaction.
-    pub(in crate::database) async fn store(
+    pub(crate) async fn store(
         &self,
         database: &Database,
         transaction: &mut Transaction,

@@ -16,23 +16,23 @@ use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space, Version};
 const PRUNED_MAX: usize = 16;
 
 /// A catalog that was replaced.
-pub(in crate::database) struct Archived {
-    pub(in crate::database) served: Range<Version>,
+pub(crate) struct Archived {
+    pub(crate) served: Range<Version>,
     cell: Cell,
 }
 
 /// A migration of records that a transaction made together with its change of the catalog. Its catalogs have only the
 /// collections that it migrated.
 #[derive(Serialize, Deserialize)]
-pub(in crate::database) struct CommittedMigration {
+pub(crate) struct CommittedMigration {
     pub(in crate::database) previous: Catalog,
     /// With its conversions.
-    pub(in crate::database) target: Catalog,
+    pub(crate) target: Catalog,
 }
 
 impl Archived {
     /// The catalog that was served at `version`, unless it is today's or was not kept.
-    pub(in crate::database) async fn at(
+    pub(crate) async fn at(
         transaction: &mut Transaction,
         database: DatabaseId,
         version: Version,
@@ -45,12 +45,12 @@ impl Archived {
         }))
     }
 
-    pub(in crate::database) fn catalog(&self) -> Result<Catalog> {
+    pub(crate) fn catalog(&self) -> Result<Catalog> {
         meta::decode(&self.cell.value)
     }
 
     /// The migrations of the commit that replaced the catalog, in their order.
-    pub(in crate::database) fn migrations(&self) -> Result<Vec<CommittedMigration>> {
+    pub(crate) fn migrations(&self) -> Result<Vec<CommittedMigration>> {
         #[derive(Deserialize)]
         struct Members {
             #[serde(default)]

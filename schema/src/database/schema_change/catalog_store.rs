@@ -239,7 +239,7 @@ pub(super) async fn carry_sequences(
 }
 
 /// The schema that was applied as a version, if one was.
-pub(in crate::database) async fn schema_version(
+pub(crate) async fn schema_version(
     transaction: &mut Transaction,
     database: DatabaseId,
     version: u32,

@@ -25,13 +25,14 @@ mod transition;
 mod validate;
 
 pub(super) use apply::reseal;
-pub(super) use buffered::BufferedChange;
-pub(super) use catalog_history::Archived;
+pub(crate) use buffered::BufferedChange;
+pub(crate) use catalog_history::Archived;
 pub use catalog_store::first_schema_of;
-pub(super) use catalog_store::schema_version;
-pub(super) use resume::{ActiveChanges, adopt, delete_dropped_later, resume_interrupted};
-pub(super) use runner::full_disk;
-pub(super) use transition::{index_ids, tightened};
+pub(crate) use catalog_store::schema_version;
+pub(crate) use resume::delete_dropped_later;
+pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
+pub(crate) use runner::full_disk;
+pub(crate) use transition::{index_ids, tightened};
 
 use super::functions::ModuleSource;
 use super::{Database, Error};

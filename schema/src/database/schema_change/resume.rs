@@ -8,7 +8,7 @@ use super::{backfill, catalog_store, runner};
 use crate::catalog::{Catalog, PendingCatalog};
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
-use crate::database::{Error, Inner};
+use crate::database::{Database, Error, Inner};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -101,7 +101,7 @@ pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
 
 /// Deletes the rows that a committed transaction has dropped. [`resume_interrupted`] takes over if this fails, or
 /// if this node is at work on a change.
-pub(in crate::database) fn delete_dropped_later(inner: Arc<Inner>) {
+pub(crate) fn delete_dropped_later(Database { inner }: Database) {
     if !inner.active_changes.is_empty() {
         return;
     }

@@ -48,7 +48,7 @@ pub fn resume<'f>(
 }
 
 /// The refusal for the fullest disk of the cluster, if it has no more room than `space`.
-pub(in crate::database) fn full_disk(node: &Node, space: DiskSpace) -> Option<NodeError> {
+pub(crate) fn full_disk(node: &Node, space: DiskSpace) -> Option<NodeError> {
     let fullest = node.disk_alarms().into_iter().map(|(node, state)| (state.space, node)).max();
     fullest.filter(|(found, _)| *found >= space).map(|(space, node)| NodeError::DiskFull { node, space })
 }

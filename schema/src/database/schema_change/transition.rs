@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, IndexId};
 
 /// The collections whose existing documents may be invalid under the target, or need rewriting.
-pub(in crate::database) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
+pub(crate) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
     let mut embedded = BTreeMap::new();
     let login = |catalog: &Catalog, collection: &Collection| catalog.encrypted_login(collection).map(|field| field.id);
     let is_tighter = |collection: &&Collection| {
@@ -118,7 +118,7 @@ fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
 }
 
 /// The IDs of a collection's indexes, and of both directions of its links.
-pub(in crate::database) fn index_ids(collection: &Collection) -> impl Iterator<Item = IndexId> {
+pub(crate) fn index_ids(collection: &Collection) -> impl Iterator<Item = IndexId> {
     let links = collection.fields.iter().filter_map(|field| match field.kind {
         FieldKind::ManyToMany { links, inverse_links, .. } => Some([links, inverse_links]),
         _ => None,

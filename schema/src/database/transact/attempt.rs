@@ -13,7 +13,7 @@ use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// One attempt of [`Database::transact`].
-pub(in crate::database) struct Attempt<'a> {
+pub(crate) struct Attempt<'a> {
     pub database: &'a Database,
     pub transaction: OpenTransaction,
     /// The schema of the transaction's snapshot.

@@ -12,7 +12,7 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// What the steps before a commit depend on.
-pub(in crate::database) struct WriteChecks<'a> {
+pub(crate) struct WriteChecks<'a> {
     /// The catalog of the transaction's snapshot.
     pub catalog: &'a Catalog,
     /// Where the triggers of `catalog` run, and what they have seen so far; `None` if none can fire.
@@ -31,7 +31,7 @@ impl Database {
     /// Those of triggers; `CHECK_VIOLATION` or `UNIQUE_VIOLATION` if a write does not fit a pending schema; `NOT_FOUND` in a dropped
     /// database; `FORBIDDEN` beyond its quota; `DISK_FULL`; those of [`Transaction::commit`].
     #[expect(clippy::disallowed_methods, reason = "the checks come first")]
-    pub(in crate::database) async fn commit(
+    pub(crate) async fn commit(
         &self,
         mut transaction: OpenTransaction,
         checks: WriteChecks<'_>,

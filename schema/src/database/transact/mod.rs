@@ -6,11 +6,12 @@
 mod answer;
 mod attempt;
 mod checks;
+mod control;
 #[cfg(test)]
 mod tests;
 
-pub(super) use attempt::Attempt;
-pub(super) use checks::WriteChecks;
+pub(crate) use attempt::Attempt;
+pub(crate) use checks::WriteChecks;
 
 use super::Database;
 use crate::TransactionError;
@@ -33,7 +34,7 @@ impl Database {
     ///
     /// # Errors
     /// Those of `body` and of [`Database::commit`]; `NOT_FOUND` in a dropped database.
-    pub(super) async fn transact<'a, T>(
+    pub(crate) async fn transact<'a, T>(
         &'a self,
         options: TransactOptions,
         body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, TransactionError>>,

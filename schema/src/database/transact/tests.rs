@@ -1,12 +1,14 @@
 //! Retries, limits, idempotency keys and checks, on a single node.
 
 use super::*;
-use crate::database::{ApplyOptions, Databases, Quotas};
+use crate::commit::{OnUnknownOutcome, RetryCause, transact_internal};
+use crate::database::{ApplyOptions, Quotas};
+use crate::databases::Databases;
 use crate::plan::Limits;
 use crate::{ApiError, Code, Session};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
-use vivarium_consensus::{IdempotencyKey, NodeOptions, Transaction};
+use vivarium_consensus::{Error, IdempotencyKey, Node, NodeOptions, Transaction};
 use vivarium_storage::runtime::{self, Runtime};
 use vivarium_storage::{Key, Space, StoreOptions, WalOptions};
 

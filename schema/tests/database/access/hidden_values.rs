@@ -1,6 +1,7 @@
 //! Hidden is not null: the cases at the edge of the law in `server/tests/it/laws/writeback`.
 
 use crate::live::fixture::*;
+use vivarium_schema::bulk::Bulk;
 
 const SCHEMA: &str = r#"
     type Person @collection @access(to: [READ], role: "app", where: { open: { eq: true } }) {
@@ -30,7 +31,7 @@ async fn change(database: &Database, name: &str, arguments: &str) -> Json {
 
 /// The leaves of a field of the only task, as it is stored, without null members.
 async fn stored(database: &Database, name: &str) -> String {
-    let (mut read, mut line) = (database.bulk_read("Task", Default::default()).await.unwrap(), Vec::new());
+    let (mut read, mut line) = (Bulk::of(database).read("Task", Default::default()).await.unwrap(), Vec::new());
     while read.next(&mut line).await.unwrap() {}
     values(&serde_json::json!({ "data": serde_json::from_slice::<Json>(&line).unwrap().get(name) }))
         .replace(" null", "")

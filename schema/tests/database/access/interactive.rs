@@ -2,8 +2,8 @@
 
 use super::fixture::App;
 use std::time::Duration;
-use vivarium_schema::database::interactive::{Mode, Query, SortKey};
 use vivarium_schema::filter::{Criterion, Operator};
+use vivarium_schema::interactive::{Interactive, Mode, Query, SortKey};
 use vivarium_schema::{Code, Input};
 use vivarium_storage::key::Direction;
 use vivarium_storage::{Value, runtime};
@@ -23,7 +23,8 @@ fn no_scan_depends_on_a_protected_field_and_no_write_lacks_its_rule() {
     app.admin().write("createWorkers(data: [{ n: 1 }, { n: 2 }, { n: 3 }])");
     app.runtime.block_on(async {
         let deadline = runtime::now() + Duration::from_secs(60);
-        let mut open = app.server.database.begin(&app.public().session, Mode::ReadWrite, deadline).await.unwrap();
+        let mut open =
+            Interactive::begin(&app.server.database, &app.public().session, Mode::ReadWrite, deadline).await.unwrap();
         let whole = open.whole_catalog().clone();
         let [workers, vaults] = ["Worker", "Vault"].map(|name| whole.collection_named(name).unwrap());
         let all = Query { collection: workers.id, criteria: Vec::new(), order: Vec::new(), limit: None };

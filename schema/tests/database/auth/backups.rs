@@ -3,6 +3,7 @@
 use super::databases::notes;
 use super::fixture::*;
 use vivarium_schema::auth::{KeyInfo, MailKind, Scope};
+use vivarium_schema::control::{Accounts, Keys, Users};
 use vivarium_schema::{Code, Session};
 use vivarium_storage::Space;
 
@@ -11,11 +12,14 @@ fn a_restore_keeps_keys_and_passwords_and_ends_sessions() {
     run(async {
         let host = Host::open(USERS).await;
         let (root, ann) = (host.close().await, host.sign_up(ANN).await);
-        let mail = host.main.request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
+        let mail = Accounts::of(&host.main).request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
         let copy = host.restored(None).await;
         assert!(!copy.accepts(&bearer(&ann.token)).await);
-        assert_eq!(copy.main.users(&root, None, 1).await.unwrap()[0].sessions, 0);
-        assert_eq!(code(copy.main.reset_password(token(&mail.token), &hash("x")).await), Code::Unauthenticated);
+        assert_eq!(Users::of(&copy.main).list(&root, None, 1).await.unwrap()[0].sessions, 0);
+        assert_eq!(
+            code(Accounts::of(&copy.main).reset_password(token(&mail.token), &hash("x")).await),
+            Code::Unauthenticated
+        );
         assert!(copy.accepts(&copy.sign_in(ANN).await.unwrap()).await);
     });
 }
@@ -33,7 +37,7 @@ fn a_backup_of_one_database_holds_nothing_of_the_others_and_stays_closed() {
         let copy = host.restored(Some(shop.id())).await;
         let metadata = copy.cells(Space::Meta, &[]);
         let keys: Vec<_> = metadata.iter().filter_map(|(key, value)| KeyInfo::from_cell(key, value)).collect();
-        assert_eq!(keys, shop.keys(&Session::admin(), Scope::Database).await.unwrap());
+        assert_eq!(keys, Keys::of(&shop).list(&Session::admin(), Scope::Database).await.unwrap());
         assert!(metadata.iter().all(|(_, value)| !String::from_utf8_lossy(value).contains("other")));
         assert!(copy.databases.is_closed().unwrap() && copy.cells(Space::Document, &[]).len() == 1);
         assert_eq!(notes(&copy.databases.get("shop").await.unwrap().unwrap()).await, 1);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use vivarium_schema::GlobalId;
 use vivarium_schema::access::Principal;
 use vivarium_schema::auth::{Digest, Jwt, Secret};
+use vivarium_schema::control::Accounts;
 
 /// No rule uses a value of the caller, so all users have equal rights.
 const BLOG: &str = r#"
@@ -97,7 +98,7 @@ async fn only_admins_choose_a_read_only_id_or_that_of_a_user() {
         GlobalId { collection, document: db.node().runtime().document_id() }.to_string()
     };
     let nested = json!({ "mentor": { "create": { "id": fresh("User"), "name": "eve" } } }).to_string();
-    let refused = db.sign_up("dee", &Secret::new("hash".into()), Some(&nested)).await.err().unwrap();
+    let refused = Accounts::of(db).sign_up("dee", &Secret::new("hash".into()), Some(&nested)).await.err().unwrap();
     assert_eq!(refused.into_failure().code, Code::Forbidden);
     for field in [
         format!(r#"createLike(data: {{ id: "{}", topic: "a" }})"#, fresh("Like")),

@@ -4,8 +4,8 @@ use super::fixture::*;
 use crate::schema_change::cluster::Cluster;
 use vivarium_consensus::{Consistency, FeatureLevel};
 use vivarium_schema::auth::Scope;
-use vivarium_schema::database::Databases;
-use vivarium_schema::{Code, Session};
+use vivarium_schema::control::Keys;
+use vivarium_schema::{Code, Databases, Session};
 use vivarium_storage::Space;
 
 #[test]
@@ -19,7 +19,7 @@ fn changes_hold_on_every_node_and_keys_work_without_a_leader() {
         let (here, there) = (one.get("shop").await.unwrap().unwrap(), three.get("shop").await.unwrap().unwrap());
         let ci = key(&here, Scope::Database, "ci", "ci").await;
         there.identify(&ci, Consistency::Stale).await.unwrap();
-        here.revoke_key(&root, Scope::Database, "ci").await.unwrap();
+        Keys::of(&here).revoke(&root, Scope::Database, "ci").await.unwrap();
         assert!(!accepts(&there, &ci).await);
         for stopped in [one, two] {
             stopped.main().node().close().await.unwrap();
@@ -44,7 +44,7 @@ fn keys_and_databases_wait_for_a_member_of_feature_level_1() {
         .await;
         assert!(node.outdated_members().await.unwrap().is_empty(), "the features of level 1 stay available");
         let (databases, admin) = (Databases::new(node, Default::default()), Session::admin());
-        let refused = databases.main().create_key(&admin, Scope::Cluster, new_key("root", "admin")).await;
+        let refused = Keys::of(databases.main()).create(&admin, Scope::Cluster, new_key("root", "admin")).await;
         assert!(refused.err().unwrap().into_failure().message.ends_with(&format!("not known to run on node {older}.")));
         assert_eq!(code(databases.create(&admin, "shop", Default::default()).await), Code::PreconditionFailed);
     });

@@ -4,6 +4,7 @@ use super::fixture::*;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 use vivarium_schema::auth::{Origin, Scope};
+use vivarium_schema::control::Keys;
 use vivarium_schema::{Database, Session};
 
 const CALLS: u32 = 1_000;
@@ -30,7 +31,8 @@ fn a_cached_token_costs_under_a_microsecond() {
     run(async {
         let host = Host::open(USERS).await;
         let keyless = cost(&host.main, || Session::anonymous(Origin::Local)).await;
-        let issued = host.main.create_key(&Session::admin(), Scope::Cluster, new_key("root", "admin")).await.unwrap();
+        let issued =
+            Keys::of(&host.main).create(&Session::admin(), Scope::Cluster, new_key("root", "admin")).await.unwrap();
         let key = cost(&host.main, || bearer(black_box(&issued.token))).await;
         let ann = host.sign_up(ANN).await;
         let session = cost(&host.main, || bearer(black_box(&ann.token))).await;

@@ -2,6 +2,7 @@
 
 use super::fixture::*;
 use vivarium_schema::auth::{Origin, Scope};
+use vivarium_schema::control::{Accounts, AuditLog, Keys, Users};
 use vivarium_schema::database::{Quotas, verify};
 use vivarium_schema::{Code, Database, Session};
 use vivarium_storage::Space;
@@ -30,13 +31,16 @@ fn a_credential_is_unknown_in_other_databases() {
         for session in [&owner, &bearer(&host.sign_up(ANN).await.token)] {
             assert!(host.accepts(session).await && !accepts(&shop, session).await);
         }
-        assert!(accepts(&shop, &root).await && shop.password_of_login(ANN).await.unwrap().is_none());
+        assert!(accepts(&shop, &root).await && Accounts::of(&shop).password_of_login(ANN).await.unwrap().is_none());
         assert!(!shop.identify_local(&Session::anonymous(Origin::Local)).await.unwrap().is_admin());
-        assert_eq!(shop.keys(&root, Scope::Database).await.unwrap(), []);
+        assert_eq!(Keys::of(&shop).list(&root, Scope::Database).await.unwrap(), []);
         assert_eq!(code(host.databases.list(&owner).await), Code::Forbidden);
         assert_eq!(code(host.databases.drop_database(&owner, "shop").await), Code::Forbidden);
-        assert_eq!(code(host.main.create_key(&owner, Scope::Cluster, new_key("a", "admin")).await), Code::Forbidden);
-        assert_eq!(code(host.main.audit_log(&owner, Scope::Cluster, None, 1).await), Code::Forbidden);
+        assert_eq!(
+            code(Keys::of(&host.main).create(&owner, Scope::Cluster, new_key("a", "admin")).await),
+            Code::Forbidden
+        );
+        assert_eq!(code(AuditLog::of(&host.main).entries(&owner, Scope::Cluster, None, 1).await), Code::Forbidden);
         assert_eq!(verify(host.node(), host.main.id()).await.unwrap().problems, [""; 0]);
     });
 }
@@ -98,8 +102,8 @@ fn a_purge_deletes_all_cells_of_its_database_and_no_others() {
             .await;
         mutate(&shop, &format!("createNotes(data: [{}])", "{} ".repeat(600))).await;
         key(&shop, Scope::Database, "ci", "ci").await;
-        shop.sign_up(ANN, &hash("first"), None).await.unwrap();
-        shop.block_user(&admin, ANN).await.unwrap();
+        Accounts::of(&shop).sign_up(ANN, &hash("first"), None).await.unwrap();
+        Users::of(&shop).block(&admin, ANN).await.unwrap();
         host.databases.drop_database(&admin, "shop").await.unwrap();
         host.travel_to(7 * DAY);
         host.databases.clean_up().await.unwrap();
@@ -121,7 +125,7 @@ fn a_full_database_refuses_growth_and_allows_deletes() {
         assert!((2_000..2_100).contains(&host.main.measure().await.unwrap()));
         let create = async || ask(&host.main, "mutation { createNote(data: {}) { __typename } }").await;
         assert_eq!(create().await["errors"][0]["extensions"]["quota"], "bytes");
-        assert_eq!(code(host.main.sign_up(ANN, &hash("first"), None).await), Code::Forbidden);
+        assert_eq!(code(Accounts::of(&host.main).sign_up(ANN, &hash("first"), None).await), Code::Forbidden);
         mutate(&host.main, r#"updateNotes(where: { text: { ne: "" } }, data: { text: "short" })"#).await;
         mutate(&host.main, r#"deleteNotes(where: { text: { eq: "short" } })"#).await;
         until("background work measures again", || async { create().await.get("errors").is_none() }).await;

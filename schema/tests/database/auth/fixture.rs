@@ -7,9 +7,10 @@ use serde_json::Value;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, NodeOptions, Transaction, restore};
 use vivarium_schema::auth::{Expiry, Identity, NewKey, Scope, Secret, SignedIn, SignedUp, Token};
-use vivarium_schema::database::{ApplyOptions, Databases, backup_filter};
+use vivarium_schema::control::{Accounts, Keys};
+use vivarium_schema::database::{ApplyOptions, backup_filter};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Catalog, Code, Database, Session, TransactionError};
+use vivarium_schema::{Catalog, Code, Database, Databases, Session, TransactionError};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space, StoreOptions, WalOptions};
@@ -87,7 +88,7 @@ impl Host {
     }
 
     pub async fn sign_up(&self, login: &str) -> SignedIn {
-        match self.main.sign_up(login, &hash("first"), None).await.unwrap() {
+        match Accounts::of(&self.main).sign_up(login, &hash("first"), None).await.unwrap() {
             SignedUp::SignedIn(signed_in) => signed_in,
             SignedUp::Pending(_) => panic!("the schema verifies logins"),
         }
@@ -98,12 +99,16 @@ impl Host {
     }
 
     pub async fn session_token(&self, login: &str) -> Result<Secret, TransactionError> {
-        let password = self.main.password_of_login(login).await?.unwrap();
-        Ok(self.main.sign_in(&password).await?.token)
+        let password = Accounts::of(&self.main).password_of_login(login).await?.unwrap();
+        Ok(Accounts::of(&self.main).sign_in(&password).await?.token)
     }
 
     pub async fn password(&self, login: &str) -> Option<String> {
-        self.main.password_of_login(login).await.unwrap().map(|password| password.hash.expose().to_owned())
+        Accounts::of(&self.main)
+            .password_of_login(login)
+            .await
+            .unwrap()
+            .map(|password| password.hash.expose().to_owned())
     }
 
     pub fn cells(&self, space: Space, prefix: &[u8]) -> Vec<(Key, Vec<u8>)> {
@@ -128,7 +133,7 @@ pub fn new_key(name: &str, role: &str) -> NewKey {
 }
 
 pub async fn key(database: &Database, scope: Scope, name: &str, role: &str) -> Session {
-    bearer(&database.create_key(&Session::admin(), scope, new_key(name, role)).await.unwrap().token)
+    bearer(&Keys::of(database).create(&Session::admin(), scope, new_key(name, role)).await.unwrap().token)
 }
 
 pub fn token(secret: &Secret) -> Token {

@@ -4,6 +4,7 @@ use super::fixture::*;
 use std::sync::Arc;
 use vivarium_schema::Session;
 use vivarium_schema::auth::{Digest, Jwt};
+use vivarium_schema::control::{Accounts, Users};
 
 fn claims(host: &Host, subject: &str) -> Jwt {
     let runtime = host.node().runtime();
@@ -44,7 +45,7 @@ fn signing_out_a_subject_ends_its_earlier_tokens() {
         let (jwt, other) = (issue(&host, "s"), issue(&host, "t"));
         let undated = Session::jwt(Arc::new(Jwt { issued_at: None, ..claims(&host, "s") }));
         let pending = pending_write(&host.main, &undated).await;
-        host.main.sign_out(&jwt).await.unwrap();
+        Accounts::of(&host.main).sign_out(&jwt).await.unwrap();
         let this_second = host.node().runtime().now_micros() / 1_000_000 * 1_000_000;
         assert!(
             host.accepts(&Session::jwt(Arc::new(Jwt { issued_at: Some(this_second), ..claims(&host, "s") }))).await
@@ -52,7 +53,7 @@ fn signing_out_a_subject_ends_its_earlier_tokens() {
         host.databases.clean_up().await.unwrap();
         assert!(!commits(pending).await && !host.accepts(&jwt).await && !host.accepts(&undated).await);
         assert!(host.accepts(&other).await && host.accepts(&issue(&host, "s")).await);
-        host.main.sign_out_subject(&Session::admin(), "t").await.unwrap();
+        Users::of(&host.main).sign_out_subject(&Session::admin(), "t").await.unwrap();
         assert!(!host.accepts(&other).await);
     });
 }
@@ -62,10 +63,10 @@ fn a_blocked_user_is_refused_with_new_tokens_too() {
     run(async {
         let host = Host::open(USERS).await;
         mutate(&host.main, r#"createUser(data: { email: "a@b.c", subject: "s" })"#).await;
-        host.main.block_user(&Session::admin(), "s").await.unwrap();
+        Users::of(&host.main).block(&Session::admin(), "s").await.unwrap();
         host.databases.clean_up().await.unwrap();
         assert!(!host.accepts(&issue(&host, "s")).await);
-        host.main.unblock_user(&Session::admin(), "s").await.unwrap();
+        Users::of(&host.main).unblock(&Session::admin(), "s").await.unwrap();
         assert!(host.accepts(&issue(&host, "s")).await);
     });
 }

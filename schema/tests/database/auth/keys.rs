@@ -3,6 +3,8 @@
 use super::fixture::*;
 use std::time::Duration;
 use vivarium_schema::auth::{Installed, Origin, ROTATION_GRACE, Scope, Token, TokenKind, ViewAs, cursor_key};
+use vivarium_schema::bulk::Bulk;
+use vivarium_schema::control::Keys;
 use vivarium_schema::{Code, Session};
 use vivarium_storage::Space;
 use vivarium_storage::runtime::Runtime;
@@ -28,16 +30,22 @@ fn the_first_key_closes_the_cluster_and_no_write_crosses_it() {
         let local = Session::anonymous(Origin::Local);
         assert!(host.identify(&local).await.is_cluster_admin() && !host.databases.is_closed().unwrap());
         for (scope, role) in [(Scope::Database, "admin"), (Scope::Cluster, "monitor")] {
-            assert_eq!(code(host.main.create_key(&local, scope, new_key("a", role)).await), Code::PreconditionFailed);
+            assert_eq!(
+                code(Keys::of(&host.main).create(&local, scope, new_key("a", role)).await),
+                Code::PreconditionFailed
+            );
         }
         let mut pending = pending_write(&host.main, &local).await;
         assert_eq!(cursor_key(&mut pending, host.main.id()).await.unwrap(), None);
-        let issued = host.main.create_key(&local, Scope::Cluster, new_key("root", "admin")).await.unwrap();
+        let issued = Keys::of(&host.main).create(&local, Scope::Cluster, new_key("root", "admin")).await.unwrap();
         assert!(issued.first && issued.info.expires_at.is_none() && host.databases.is_closed().unwrap());
         assert!(!commits(pending).await);
         assert!(host.identify(&local).await.principal.roles.is_empty());
         assert!(host.identify(&Session::development(Origin::Local)).await.is_admin());
-        assert_eq!(code(host.main.create_key(&local, Scope::Cluster, new_key("b", "admin")).await), Code::Forbidden);
+        assert_eq!(
+            code(Keys::of(&host.main).create(&local, Scope::Cluster, new_key("b", "admin")).await),
+            Code::Forbidden
+        );
         assert!(cursor_key(&mut begin(&host.main).await.0, host.main.id()).await.unwrap().is_some());
         for (key, value) in host.cells(Space::Meta, &[]) {
             assert!(!String::from_utf8_lossy(&[&key, &value[..]].concat()).contains(&issued.token.expose()[5..25]));
@@ -69,7 +77,7 @@ fn a_revocation_stops_its_key_and_no_other() {
             let (crossing, unrelated) =
                 (pending_write(&host.main, &revoked).await, pending_write(&host.main, &kept).await);
             let (mut older, catalog) = begin(&host.main).await;
-            host.main.revoke_key(&root, scope, "a").await.unwrap();
+            Keys::of(&host.main).revoke(&root, scope, "a").await.unwrap();
             host.databases.clean_up().await.unwrap();
             assert!(!commits(crossing).await && commits(unrelated).await);
             // A reader of an older snapshot must not revive the key for newer ones.
@@ -77,8 +85,8 @@ fn a_revocation_stops_its_key_and_no_other() {
             assert_eq!(host.main.identify_local(&revoked).await.unwrap_err().reason.unwrap(), "key a was revoked");
             assert!(host.accepts(&kept).await);
         }
-        assert_eq!(code(host.main.revoke_key(&root, Scope::Cluster, "root").await), Code::PreconditionFailed);
-        assert_eq!(code(host.main.revoke_key(&root, Scope::Cluster, "a").await), Code::NotFound);
+        assert_eq!(code(Keys::of(&host.main).revoke(&root, Scope::Cluster, "root").await), Code::PreconditionFailed);
+        assert_eq!(code(Keys::of(&host.main).revoke(&root, Scope::Cluster, "a").await), Code::NotFound);
     });
 }
 
@@ -88,7 +96,7 @@ fn a_key_records_its_use_and_expires_after_a_notice() {
         let host = Host::open(NOTES).await;
         let root = host.close().await;
         let ci = key(&host.main, Scope::Database, "ci", "ci").await;
-        let keys = async || host.main.keys(&root, Scope::Database).await.unwrap();
+        let keys = async || Keys::of(&host.main).list(&root, Scope::Database).await.unwrap();
         assert_eq!(keys().await[0].last_used_at, None);
         assert!(host.accepts(&ci).await);
         until("background work records the use", || async { keys().await[0].last_used_at.is_some() }).await;
@@ -109,8 +117,9 @@ fn a_rotated_token_lasts_for_its_grace_or_until_the_key_is_revoked() {
     run(async {
         let host = Host::open(NOTES).await;
         let root = host.close().await;
-        let rotate =
-            async |grace| bearer(&host.main.rotate_key(&root, Scope::Database, "ci", grace).await.unwrap().token);
+        let rotate = async |grace| {
+            bearer(&Keys::of(&host.main).rotate(&root, Scope::Database, "ci", grace).await.unwrap().token)
+        };
         let first = key(&host.main, Scope::Database, "ci", "ci").await;
         let second = rotate(ROTATION_GRACE).await;
         assert_eq!(host.identify(&first).await.principal, host.identify(&second).await.principal);
@@ -119,7 +128,7 @@ fn a_rotated_token_lasts_for_its_grace_or_until_the_key_is_revoked() {
         let third = rotate(Duration::ZERO).await;
         assert!(!host.accepts(&second).await);
         let fourth = rotate(Duration::MAX).await;
-        host.main.revoke_key(&root, Scope::Database, "ci").await.unwrap();
+        Keys::of(&host.main).revoke(&root, Scope::Database, "ci").await.unwrap();
         assert!(!host.accepts(&third).await && !host.accepts(&fourth).await);
     });
 }
@@ -133,12 +142,12 @@ fn bad_keys_are_refused() {
             [("", "ci"), ("a\nb", "ci"), (&"a".repeat(65), "ci"), ("a", "x,y"), ("a", "user"), ("a", "monitor")]
         {
             assert_eq!(
-                code(host.main.create_key(&root, Scope::Database, new_key(name, role)).await),
+                code(Keys::of(&host.main).create(&root, Scope::Database, new_key(name, role)).await),
                 Code::BadUserInput
             );
         }
         assert_eq!(
-            code(host.main.create_key(&root, Scope::Cluster, new_key("root", "ci")).await),
+            code(Keys::of(&host.main).create(&root, Scope::Cluster, new_key("root", "ci")).await),
             Code::UniqueViolation
         );
     });
@@ -188,19 +197,22 @@ fn a_backup_key_runs_no_operation_and_the_name_backup_stays_the_applications() {
         let nightly = key(&host.main, Scope::Cluster, "nightly", "@backup").await;
         assert!(host.identify(&nightly).await.principal.only_backs_up());
         assert_eq!(code(host.main.api_for(&nightly).await), Code::Forbidden);
-        assert!(host.main.recheck_backup(&nightly).await.is_ok() && host.main.recheck_admin(&nightly).await.is_err());
+        assert!(
+            Bulk::of(&host.main).recheck_backup(&nightly).await.is_ok()
+                && Bulk::of(&host.main).recheck_admin(&nightly).await.is_err()
+        );
         let mut mixed = new_key("mixed", "@backup");
         mixed.roles.insert("reader".to_owned());
-        assert_eq!(code(host.main.create_key(&root, Scope::Cluster, mixed).await), Code::BadUserInput);
+        assert_eq!(code(Keys::of(&host.main).create(&root, Scope::Cluster, mixed).await), Code::BadUserInput);
 
         // Keys may be created before the schema that names their role.
         let early = key(&host.main, Scope::Database, "early", "backup").await;
-        assert!(host.main.api_for(&early).await.is_ok() && host.main.recheck_backup(&early).await.is_err());
+        assert!(host.main.api_for(&early).await.is_ok() && Bulk::of(&host.main).recheck_backup(&early).await.is_err());
         let schema = r#"type Note @collection @access(to: [READ], role: "backup") { id: ID! }"#;
         let app = host.create("app", schema).await;
         let declared = key(&app, Scope::Database, "declared", "backup").await;
-        assert!(app.api_for(&declared).await.is_ok() && app.recheck_backup(&declared).await.is_err());
-        assert!(app.recheck_backup(&key(&app, Scope::Database, "built-in", "@backup").await).await.is_ok());
+        assert!(app.api_for(&declared).await.is_ok() && Bulk::of(&app).recheck_backup(&declared).await.is_err());
+        assert!(Bulk::of(&app).recheck_backup(&key(&app, Scope::Database, "built-in", "@backup").await).await.is_ok());
     });
 }
 

@@ -2,6 +2,8 @@
 
 use super::fixture::*;
 use serde_json::json;
+use vivarium_schema::bulk::Bulk;
+use vivarium_schema::control::{Accounts, Users};
 use vivarium_schema::{Code, GlobalId, Session};
 
 const PLAIN: &str = r#"type User @collection @history @access(to: [CREATE, READ], role: "user") {
@@ -17,7 +19,7 @@ async fn with_stored(logins: &[&str], arguments: &str) -> Host {
     }
     apply(&host.main, &PLAIN.replace("@history", &format!(r#"@history @account(login: "name"{arguments})"#))).await;
     for login in logins {
-        host.main.set_password(&Session::admin(), login, &hash(login)).await.unwrap();
+        Users::of(&host.main).set_password(&Session::admin(), login, &hash(login)).await.unwrap();
     }
     host
 }
@@ -29,7 +31,7 @@ fn a_stored_login_with_capitals_signs_in_and_is_taken_in_every_spelling() {
         for (typed, stored) in [("émile", "Émile"), (" ÉMILE", "Émile"), ("ann", "anN"), ("ANN", "anN"), ("an", "An")]
         {
             assert_eq!(host.password(typed).await.unwrap(), stored);
-            assert_eq!(code(host.main.sign_up(typed, &hash("x"), None).await), Code::UniqueViolation);
+            assert_eq!(code(Accounts::of(&host.main).sign_up(typed, &hash("x"), None).await), Code::UniqueViolation);
         }
         assert_eq!(host.password("anni").await, None);
         host.sign_up("Zoë É").await;
@@ -49,7 +51,7 @@ fn colliding_logins_keep_their_users_and_are_reported() {
             .await;
             assert_eq!(host.password(login).await.unwrap(), login);
         }
-        let users = host.main.users(&Session::admin(), None, 10).await.unwrap();
+        let users = Users::of(&host.main).list(&Session::admin(), None, 10).await.unwrap();
         for user in &users {
             assert_eq!(user.collides_with.len(), if user.login.as_deref() == Some("Eve") { 0 } else { 2 });
         }
@@ -76,7 +78,7 @@ fn an_import_refuses_the_second_of_two_logins_that_differ_only_in_case() {
                     (json!([{ "record": first }, { "record": second }]), json!({ "file": "a", "token": 1 }));
                 let batch = json!({ "collection": "User", "onConflict": on_conflict, "run": file, "rows": rows });
                 let batch = serde_json::from_value(batch).unwrap();
-                let written = host.main.bulk_write(&batch).await.unwrap();
+                let written = Bulk::of(&host.main).write(&batch).await.unwrap();
                 assert_eq!((written.created, written.there, written.updated), expected, "{second}");
                 assert_eq!((written.refused.len(), written.refused[0].row), (1, 1), "{second}");
                 assert!(written.refused[0].message.contains("differ only in case"), "{written:?}");
@@ -102,7 +104,7 @@ fn a_row_of_another_file_is_a_stored_user_only_by_its_spelling_or_another_key() 
         for (file, (record, on_conflict, expected)) in steps.into_iter().enumerate() {
             let (rows, file) = (json!([{ "record": record }]), json!({ "file": file.to_string(), "token": 1 }));
             let batch = json!({ "collection": "User", "onConflict": on_conflict, "run": file, "rows": rows });
-            let written = host.main.bulk_write(&serde_json::from_value(batch).unwrap()).await.unwrap();
+            let written = Bulk::of(&host.main).write(&serde_json::from_value(batch).unwrap()).await.unwrap();
             assert_eq!([written.created, written.updated, written.refused.len() as u64], expected, "{record}");
             assert!(written.refused.iter().all(|refusal| refusal.message.contains("differ only in case")));
         }
@@ -119,7 +121,7 @@ fn imports_of_logins_kill_their_planted_bug() {
 fn another_spelling_keeps_a_login_verified_and_its_sign_up_reveals_nothing() {
     run(async {
         let host = with_stored(&["Ann"], r#", verified: "verifiedAt""#).await;
-        assert!(host.main.sign_up("ann", &hash("x"), None).await.is_ok());
+        assert!(Accounts::of(&host.main).sign_up("ann", &hash("x"), None).await.is_ok());
         mutate(&host.main, r#"updateUser(by: { name: "Ann" }, data: { name: "ANN" })"#).await;
         let users = ask(&host.main, "{ users(where: { verifiedAt: { isNull: false } }) { nodes { name } } }").await;
         assert_eq!(users["data"]["users"]["nodes"], json!([{ "name": "ann" }]));
@@ -135,7 +137,13 @@ fn the_errors_of_a_sign_up_speak_of_its_data() {
             (ANN, r#"{"name":1}"#, "The member data.name does not fit."),
             ("ann", "{}", "The login does not fit."),
         ] {
-            let message = host.main.sign_up(login, &hash("x"), Some(data)).await.err().unwrap().into_failure().message;
+            let message = Accounts::of(&host.main)
+                .sign_up(login, &hash("x"), Some(data))
+                .await
+                .err()
+                .unwrap()
+                .into_failure()
+                .message;
             assert!(message.starts_with(start), "{message}");
         }
     });

@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::auth::fixture::{USERS, apply, hash, run};
-use vivarium_schema::database::reinstate::Choice;
+use vivarium_schema::control::Accounts;
 use vivarium_schema::database::{ApplyOptions, Error};
+use vivarium_schema::reinstate::{Choice, Restores};
 use vivarium_schema::{Session, sdl};
 
 fn has_current_canary(host: &Host) -> bool {
@@ -88,7 +89,7 @@ fn a_dropped_value_is_never_decrypted() {
         apply(&host.main, &schema("")).await;
         assert_eq!((generations(&host), has_ever_stored_canary(&host)), (vec![None], false));
         let choice = Choice { names: vec!["Card.secret".to_owned()], accept_access: false };
-        host.main.undrop(&Session::admin(), &choice, None).await.unwrap();
+        Restores::of(&host.main).undrop(&Session::admin(), &choice, None).await.unwrap();
         let cards = data(&host, "{ cards { nodes { n secret places { n } } } }").await;
         assert_eq!(cards["cards"]["nodes"], json!([{ "n": 1, "secret": "canary", "places": [{ "n": 2 }] }]));
         assert!(!has_ever_stored_canary(&host));
@@ -101,7 +102,7 @@ fn users_keep_their_sessions_and_their_accounts_are_encrypted_with_them() {
         let host = Host::open("type User @collection { id: ID! email: Email! @unique }").await;
         mutate(&host.main, r#"createUser(data: { email: "Bo@example.com" })"#).await;
         apply(&host.main, USERS).await;
-        host.main.sign_up("canary@example.com", &hash("canary"), None).await.unwrap();
+        Accounts::of(&host.main).sign_up("canary@example.com", &hash("canary"), None).await.unwrap();
         let session = host.sign_in("canary@example.com").await.unwrap();
         let encrypted = USERS.replace("Email!", "Email! @encrypted");
         let refusal = host.main.apply_schema(&encrypted, ApplyOptions::default()).await.unwrap_err().to_string();
@@ -131,7 +132,7 @@ fn neither_a_conversion_nor_an_undrop_decrypts_silently() {
         apply(&host.main, &schema("")).await;
         apply(&host.main, &schema("secret: String @index")).await;
         let choice = Choice { names: vec!["Card.secret".to_owned()], accept_access: false };
-        let refusal = host.main.undrop(&Session::admin(), &choice, None).await.unwrap_err();
+        let refusal = Restores::of(&host.main).undrop(&Session::admin(), &choice, None).await.unwrap_err();
         assert!(format!("{refusal:?}").contains("Card.secret stores in clear what was @encrypted"), "{refusal:?}");
         assert!(!has_ever_stored_canary(&host));
     });

@@ -4,6 +4,8 @@ use super::*;
 use crate::auth::fixture::{apply, begin, commits, hash, run};
 use crate::fixtures::server::{json, request};
 use sha2::{Digest, Sha256};
+use vivarium_schema::bulk::Bulk;
+use vivarium_schema::control::Accounts;
 use vivarium_schema::{Request, Session};
 
 #[test]
@@ -37,7 +39,7 @@ fn no_encrypted_value_is_stored_in_clear() {
                 let plan = host.main.explain(request(&query, json!({})), &Session::admin()).await.ok().unwrap();
                 assert!(plan.contains(" on Card ["), "{plan}");
             }
-            host.main.sign_up("Canary@example.com", &hash("canary"), None).await.unwrap();
+            Accounts::of(&host.main).sign_up("Canary@example.com", &hash("canary"), None).await.unwrap();
             assert_eq!(host.password("CANARY@example.com").await.unwrap(), "canary");
             assert_eq!(has_ever_stored_canary(&host), is_plain);
         }
@@ -66,7 +68,7 @@ fn an_import_finds_its_rows_across_encryption_and_rotation() {
         let import = async |texts: &[&str]| {
             let rows = Vec::from_iter(texts.iter().map(|text| json!({ "source": text, "record": { "text": text } })));
             let batch = serde_json::from_value(json!({ "collection": "Note", "rows": rows })).unwrap();
-            host.main.bulk_write(&batch).await.unwrap();
+            Bulk::of(&host.main).write(&batch).await.unwrap();
             assert_eq!(data(&host, "{ notes { totalCount } }").await["notes"]["totalCount"], texts.len());
         };
         import(&["old"]).await;

@@ -1,6 +1,7 @@
 //! Data that has expired but is still stored is absent for reads, rules and writes.
 
 use super::*;
+use vivarium_schema::bulk::Bulk;
 
 /// Of ten documents, the cart `old` expires within an hour, and cascades to the items `old` and `part`. Returns its id.
 async fn fill(db: &Database) -> String {
@@ -172,7 +173,7 @@ async fn exports_and_imports_treat_an_expired_record_as_deleted() {
     let export = async || {
         let mut lines = Vec::new();
         for collection in ["Cart", "Item", "Note", "Tag"] {
-            let mut reader = db.bulk_read(collection, Default::default()).await.unwrap();
+            let mut reader = Bulk::of(db).read(collection, Default::default()).await.unwrap();
             while reader.next(&mut lines).await.unwrap() {}
         }
         String::from_utf8(lines).unwrap()
@@ -182,7 +183,7 @@ async fn exports_and_imports_treat_an_expired_record_as_deleted() {
     set_clock(db, JUMP).await;
     let batch =
         serde_json::from_str(r#"{ "collection": "Cart", "rows": [{ "record": { "name": "again" } }] }"#).unwrap();
-    assert_eq!(db.bulk_write(&batch).await.unwrap().created, 1);
+    assert_eq!(Bulk::of(db).write(&batch).await.unwrap().created, 1);
     let hidden = export().await;
     assert_eq!(hidden.lines().count(), 6);
     confirm_and_sweep(db).await;

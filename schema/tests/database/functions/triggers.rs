@@ -5,7 +5,8 @@ use crate::auth::fixture::hash;
 use serde_json::json;
 use std::time::Duration;
 use vivarium_schema::Input;
-use vivarium_schema::database::interactive::{Mode, SchemaEdit};
+use vivarium_schema::control::Accounts;
+use vivarium_schema::interactive::{Interactive, Mode, SchemaEdit};
 use vivarium_storage::runtime;
 
 const TASKS: &str = r#"
@@ -102,7 +103,7 @@ fn sign_up_and_functions_fire_them_as_their_caller() {
         let who = "export const who = async (_, tx) => log(tx, [tx.user?.roles ?? null, tx.user && (await tx.run('{ me { name } }')).me]);";
         let host = open_with(schema, who).await;
         let db = &host.main;
-        db.sign_up("ann", &hash("password"), None).await.unwrap();
+        Accounts::of(db).sign_up("ann", &hash("password"), None).await.unwrap();
         result(db, r#"await tx.admin('mutation { createNote(data: { name: "a" }) { __typename } }')"#).await;
         assert_eq!(logged(db).await, [r#"[["public","user"],{"name":"ann"}]"#, "[null,null]"]);
     });
@@ -115,7 +116,7 @@ fn an_interactive_transaction_fires_them_but_its_migration_does_not() {
         let db = &host.main;
         create(db, "Task", "old", "").await;
         let deadline = runtime::now() + Duration::from_secs(60);
-        let mut open = db.begin(&Session::admin(), Mode::ReadWrite, deadline).await.unwrap();
+        let mut open = Interactive::begin(db, &Session::admin(), Mode::ReadWrite, deadline).await.unwrap();
         let tasks = open.catalog().collection_named("Task").unwrap().id;
         let task = |name: &str| [Input::Object(vec![("name".into(), Input::String(name.into()))])];
         open.create(tasks, &task("first")).await.unwrap();

@@ -3,6 +3,7 @@
 use super::as_of;
 use crate::live::fixture::*;
 use vivarium_schema::auth::Scope;
+use vivarium_schema::control::Keys;
 
 const NAMES: &str = "files(orderBy: [{ name: ASC }]) { totalCount nodes { name } }";
 
@@ -42,7 +43,7 @@ async fn old_rules_fields_and_credentials_open_nothing() {
     }
     apply(db, &FILES.replace(r#"(login: "name")"#, r#"(login: "name") @access(to: [READ], role: "auditor")"#)).await;
     assert_error(&as_of(db, auditor, then, "users { totalCount }").await, "FORBIDDEN", "HISTORY of User");
-    db.revoke_key(root, Scope::Database, "audit").await.unwrap();
+    Keys::of(db).revoke(root, Scope::Database, "audit").await.unwrap();
     assert_error(&as_of(db, auditor, then, NAMES).await, "UNAUTHENTICATED", "");
 }
 

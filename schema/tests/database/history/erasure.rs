@@ -5,7 +5,8 @@ use crate::auth::fixture::{ANN, USERS};
 use crate::live::fixture::*;
 use vivarium_consensus::{Consistency, Remnant};
 use vivarium_schema::GlobalId;
-use vivarium_schema::database::reinstate::Choice;
+use vivarium_schema::control::Users;
+use vivarium_schema::reinstate::{Choice, Restores};
 use vivarium_storage::{CollectionId, DocumentId, runtime};
 
 const BLOG: &str = r#"
@@ -158,7 +159,7 @@ async fn only_admins_erase_and_the_account_goes_too() {
     let db = &host.main;
     let created =
         admin(db, &format!("mutation {{ createUser(data: {{ email: {ANN:?} }}) {{ user {{ id }} }} }}")).await;
-    db.block_user(&Session::admin(), ANN).await.unwrap();
+    Users::of(db).block(&Session::admin(), ANN).await.unwrap();
     assert!(!db.api_for(&role("user")).await.unwrap().0.contains("eraseUsers"));
     let found = || [ANN, r#""blocked":true"#].map(|text| is_exported(db, text));
     assert_eq!(found(), [true; 2]);
@@ -242,7 +243,8 @@ async fn an_undrop_gives_nothing_of_an_erased_record_to_its_successor() {
     apply(db, &BLOG.replace("city: String @index", "")).await;
     erase(db, "Users", ann).await;
     create(db, "User", "new", &format!(r#"id: "{ann}""#)).await;
-    db.undrop(&Session::admin(), &Choice { names: vec!["User.city".into()], accept_access: false }, None)
+    Restores::of(db)
+        .undrop(&Session::admin(), &Choice { names: vec!["User.city".into()], accept_access: false }, None)
         .await
         .unwrap();
     assert_eq!(values(&admin(db, "{ users(orderBy: { name: ASC }) { nodes { city } } }").await), "bob-city null");

@@ -5,6 +5,7 @@ use crate::auth::fixture::{ANN, USERS, bearer, new_key};
 use serde_json::json;
 use std::time::Duration;
 use vivarium_schema::auth::{Expiry, NewKey, Origin, Scope};
+use vivarium_schema::control::{Accounts, Keys};
 
 const NAMES: &str = "files(orderBy: [{ name: ASC }]) { nodes { name } }";
 const CHANGES: &str = "fileChanges { kind previous { name } file { name } }";
@@ -60,8 +61,12 @@ async fn a_revocation_ends_the_idle_subscriptions_of_that_key_alone() {
         (key(db, Scope::Database, "old", "auditor").await, key(db, Scope::Database, "new", "auditor").await);
     let (mut query, mut stream) = (subscribe_as(db, &old, NAMES, "").await, subscribe_as(db, &old, CHANGES, "").await);
     let mut other = subscribe_as(db, &new, NAMES, "").await;
-    let (query, stream, socket, revoked) =
-        tokio::join!(query.end(), stream.end(), db.session_ended(&old), db.revoke_key(admin, Scope::Database, "old"));
+    let (query, stream, socket, revoked) = tokio::join!(
+        query.end(),
+        stream.end(),
+        db.session_ended(&old),
+        Keys::of(db).revoke(admin, Scope::Database, "old")
+    );
     revoked.unwrap();
     assert_eq!([query, stream, reason(&socket)], [UNAUTHENTICATED; 3]);
     create(db, "File", "a", "").await;
@@ -73,7 +78,7 @@ async fn an_expiry_ends_idle_subscriptions_without_any_commit() {
     let host = Host::open(FILES).await;
     let (db, root) = (&host.main, host.close().await);
     let new = NewKey { expiry: Expiry::After(DAY), ..new_key("brief", "auditor") };
-    let brief = bearer(&db.create_key(&root, Scope::Database, new).await.unwrap().token);
+    let brief = bearer(&Keys::of(db).create(&root, Scope::Database, new).await.unwrap().token);
     let mut query = subscribe_as(db, &brief, NAMES, "").await;
     host.travel_to(DAY - Duration::from_secs(1));
     let (query, socket) = tokio::join!(query.end(), db.session_ended(&brief));
@@ -86,7 +91,7 @@ async fn a_refresh_ends_the_connections_of_the_old_token_but_not_the_session() {
     let token = host.sign_up(ANN).await.token;
     let (db, old, count) = (&host.main, bearer(&token), "users { totalCount }");
     let mut query = subscribe_as(db, &old, count, "1").await;
-    let new = bearer(&db.refresh(&token).await.unwrap().token);
+    let new = bearer(&Accounts::of(db).refresh(&token).await.unwrap().token);
     host.travel_to(Duration::from_secs(31));
     assert_eq!([query.end().await, reason(&db.session_ended(&old).await)], [UNAUTHENTICATED; 2]);
     assert_error(&ask(db, &old.clone().established(), "{ __typename }").await, "UNAUTHENTICATED", "");

@@ -4,7 +4,7 @@ use crate::fixtures::node::{DATABASE, TestNode, run};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use vivarium_schema::database::bulk::BulkBatch;
+use vivarium_schema::bulk::{Bulk, BulkBatch};
 use vivarium_schema::database::{ApplyOptions, Error, verify};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Request, Session, api};
@@ -209,7 +209,7 @@ fn a_concurrent_import_refuses_only_rows_that_violate_the_target_schema() {
         };
         for first in [0, 1000, 2000, 3000] {
             let rows = (first..first + 1000).map(|number| json!({ "number": number, "text": "low" })).collect();
-            assert_eq!(database.bulk_write(&batch(rows)).await.unwrap().created, 1000);
+            assert_eq!(Bulk::of(&database).write(&batch(rows)).await.unwrap().created, 1000);
         }
         let changing = database.clone();
         let sdl = format!("{} enum Level {{ low high }}", NOTES.replace("text: String", "text: Level"));
@@ -222,7 +222,7 @@ fn a_concurrent_import_refuses_only_rows_that_violate_the_target_schema() {
         }
         let texts = ["low", "high", "odd", "low"].into_iter().enumerate();
         let rows = texts.map(|(at, text)| json!({ "number": 9000 + at, "text": text })).collect();
-        let written = database.bulk_write(&batch(rows)).await.unwrap();
+        let written = Bulk::of(&database).write(&batch(rows)).await.unwrap();
         assert_eq!((written.created, written.refused.len()), (3, 1), "{written:?}");
         let refused = &written.refused[0];
         assert!(refused.row == 2 && refused.message.contains("odd"), "{refused:?}");

@@ -8,8 +8,8 @@ use crate::live::fixture::*;
 use crate::schema_change::cluster::soon;
 use std::ops::Range;
 use vivarium_schema::Input;
-use vivarium_schema::database::interactive::{Mode, Nearest, Query};
 use vivarium_schema::database::{ApplyOptions, Explain};
+use vivarium_schema::interactive::{Interactive, Mode, Nearest, Query};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::search::distance::Origin;
 
@@ -97,7 +97,7 @@ fn forced() -> ApplyOptions {
 fn a_transaction_finds_what_it_wrote() {
     run(async {
         let Server { database, .. } = &line().await;
-        let mut open = database.begin(&Session::admin(), Mode::ReadWrite, soon()).await.unwrap();
+        let mut open = Interactive::begin(database, &Session::admin(), Mode::ReadWrite, soon()).await.unwrap();
         let catalog = open.catalog().clone();
         let (docs, vector) = (&catalog.collections[0], Input::List(vec![Input::Int(3), Input::Int(50)]));
         let data = Input::Object(vec![("name".into(), Input::String("own".into())), ("v".into(), vector.clone())]);

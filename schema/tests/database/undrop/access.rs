@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::auth::fixture::{ANN, bearer};
+use vivarium_schema::control::Users;
+use vivarium_schema::reinstate::Restores;
 
 /// Everyone reads the documents that they are not banned from.
 const BANS: &str = r#"
@@ -117,11 +119,12 @@ async fn wider_access_must_be_accepted() {
     create(db, "File", "impostor", &format!("id: {replaced:?}")).await;
 
     refused(
-        db.undrop(admin, &choice(&["File.text"]), None).await,
+        Restores::of(db).undrop(admin, &choice(&["File.text"]), None).await,
         Code::PreconditionFailed,
         "File is readable by public",
     );
-    let report = db.undrop(admin, &Choice { accept_access: true, ..choice(&["File.text"]) }, None).await.unwrap();
+    let report =
+        Restores::of(db).undrop(admin, &Choice { accept_access: true, ..choice(&["File.text"]) }, None).await.unwrap();
     assert_eq!(losses(&report), ["1 File.text: a newer File has the id"]);
     let files = ask(db, &role("public"), "{ files(orderBy: { name: ASC }) { nodes { name text } } }").await;
     assert_eq!(values(&files), "impostor null kept secret");
@@ -141,7 +144,7 @@ async fn users_come_back_signed_out_and_nobody_inherits() {
     for login in ["bob", "eve"] {
         host.sign_up(login).await;
     }
-    db.block_user(admin, "eve").await.unwrap();
+    Users::of(db).block(admin, "eve").await.unwrap();
     create(db, "Note", "diary", r#"owner: { connect: { name: "bob" } }"#).await;
     assert!(host.accepts(&ann).await);
 
@@ -151,7 +154,7 @@ async fn users_come_back_signed_out_and_nobody_inherits() {
     assert!(!host.accepts(&ann).await);
     assert!(host.accepts(&host.sign_in(ANN).await.unwrap()).await);
     let is_blocked = async |login: &str| {
-        let users = db.users(admin, None, 10).await.unwrap();
+        let users = Users::of(db).list(admin, None, 10).await.unwrap();
         users.iter().find(|user| user.login.as_deref() == Some(login)).unwrap().blocked
     };
     assert!(is_blocked("eve").await);

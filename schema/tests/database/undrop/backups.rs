@@ -1,6 +1,7 @@
 //! Chosen collections from a backup, into a database that has moved on.
 
 use super::*;
+use vivarium_schema::reinstate::Restores;
 use vivarium_storage::Space;
 
 #[tokio::test]
@@ -104,7 +105,7 @@ async fn a_page_that_is_sent_again_changes_nothing() {
     refused(send(db, &first.replace(r#""document":"AQ"#, r#""document":"Ag"#)).await, Code::BadUserInput, "damaged");
     refused(backup.begin(db, choice(&["Post"])).await, Code::PreconditionFailed, "restore of Tag from version");
 
-    assert!(db.cancel_restore(admin).await.unwrap() && !db.cancel_restore(admin).await.unwrap());
+    assert!(Restores::of(db).cancel(admin).await.unwrap() && !Restores::of(db).cancel(admin).await.unwrap());
     refused(send(db, &backup.page(&once).await.unwrap()).await, Code::PreconditionFailed, "cancelled");
     assert_eq!(counts(&backup.restore(db, &["Tag", "Post.main", "Post.tags"]).await), [0, 3, 3]);
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use vivarium_schema::database::Quotas;
+use vivarium_schema::reinstate::Restores;
 use vivarium_storage::Space;
 
 const ITEMS: &str = r#"
@@ -31,7 +32,7 @@ async fn a_collection_returns_with_its_ids_links_and_references() {
     delete(db, "User", "bob").await;
     update(db, "Post", "a1", r#"text: "edited""#).await;
 
-    let listed = db.dropped(admin).await.unwrap();
+    let listed = Restores::of(db).dropped(admin).await.unwrap();
     assert_eq!((listed.len(), &*listed[0].name, listed[0].schema_version), (1, "Tag", 2));
     assert_eq!(listed[0].fields, ["Post.tags", "Post.main"]);
     assert_eq!(listed[0].until_micros - listed[0].dropped.0, 15 * 60 * 1_000_000);
@@ -122,16 +123,20 @@ async fn a_refusal_changes_nothing_and_a_taken_name_can_be_freed() {
     apply(db, &untagged).await;
     apply(db, BLOG).await;
     let before = host.cells(Space::Meta, &[]);
-    refused(db.undrop(admin, &choice(&["Tag"]), None).await, Code::BadUserInput, "Tag was declared again");
-    refused(db.undrop(admin, &choice(&["Post"]), None).await, Code::NotFound, "not among the dropped");
-    refused(db.undrop(admin, &choice(&[]), None).await, Code::BadUserInput, "Name a collection");
-    refused(db.undrop(&role("editor"), &choice(&["Tag"]), None).await, Code::Forbidden, "admin");
+    refused(
+        Restores::of(db).undrop(admin, &choice(&["Tag"]), None).await,
+        Code::BadUserInput,
+        "Tag was declared again",
+    );
+    refused(Restores::of(db).undrop(admin, &choice(&["Post"]), None).await, Code::NotFound, "not among the dropped");
+    refused(Restores::of(db).undrop(admin, &choice(&[]), None).await, Code::BadUserInput, "Name a collection");
+    refused(Restores::of(db).undrop(&role("editor"), &choice(&["Tag"]), None).await, Code::Forbidden, "admin");
     assert_eq!(host.cells(Space::Meta, &[]), before);
 
     apply(db, &untagged.replace("type Post", r#"type Article @rename(from: "Post")"#).replace("[Post!]", "[Article!]"))
         .await;
-    refused(db.undrop(admin, &choice(&["Tag"]), None).await, Code::BadUserInput, "schema versions 4, 2");
-    assert_eq!(counts(&db.undrop(admin, &choice(&["Tag"]), Some(2)).await.unwrap()), [3, 3, 3]);
+    refused(Restores::of(db).undrop(admin, &choice(&["Tag"]), None).await, Code::BadUserInput, "schema versions 4, 2");
+    assert_eq!(counts(&Restores::of(db).undrop(admin, &choice(&["Tag"]), Some(2)).await.unwrap()), [3, 3, 3]);
     assert_eq!(
         read(db, &POSTS.replace("posts", "articles")).await,
         "a1 null red green red a2 null green b1 null red red"
@@ -156,8 +161,8 @@ async fn only_what_is_retained_returns_and_a_quota_pauses_it() {
     };
     limit(Some(1)).await;
     db.measure().await.unwrap();
-    refused(db.undrop(admin, &choice(&["Tag"]), None).await, Code::Forbidden, "quota");
-    assert_eq!(db.unfinished_restore(admin).await.unwrap().unwrap().names, ["Tag"]);
+    refused(Restores::of(db).undrop(admin, &choice(&["Tag"]), None).await, Code::Forbidden, "quota");
+    assert_eq!(Restores::of(db).unfinished(admin).await.unwrap().unwrap().names, ["Tag"]);
     limit(None).await;
     let report = undrop(db, &["Tag"]).await;
     assert_eq!(counts(&report), [3, 0, 3]);

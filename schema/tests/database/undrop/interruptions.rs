@@ -5,6 +5,7 @@ use super::*;
 use crate::fixtures::rng::Rng;
 use vivarium_consensus::{DiskSpace, Error as NodeError};
 use vivarium_schema::database::{ApplyOptions, Error};
+use vivarium_schema::reinstate::Restores;
 use vivarium_storage::Space;
 use vivarium_storage::runtime::{mutant, timeout};
 
@@ -114,8 +115,8 @@ async fn without_room_for_deletes_a_drop_answers_and_its_rows_go_later() {
     let indexed = untagged.replace("text: String", "text: String @index");
     let failure = db.apply_schema(&indexed, ApplyOptions::default()).await.unwrap_err();
     assert!(matches!(failure, Error::Consensus(NodeError::DiskFull { .. })), "{failure}");
-    refused(db.undrop(admin, &choice(&["Tag"]), None).await, Code::DiskFull, "Nothing was written");
-    assert_eq!(db.unfinished_restore(admin).await.unwrap(), None);
+    refused(Restores::of(db).undrop(admin, &choice(&["Tag"]), None).await, Code::DiskFull, "Nothing was written");
+    assert_eq!(Restores::of(db).unfinished(admin).await.unwrap(), None);
     apply(db, "type User @collection { id: ID! name: String! @unique }").await;
     assert_eq!(documents(), 8);
 

@@ -7,8 +7,8 @@ mod interruptions;
 
 use crate::fixtures::planted_bugs::killed_by;
 use crate::live::fixture::*;
-use vivarium_schema::database::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
 use vivarium_schema::database::verify;
+use vivarium_schema::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Restores, Source};
 use vivarium_schema::{ApiError, TransactionError};
 
 const BLOG: &str = r#"
@@ -87,7 +87,7 @@ fn choice(names: &[&str]) -> Choice {
 }
 
 async fn undrop(db: &Database, names: &[&str]) -> RestoreReport {
-    let report = db.undrop(&Session::admin(), &choice(names), None).await.unwrap();
+    let report = Restores::of(db).undrop(&Session::admin(), &choice(names), None).await.unwrap();
     assert_consistent(db).await;
     report
 }
@@ -97,7 +97,7 @@ async fn assert_consistent(db: &Database) {
 }
 
 async fn dropped(db: &Database) -> Vec<String> {
-    db.dropped(&Session::admin()).await.unwrap().into_iter().map(|each| each.name).collect()
+    Restores::of(db).dropped(&Session::admin()).await.unwrap().into_iter().map(|each| each.name).collect()
 }
 
 /// Records, values and links that came back.
@@ -154,5 +154,5 @@ impl Backup {
 }
 
 async fn send(db: &Database, step: &str) -> Result<RestoreProgress, TransactionError> {
-    db.restore_step(&Session::admin(), serde_json::from_str(step).unwrap()).await
+    Restores::of(db).step(&Session::admin(), serde_json::from_str(step).unwrap()).await
 }

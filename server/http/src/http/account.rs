@@ -19,7 +19,7 @@ use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
     Mail, MailKind, Secret, SignedIn, SignedUp, StoredPassword, Token, normalize_login, wrong_password,
 };
-use vivarium_schema::{Code, Database, GlobalId, TransactionError};
+use vivarium_schema::{Code, Database, GlobalId, TransactionError, control};
 
 /// Room for a profile in `data`.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -130,10 +130,10 @@ pub async fn handle(
         AccountAction::Verify => accounts.verify(accounts.read(request).await?).await,
         AccountAction::Refresh => {
             let token = credential::token_text(&request);
-            Ok(accounts.signed_in("refresh", &database.refresh(&token).await?))
+            Ok(accounts.signed_in("refresh", &control::Accounts::of(database).refresh(&token).await?))
         }
         AccountAction::SignOut => {
-            database.sign_out(&caller.session).await?;
+            control::Accounts::of(database).sign_out(&caller.session).await?;
             context.audit("sign-out", &caller.principal.name);
             Ok(accounts.empty(StatusCode::OK))
         }
@@ -148,10 +148,14 @@ struct Accounts<'a> {
 }
 
 impl Accounts<'_> {
+    fn stored(&self) -> control::Accounts<'_> {
+        control::Accounts::of(self.database)
+    }
+
     async fn sign_up(&self, SignUp { email, password, data }: SignUp) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
         let hash = self.context.service.passwords().hash(password).await?;
-        let signed_up = self.database.sign_up(&email, &hash, data.as_deref().map(RawValue::get)).await;
+        let signed_up = self.stored().sign_up(&email, &hash, data.as_deref().map(RawValue::get)).await;
         match signed_up.inspect_err(|_| self.context.audit("sign-up.failed", ""))? {
             SignedUp::SignedIn(session) => Ok(self.signed_in("sign-up", &session)),
             SignedUp::Pending(mail) => {
@@ -163,8 +167,8 @@ impl Accounts<'_> {
 
     async fn sign_in(&self, SignIn { email, password }: SignIn) -> Result<Response, HttpError> {
         self.charge_account(&normalize_login(&email))?;
-        let stored = self.check_password(password, self.database.password_of_login(&email).await?).await?;
-        let session = self.database.sign_in(&stored).await.map_err(HttpError::from).inspect_err(|refusal| {
+        let stored = self.check_password(password, self.stored().password_of_login(&email).await?).await?;
+        let session = self.stored().sign_in(&stored).await.map_err(HttpError::from).inspect_err(|refusal| {
             self.context.audit("sign-in.failed", &format!("user:{}: {}", stored.user, refusal.message));
         })?;
         Ok(self.signed_in("sign-in", &session))
@@ -175,14 +179,14 @@ impl Accounts<'_> {
         match form {
             NewPassword::Change { new, old } => {
                 self.charge_account(&self.caller.principal.name)?;
-                let stored = self.check_password(old, self.database.password_of_session(session).await?).await?;
-                self.database.change_password(session, &stored, &passwords.hash(new).await?).await?;
+                let stored = self.check_password(old, self.stored().password_of_session(session).await?).await?;
+                self.stored().change_password(session, &stored, &passwords.hash(new).await?).await?;
                 self.context.audit("password.changed", &self.caller.principal.name);
                 Ok(self.empty(StatusCode::OK))
             }
             NewPassword::Reset { new, token } => {
                 let token = self.mailed_token(&token)?;
-                let reset = self.database.reset_password(token, &passwords.hash(new).await?).await;
+                let reset = self.stored().reset_password(token, &passwords.hash(new).await?).await;
                 Ok(self.signed_in("password.reset", &reset.map_err(|abort| self.token_refused(abort))?))
             }
         }
@@ -196,12 +200,12 @@ impl Accounts<'_> {
         };
         self.context.audit("mail.requested", "");
         let database = self.database.clone();
-        Ok(self.send(async move { database.request_mail(&email, kind).await }))
+        Ok(self.send(async move { control::Accounts::of(&database).request_mail(&email, kind).await }))
     }
 
     async fn verify(&self, Verification { token }: Verification) -> Result<Response, HttpError> {
         let id =
-            self.database.verify_login(self.mailed_token(&token)?).await.map_err(|abort| self.token_refused(abort))?;
+            self.stored().verify_login(self.mailed_token(&token)?).await.map_err(|abort| self.token_refused(abort))?;
         self.context.audit("verified", &format!("user:{id}"));
         Ok(response::json(StatusCode::OK, &json!({ "user": user(id) }), self.context.request_id))
     }

@@ -16,6 +16,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use vivarium_consensus::LogHolder;
 use vivarium_schema::Code;
+use vivarium_schema::bulk::Bulk;
 use vivarium_storage::{DatabaseId, Version};
 
 const MEDIA: &str = "application/vnd.vivarium.backup";
@@ -52,7 +53,7 @@ pub async fn snapshot(
             return Err("the server is stopping".to_owned());
         }
         hold().map_err(|error| error.to_string())?;
-        runtime.block_on(database.recheck_backup(&session)).map_err(|failure| failure.message)
+        runtime.block_on(Bulk::of(&database).recheck_backup(&session)).map_err(|failure| failure.message)
     };
     let (metrics, began) = (service.metrics(), Version(service.state().node().runtime().now_micros()));
     let pieces = backup::send(service.state().node(), only, may_continue).await.map_err(|error| refusal(&error))?;

@@ -21,8 +21,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
-use vivarium_schema::database::reinstate::RestoreStep;
+use vivarium_schema::bulk::{Bulk, BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
+use vivarium_schema::reinstate::{RestoreStep, Restores};
 use vivarium_schema::{ApiError, Code, Database, Session, TransactionError};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
@@ -57,13 +57,13 @@ pub async fn export(
     let Export { collection, with_ids, version, links_once } =
         request.params().map_err(|error| HttpError::bad_request(format!("Specify the collection: {error}.")))?;
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
-    let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
+    let read = Bulk::of(database).read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
     let mut parts = Box::pin(stream::try_unfold(Some((read, database.clone(), session.clone())), |state| async move {
         let Some((mut read, database, session)) = state else { return Ok(None) };
         let mut part = Vec::new();
         let more = read.next(&mut part).await?;
-        database.recheck_admin(&session).await?;
+        Bulk::of(&database).recheck_admin(&session).await?;
         Ok::<_, ApiError>(Some((part, more.then_some((read, database, session)))))
     }));
     // Once the response has begun, an error can only abort the connection. Most errors, such as a missing shard, occur
@@ -81,18 +81,25 @@ pub async fn export(
 
 /// Writes a batch of records and reports each rejected one.
 pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
-    write(context, caller, request, |database, batch: BulkBatch| async move { database.bulk_write(&batch).await }).await
+    write(context, caller, request, |database, batch: BulkBatch| async move { Bulk::of(&database).write(&batch).await })
+        .await
 }
 
 /// Begins or ends the import of a file.
 pub async fn run(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
-    write(context, caller, request, |database, step: RunRequest| async move { database.bulk_run(&step).await }).await
+    write(context, caller, request, |database, step: RunRequest| async move { Bulk::of(&database).run(&step).await })
+        .await
 }
 
 /// Applies changes from another database atomically.
 pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
-    write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await })
-        .await
+    write(
+        context,
+        caller,
+        request,
+        |database, batch: ChangeBatch| async move { Bulk::of(&database).change(&batch).await },
+    )
+    .await
 }
 
 /// Takes one step of a restore from a backup.
@@ -102,7 +109,7 @@ pub async fn restore(context: &RequestContext<'_>, caller: Caller, request: Requ
     let _exemption = client.map(|client| exemptions.begin(client));
     let session = caller.session.clone();
     write(context, caller, request, move |database, step: RestoreStep| async move {
-        database.restore_step(&session, step).await.map_err(TransactionError::into_failure)
+        Restores::of(&database).step(&session, step).await.map_err(TransactionError::into_failure)
     })
     .await
 }

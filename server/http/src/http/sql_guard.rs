@@ -21,9 +21,9 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::{ServerConnection, StreamOwned};
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Identity, Origin};
-use vivarium_schema::database::{Databases, MAIN_NAME};
+use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::memory::MemoryBudget;
-use vivarium_schema::{ApiError, Code, Database, Session};
+use vivarium_schema::{ApiError, Code, Database, Databases, Session};
 use vivarium_sql::port::{
     Allowance, Backend, Client, Guard, Handshake, Permit, RunningStatement, Signal, Socket, SqlState, Stream,
 };

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 use vivarium_consensus::{Node, Role};
-use vivarium_schema::database::Databases;
+use vivarium_schema::Databases;
 use vivarium_storage::cipher::{Fingerprint, MasterKeys};
 
 /// How often a file is read again.

@@ -26,9 +26,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vivarium_consensus::{Node, Role};
-use vivarium_schema::Code;
-use vivarium_schema::database::Databases;
 use vivarium_schema::memory::MemoryBudget;
+use vivarium_schema::{Code, Databases};
 
 /// From 50 µs, doubling, to about 26 s: beyond the longest operation that is allowed by default.
 const DURATION_SECONDS_FIRST: f64 = 50e-6;

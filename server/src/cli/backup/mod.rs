@@ -23,7 +23,7 @@ use vivarium_backup::{BackupWriter, Contents, DecodeError, Error as BackupError,
 use vivarium_consensus::{Error, Node, recover_with};
 use vivarium_http::backup::{BackupSource, BackupStream};
 use vivarium_http::config::{ServeFlags, Settings};
-use vivarium_schema::database::Databases;
+use vivarium_schema::Databases;
 use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{DataFolder, DatabaseId, Error as Storage};
 

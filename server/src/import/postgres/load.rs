@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use vivarium_import::read::{NextRow, Row, RowError, RowProblem};
 use vivarium_schema::GlobalId;
-use vivarium_schema::database::bulk::{ChangeBatch, Step, duplicate};
+use vivarium_schema::bulk::{ChangeBatch, Step, duplicate};
 use vivarium_sql::dump::{Datum, Mapping, Shape};
 
 /// Links of one transaction.

@@ -31,7 +31,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use url::DatabaseUrl;
 use vivarium_import::read::{self, ReadOptions};
-use vivarium_schema::database::bulk::OnConflict;
+use vivarium_schema::bulk::OnConflict;
 use vivarium_sql::dump::Selection;
 
 /// How a database is imported.

@@ -11,7 +11,7 @@ use crate::terminal::{CliError, Exit};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use vivarium_schema::database::bulk::{Action, ChangeBatch, ChangesWritten, Position, Step};
+use vivarium_schema::bulk::{Action, ChangeBatch, ChangesWritten, Position, Step};
 use vivarium_sql::dump::{Lsn, Plan, Selection};
 
 /// The step and byte limits of one commit. A larger source transaction is split into several.

@@ -10,7 +10,7 @@ use crate::client::Client;
 use crate::terminal::{CliError, Exit};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
-use vivarium_schema::database::bulk::{Action, CLEAR_MAX};
+use vivarium_schema::bulk::{Action, CLEAR_MAX};
 use vivarium_sql::dump::{IMPORTED_ID_MAX, Name, Shape, TableMapping};
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::mutant;

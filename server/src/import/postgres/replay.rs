@@ -17,7 +17,7 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
-use vivarium_schema::database::bulk::{Action, ChangeBatch};
+use vivarium_schema::bulk::{Action, ChangeBatch};
 use vivarium_sql::dump::{Lsn, Mapping, Message, Name, NetChanges, Plan, Selection};
 
 /// How long changes are collected before they are applied.

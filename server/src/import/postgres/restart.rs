@@ -17,7 +17,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use vivarium_import::read::{Row, RowError};
-use vivarium_schema::database::bulk::{Action, CLEAR_MAX, ChangeBatch};
+use vivarium_schema::bulk::{Action, CLEAR_MAX, ChangeBatch};
 use vivarium_schema::{GlobalId, counted};
 use vivarium_sql::dump::{IMPORTED_ID_MAX, Mapping, Plan, Shape, TableMapping};
 

@@ -13,7 +13,7 @@ use crate::destinations;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use vivarium_consensus::{Node, NodeOptions};
-use vivarium_schema::database::bulk::BulkReadOptions;
+use vivarium_schema::bulk::{Bulk, BulkReadOptions};
 use vivarium_schema::database::{ApplyOptions, MAIN, ModuleSource, Witness};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Request, Session};
@@ -145,7 +145,7 @@ async fn export(
     let mut lines = Vec::new();
     for name in workload.catalog.collections.iter().map(|collection| collection.name.clone()).collect::<Vec<_>>() {
         let options = BulkReadOptions { with_ids: true, version, links_once: false };
-        let (mut read, mut bytes) = (database.bulk_read(&name, options).await.map_err(unreadable)?, Vec::new());
+        let (mut read, mut bytes) = (Bulk::of(database).read(&name, options).await.map_err(unreadable)?, Vec::new());
         loop {
             let mut chunk = Vec::new();
             let has_more = read.next(&mut chunk).await.map_err(unreadable)?;

@@ -10,9 +10,9 @@ use madsim::time::{sleep, timeout};
 use std::fmt::Debug;
 use std::time::Duration;
 use vivarium_consensus::{Node, NodeOptions};
-use vivarium_schema::database::{Databases, Pause};
+use vivarium_schema::database::Pause;
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Request, Session};
+use vivarium_schema::{Databases, Request, Session};
 use vivarium_storage::runtime::sometimes;
 
 /// A node that runs its jobs sends a due request within this time.

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
-use vivarium_schema::database::bulk::{Action, Step};
+use vivarium_schema::bulk::{Action, Step};
 
 /// A cycle, a tree, links, and a table without a key.
 const DUMP: &str = "

@@ -1,0 +1,542 @@
+//! Batch import: many rows in one transaction, each written or refused on its own.
+//!
+//! Rows are matched to records by id, unique key or source, so repeating a batch changes nothing.
+
+use super::batch::{BulkBatch, BulkRefusal, BulkWritten, OnConflict, Stage};
+use super::compare::Comparison;
+use super::matching::{Found, Row, can_wait};
+use super::run::{Place, Places};
+use super::{Bulk, read, references, row, source};
+use crate::catalog::foreign_keys;
+use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::commit::TransactOptions;
+use crate::database::request::response;
+use crate::database::transact::Attempt;
+use crate::input_path::InputPath;
+use crate::view::View;
+use crate::view::relation_prefix;
+use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
+use crate::{ApiError, Code, Input, TransactionError};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use vivarium_consensus::{Node, Transaction};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::{self, BoxFuture, sometimes};
+use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
+
+impl<'f> Bulk<'f> {
+    /// Writes records of a collection with the usual write checks, except that read-only fields accept the given
+    /// values. Returns when they are durable.
+    ///
+    /// # Errors
+    /// An unknown collection, or an error of the node. Either nothing was written or the outcome is unknown; the batch
+    /// can be sent again.
+    pub fn write(self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, ApiError>> {
+        Box::pin(async move {
+            let is_unfit = &AtomicBool::new(false);
+            let written = self.database.transact(
+                TransactOptions::until(self.database.default_deadline()).without_triggers(),
+                |attempt| {
+                    attempt.has_diagnostics = true;
+                    attempt.dual_write_refused = Some(is_unfit);
+                    Box::pin(self.try_bulk_write(attempt, batch))
+                },
+            );
+            match written.await {
+                Err(TransactionError::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
+                    self.bisect_batch(batch, &failure).await
+                }
+                written => written.map_err(response::failure),
+            }
+        })
+    }
+
+    /// Bisects a batch to find the rows that violate the schema that is being applied.
+    async fn bisect_batch(self, batch: &BulkBatch, failure: &ApiError) -> Result<BulkWritten, ApiError> {
+        if let [row] = batch.rows.as_slice() {
+            let ApiError { code, message, .. } = failure.clone();
+            let refusal = BulkRefusal { row: 0, field: String::new(), code, message, missing: None, begun: row.begun };
+            return Ok(BulkWritten { refused: vec![refusal], ..BulkWritten::default() });
+        }
+        let mut written = BulkWritten::default();
+        let (first, second) = batch.rows.split_at(batch.rows.len() / 2);
+        for (rows, offset) in [(first, 0), (second, first.len())] {
+            let (collection, run) = (batch.collection.clone(), batch.run.clone());
+            let half = BulkBatch { rows: rows.to_vec(), collection, run, ..*batch };
+            let half = self.write(&half).await?;
+            let moved = |refusal: BulkRefusal| BulkRefusal { row: refusal.row + offset, ..refusal };
+            written.created += half.created;
+            written.there += half.there;
+            written.differ += half.differ;
+            written.updated += half.updated;
+            written.refused.extend(half.refused.into_iter().map(moved));
+            written.waiting.extend(half.waiting.into_iter().map(moved));
+        }
+        Ok(written)
+    }
+
+    async fn try_bulk_write(
+        self,
+        attempt: &mut Attempt<'_>,
+        batch: &BulkBatch,
+    ) -> Result<BulkWritten, TransactionError> {
+        if attempt.retry_cause.is_some() {
+            sometimes("a bulk write is run again");
+        }
+        let Some(collection) = attempt.catalog.collection_named(&batch.collection) else {
+            let message = format!("There is no collection {}.", batch.collection);
+            return Err(ApiError::new(Code::BadUserInput, message).into());
+        };
+        let target = (self.database.id(), &*attempt.catalog, collection);
+        let places = Places::of(&mut attempt.transaction, target, batch).await?;
+        let with_keys = references::with_keys(&mut attempt.transaction, target, batch).await?;
+        let mut load = BatchImport {
+            catalog: &attempt.catalog,
+            collection,
+            database: self.database.id(),
+            sources: source::SourceKeys::new(&attempt.transaction, self.database.id(), collection.id)?,
+            transaction: &mut attempt.transaction,
+            node: self.database.node(),
+            sequences: self.database.sequences(),
+            now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
+            batch: with_keys.as_ref().unwrap_or(batch),
+            places,
+            written: BulkWritten::default(),
+            resumed: BTreeSet::new(),
+        };
+        load.run().await?;
+        let mut written = load.written;
+        written.refused.sort_by_key(|refusal| refusal.row);
+        written.waiting.sort_by_key(|refusal| refusal.row);
+        Ok(written)
+    }
+}
+
+/// One attempt at a batch.
+pub(super) struct BatchImport<'a> {
+    pub(super) catalog: &'a Catalog,
+    pub(super) collection: &'a Collection,
+    pub(super) database: DatabaseId,
+    pub(super) transaction: &'a mut Transaction,
+    pub(super) node: &'a Node,
+    sequences: &'a Sequences,
+    now_micros: i64,
+    pub(super) batch: &'a BulkBatch,
+    pub(super) places: Option<Places>,
+    pub(super) sources: source::SourceKeys,
+    written: BulkWritten,
+    /// Incomplete records that a row of this batch has created or resumed.
+    resumed: BTreeSet<DocumentId>,
+}
+
+/// A part of an input.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Relations,
+    Rest,
+}
+
+impl<'a> BatchImport<'a> {
+    async fn run(&mut self) -> Result<(), TransactionError> {
+        let batch = self.batch;
+        let mut rows = Vec::with_capacity(batch.rows.len());
+        for (at, given) in batch.rows.iter().enumerate() {
+            match self.read(at, given) {
+                Ok(row) => rows.push(row),
+                Err(failure) => self.refuse(at, &failure, false),
+            }
+        }
+        let found = self.find(&rows).await?;
+        let mut fresh = Vec::with_capacity(rows.len());
+        for (row, found) in rows.into_iter().zip(found) {
+            match found {
+                Some(found) => self.reconcile(&row, found).await?,
+                // Its record is waiting too or, in the last stage, has already been refused with a reason.
+                None if row.given.begun && self.batch.stage == Stage::Last => {}
+                None if row.given.begun => {
+                    let message = "The record that these relations belong to does not exist.";
+                    let failure = ApiError::new(Code::NotFound, message).with("type", self.collection.name.as_str());
+                    self.refuse(row.at, &failure, true);
+                }
+                None => match self.find_by_relations(&row).await? {
+                    Some(found) => self.reconcile(&row, found).await?,
+                    None => fresh.push(row),
+                },
+            }
+        }
+        self.release_taken_places(&mut fresh).await?;
+        if self.create_all(&mut fresh).await? {
+            return Ok(());
+        }
+        let mut begun = Vec::new();
+        for row in fresh {
+            // An earlier row may have the same key.
+            let found = self.find(std::slice::from_ref(&row)).await?.pop().flatten();
+            let found = if found.is_none() { self.find_by_relations(&row).await? } else { found };
+            match found {
+                Some(found) => self.reconcile(&row, found).await?,
+                None => begun.extend(self.create(&row).await?.map(|id| (row, id))),
+            }
+        }
+        for (row, id) in begun {
+            self.complete(&row, id).await?;
+        }
+        Ok(())
+    }
+
+    /// Creates all rows at once, which is fastest, or none of them.
+    async fn create_all(&mut self, rows: &mut [Row<'_>]) -> Result<bool, TransactionError> {
+        if rows.len() < 2 || self.batch.stage == Stage::Partial {
+            return Ok(rows.is_empty());
+        }
+        let added: Vec<usize> = rows.iter_mut().map(|row| self.add_numbers(row.place, &mut row.input)).collect();
+        let inputs: Vec<_> = rows.iter().map(|row| (&row.input, row.place.map(Place::id))).collect();
+        let collection = self.collection;
+        self.transaction.savepoint();
+        let mut deferred = Deferred::default();
+        let mut writer = self.writer(&mut deferred);
+        let created = match writer.create_with_ids(collection, &inputs).await {
+            Ok(ids) => writer.check_deferred().await.map(|()| ids),
+            refused => refused,
+        };
+        match created {
+            Ok(ids) => {
+                for (row, id) in rows.iter().zip(ids) {
+                    self.remember(row, id);
+                }
+                self.written.created += rows.len() as u64;
+                Ok(true)
+            }
+            Err(TransactionError::Failed(_)) => {
+                sometimes("a row of a bulk write is refused");
+                self.transaction.roll_back();
+                for (row, added) in rows.iter_mut().zip(added) {
+                    if let Input::Object(fields) = &mut row.input {
+                        fields.truncate(fields.len() - added);
+                    }
+                }
+                Ok(false)
+            }
+            Err(abort) => Err(abort),
+        }
+    }
+
+    /// Creates one record, or reports why not. Returns its id if some of its relations remain to be written.
+    async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, TransactionError> {
+        let failure = match self.try_create(row.input.clone(), row.place).await? {
+            Ok(id) => {
+                self.remember(row, id);
+                self.written.created += 1;
+                return Ok(None);
+            }
+            Err(failure) => failure,
+        };
+        if self.batch.stage != Stage::Partial || missing(&failure).is_none() {
+            self.refuse(row.at, &failure, false);
+            return Ok(None);
+        }
+        match self.try_create(self.part(&row.input, Part::Rest), row.place).await? {
+            Ok(id) => {
+                sometimes("a record is written before what it refers to");
+                self.remember(row, id);
+                if !runtime::mutant("resumed-import-skips-references") {
+                    let mark = source::begun_key(self.database, self.collection.id, id);
+                    self.transaction.put(Space::Meta, mark, Vec::new());
+                }
+                self.resumed.insert(id);
+                self.written.created += 1;
+                Ok(Some(id))
+            }
+            Err(failure) => {
+                self.refuse(row.at, &failure, false);
+                Ok(None)
+            }
+        }
+    }
+
+    async fn try_create(
+        &mut self,
+        mut input: Input,
+        place: Option<Place>,
+    ) -> Result<Result<DocumentId, Box<ApiError>>, TransactionError> {
+        self.add_numbers(place, &mut input);
+        let collection = self.collection;
+        self.transaction.savepoint();
+        let mut deferred = Deferred::default();
+        let mut writer = self.writer(&mut deferred);
+        let created = match writer.create_with_ids(collection, &[(&input, place.map(Place::id))]).await {
+            Ok(ids) => writer.check_deferred().await.map(|()| ids[0]),
+            Err(refused) => Err(refused),
+        };
+        self.roll_back_if_refused(created)
+    }
+
+    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<ApiError>>, TransactionError> {
+        let collection = self.collection;
+        self.transaction.savepoint();
+        let mut deferred = Deferred::default();
+        let mut writer = self.writer(&mut deferred);
+        let updated = match writer.update(collection, &[id], &Edit::of(data)).await {
+            Ok(()) => writer.check_deferred().await,
+            refused => refused,
+        };
+        self.roll_back_if_refused(updated)
+    }
+
+    /// Rolls a refused row back to the savepoint.
+    fn roll_back_if_refused<T>(
+        &mut self,
+        done: Result<T, TransactionError>,
+    ) -> Result<Result<T, Box<ApiError>>, TransactionError> {
+        match done {
+            Ok(done) => Ok(Ok(done)),
+            Err(TransactionError::Failed(failure)) => {
+                self.transaction.roll_back();
+                Ok(Err(failure))
+            }
+            Err(abort) => Err(abort),
+        }
+    }
+
+    /// Applies the conflict policy to an existing record.
+    async fn reconcile(&mut self, row: &Row<'_>, found: Found) -> Result<(), TransactionError> {
+        if let Some(failure) = self.login_collision(row, found.id).await? {
+            self.refuse(row.at, &failure, false);
+            return Ok(());
+        }
+        if row.given.begun {
+            return self.complete(row, found.id).await;
+        }
+        if found.begun && self.resumed.insert(found.id) {
+            sometimes("an import finishes what one before it has begun");
+            // Values may have been corrected since.
+            let rest = self.as_update(&self.part(&row.input, Part::Rest));
+            return match self.try_update(found.id, rest).await? {
+                Ok(()) => {
+                    self.written.created += 1;
+                    self.complete(row, found.id).await
+                }
+                Err(failure) => {
+                    self.refuse(row.at, &failure, false);
+                    Ok(())
+                }
+            };
+        }
+        if self.batch.on_conflict == OnConflict::Ignore {
+            self.written.there += 1;
+            return Ok(());
+        }
+        let (catalog, collection, database) = (self.catalog, self.collection, self.database);
+        let at = key::document(database, collection.id, found.id);
+        let Some(cell) = self.cells(Space::Document, vec![at]).await?.into_values().next() else { return Ok(()) };
+        let continues = row.given.part > 0;
+        let mut comparison = Comparison { view: self.view(), continues };
+        let document = Document::trusted(&cell.value);
+        let mut differences = comparison.differences(collection, found.id, document, &row.input).await?;
+        // The pending relations belong to an earlier row.
+        differences.retain(|name| !(found.begun && collection.field_named(name).is_some_and(can_wait)));
+        // The records that a long list omits are only known once all of it is written.
+        if differences.is_empty() && !(continues && self.batch.on_conflict == OnConflict::Update) {
+            self.written.there += 1;
+            return Ok(());
+        }
+        if self.batch.on_conflict == OnConflict::Refuse && found.by_source {
+            self.written.there += 1;
+            self.written.differ += 1;
+            return Ok(());
+        }
+        if self.batch.on_conflict == OnConflict::Refuse {
+            let failure = conflict_error(collection, &row.input, &differences);
+            self.refuse(row.at, &failure, false);
+            return Ok(());
+        }
+        let mut record = row.given.record.clone();
+        if let serde_json::Value::Object(members) = &mut record {
+            fill_omitted(catalog, &collection.fields, &|field| document.field(field), members);
+            for field in collection.fields.iter().filter(|field| field.updated_at) {
+                let now = || read::value(catalog, field, ValueRef::DateTime(self.now_micros));
+                members.entry(field.name.clone()).or_insert_with(now);
+            }
+        }
+        let input = row::create(catalog, collection, &record, &InputPath::Root(&[]));
+        let updated = match input {
+            Ok(input) => self.try_update(found.id, self.as_update(&input)).await?,
+            Err(failure) => Err(Box::new(failure)),
+        };
+        match updated {
+            Ok(()) => self.written.updated += 1,
+            Err(failure) => self.refuse(row.at, &failure, false),
+        }
+        Ok(())
+    }
+
+    /// Writes the relations of a record that was created without them.
+    async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), TransactionError> {
+        let relations = self.part(&row.input, Part::Relations);
+        let mark = source::begun_key(self.database, self.collection.id, id);
+        let Err(mut failure) = self.try_update(id, relations).await? else {
+            // The rest of a long list comes without it.
+            if row.given.part <= 1 {
+                self.transaction.delete(Space::Meta, mark);
+            }
+            return Ok(());
+        };
+        if self.batch.stage == Stage::Last {
+            if self.is_needed(id).await? {
+                sometimes("a record that an import refuses is needed by others");
+                failure.message.push_str(" The record was kept without it, because others refer to it.");
+            } else {
+                let collection = self.collection;
+                self.transaction.savepoint();
+                let mut deferred = Deferred::default();
+                let mut writer = self.writer(&mut deferred);
+                let deleted = match writer.delete(collection, &[id], &[]).await {
+                    Ok(()) => writer.check_deferred().await,
+                    refused => refused,
+                };
+                if self.roll_back_if_refused(deleted)?.is_ok() {
+                    self.transaction.delete(Space::Meta, mark);
+                }
+            }
+        }
+        self.refuse(row.at, &failure, true);
+        Ok(())
+    }
+
+    /// Whether another record refers to this one.
+    async fn is_needed(&mut self, id: DocumentId) -> Result<bool, TransactionError> {
+        let own = self.collection.id;
+        let references = foreign_keys(self.catalog).into_iter().filter(|holder| holder.target == own);
+        let references = references.map(|holder| holder.index.id);
+        let fields =
+            self.catalog.collections.iter().flat_map(|one| one.fields.iter().map(move |field| (one.id, field)));
+        let links = fields.flat_map(|(holder, field)| match field.kind {
+            FieldKind::ManyToMany { target, links, inverse_links, .. } => {
+                [(holder == own).then_some(links), (target == own).then_some(inverse_links)]
+            }
+            _ => [None, None],
+        });
+        let scan = |index| {
+            let range = KeyRange::prefix(&relation_prefix(self.database, index, id));
+            // It may refer to itself.
+            Scan { range, reverse: false, limit: 2 }
+        };
+        let scans: Vec<Scan> = references.chain(links.flatten()).map(scan).collect();
+        for (key, cell) in self.transaction.scan_many(Space::Index, &scans).await?.into_iter().flatten() {
+            if key::document_id(if cell.value.is_empty() { &key } else { &cell.value })? != id {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Splits an input into its optional relations, which can be written later, and the rest.
+    fn part(&self, input: &Input, part: Part) -> Input {
+        let Input::Object(fields) = input else { return input.clone() };
+        let is_part = |(name, _): &&(String, Input)| {
+            self.collection.field_named(name).is_some_and(can_wait) == (part == Part::Relations)
+        };
+        Input::Object(fields.iter().filter(is_part).cloned().collect())
+    }
+
+    /// Converts a create input to an update input that replaces lists of related records with the row's.
+    fn as_update(&self, input: &Input) -> Input {
+        let Input::Object(fields) = input else { return input.clone() };
+        let field = |(name, value): &(String, Input)| {
+            let to_many = self.collection.field_named(name).is_some_and(|field| field.is_to_many());
+            let value = match value.field("connect").filter(|_| to_many) {
+                Some(keys) => Input::Object(vec![("set".to_owned(), keys.clone())]),
+                None => value.clone(),
+            };
+            (name.clone(), value)
+        };
+        Input::Object(fields.iter().filter(|(name, _)| name != "id").map(field).collect())
+    }
+
+    fn remember(&mut self, row: &Row<'_>, id: DocumentId) {
+        self.remember_login(row, id);
+        for key in row.kept.iter().filter(|_| !runtime::mutant("import-forgets-source-line")) {
+            self.transaction.put(Space::Meta, key.clone(), id.0.to_vec());
+        }
+    }
+
+    pub(super) fn view(&mut self) -> View<'_> {
+        View::new(self.node, self.database, self.catalog, self.transaction)
+    }
+
+    fn writer<'w>(&'w mut self, deferred: &'w mut Deferred) -> Writer<'w> {
+        Writer {
+            runtime: self.node.runtime(),
+            sequences: self.sequences,
+            now_micros: self.now_micros,
+            deferred,
+            origin: Origin::Copy,
+            view: self.view(),
+        }
+    }
+
+    /// Records why a row was not written. A row that refers to a record that may still arrive is deferred.
+    fn refuse(&mut self, row: usize, failure: &ApiError, begun: bool) {
+        let missing = missing(failure);
+        let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
+        let text = |value: &serde_json::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let path = extra("inputPath").and_then(|path| path.as_array());
+        // In a row a relation has no `connect`: the path is shown as the row has it.
+        let names = path.into_iter().flatten().map(text).filter(|name| !matches!(name.as_str(), "connect" | "set"));
+        let names: Vec<String> =
+            names.skip_while(|name| name == "data" && self.collection.field_named(name).is_none()).collect();
+        let fields = || extra("fields").and_then(|fields| fields.as_array()).into_iter().flatten().map(text);
+        let field = if names.is_empty() { fields().collect::<Vec<_>>().join(", ") } else { names.join(".") };
+        let waits = missing.is_some() && self.batch.stage != Stage::Last;
+        let refusal = BulkRefusal { row, field, code: failure.code, message: failure.message.clone(), missing, begun };
+        if waits { self.written.waiting.push(refusal) } else { self.written.refused.push(refusal) }
+    }
+}
+
+/// Fills the omitted members of embedded values from the stored record, so that a row changes only the members that it
+/// specifies.
+fn fill_omitted<'d>(
+    catalog: &Catalog,
+    fields: &[Field],
+    stored: &dyn Fn(FieldId) -> ValueRef<'d>,
+    given: &mut serde_json::Map<String, serde_json::Value>,
+) {
+    for field in fields.iter().filter(|field| field.list.is_none()) {
+        let FieldKind::Embedded(id) = field.kind else { continue };
+        let Some(serde_json::Value::Object(given)) = given.get_mut(&field.name) else { continue };
+        let ValueRef::Record(record) = stored(field.id) else { continue };
+        let embedded = catalog.embedded(id).expect("a field's type is in the catalog");
+        fill_omitted(catalog, &embedded.fields, &|member| record.field(member), given);
+        for member in &embedded.fields {
+            let stored = || read::value(catalog, member, record.field(member.id));
+            given.entry(member.name.clone()).or_insert_with(stored);
+        }
+    }
+}
+
+/// The collection of a relation's missing target record.
+fn missing(failure: &ApiError) -> Option<String> {
+    let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
+    match failure.code {
+        Code::NotFound => extra("type")?.as_str().map(str::to_owned),
+        // A reference inside an embedded value: the error does not name its target.
+        Code::ReferenceViolation => Some(String::new()),
+        _ => None,
+    }
+}
+
+/// The error for an existing record with the same key but different values.
+fn conflict_error(collection: &Collection, input: &Input, differences: &[String]) -> ApiError {
+    let given = |fields: &Vec<&crate::catalog::Field>| {
+        fields.iter().all(|field| input.field(&field.name).is_some_and(|value| *value != Input::Null))
+    };
+    let key = row::identities(collection).find(given).and_then(|fields| fields.first().map(|field| field.name.clone()));
+    let key = key.unwrap_or_else(|| "id".to_owned());
+    let value = input.field(&key).map(crate::scalar::found).unwrap_or_default();
+    let message = format!(
+        "There is a {} with {key} {value} already, with another {}. Choose whether to update it or skip the row (--on-conflict).",
+        collection.name,
+        differences.join(", ")
+    );
+    ApiError::new(Code::UniqueViolation, message).with("inputPath", serde_json::json!([key]))
+}

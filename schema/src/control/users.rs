@@ -1,0 +1,219 @@
+//! Admin operations on users: list, block, unblock, sign out, and set a password.
+
+use crate::auth::account::Account;
+use crate::auth::user::User;
+use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
+use crate::database::transact::Attempt;
+use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
+use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::{Document, Space, key};
+
+const PAGE_MAX: usize = 1_000;
+
+#[derive(Clone, Copy, PartialEq)]
+enum UserAction {
+    Block,
+    Unblock,
+    SignOut,
+}
+
+/// The users of a database, as its admins manage them.
+#[derive(Clone, Copy)]
+pub struct Users<'f> {
+    database: &'f Database,
+}
+
+impl<'f> Users<'f> {
+    /// Those of `database`.
+    pub fn of(database: &'f Database) -> Users<'f> {
+        Users { database }
+    }
+
+    /// Up to `limit` users (1 to 1,000) in the order of their ids. Empty if the schema has no `@account`.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin; node errors.
+    pub fn list(
+        self,
+        session: &'f Session,
+        after: Option<GlobalId>,
+        limit: usize,
+    ) -> BoxFuture<'f, Result<Vec<UserInfo>, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.database.begin_admin_read(session, Scope::Database).await?;
+            attempt.transaction.read_only();
+            let Some(collection) = attempt.catalog.account.map(|account| account.collection) else {
+                return Ok(Vec::new());
+            };
+            let mut range = key::documents(self.database.id(), collection);
+            if let Some(after) = after {
+                range.start = key::successor(&key::document(self.database.id(), collection, after.document));
+            }
+            let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
+            let mut users = Vec::new();
+            for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
+                Document::open(&cell.value)?;
+                let id = GlobalId { collection, document: key::document_id(&row)? };
+                users.push(attempt.describe(User { database: self.database.id(), id, cell }).await?);
+            }
+            Ok(users)
+        })
+    }
+
+    /// Signs a user out, and refuses its sign-ins and JWTs. `user` is a global id, a login or a JWT subject.
+    ///
+    /// # Errors
+    /// As [`Users::list`]; `NOT_FOUND`.
+    pub fn block(self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::Block).await })
+    }
+
+    /// Lets a blocked user sign in again.
+    ///
+    /// # Errors
+    /// As [`Users::block`].
+    pub fn unblock(self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::Unblock).await })
+    }
+
+    /// Invalidates all of a user's sessions, JWTs and reset tokens.
+    ///
+    /// # Errors
+    /// As [`Users::block`].
+    pub fn sign_out(self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::SignOut).await })
+    }
+
+    /// Invalidates the JWTs that a subject was issued so far. It needs no record.
+    ///
+    /// # Errors
+    /// As [`Users::list`]; `PRECONDITION_FAILED` during an upgrade.
+    pub fn sign_out_subject(
+        self,
+        session: &'f Session,
+        subject: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.database
+                .transact(self.database.control_options(), |attempt| {
+                    Box::pin(async move {
+                        attempt.require_admin(session, Scope::Database).await?;
+                        auth::require_level(self.database.node(), &mut attempt.transaction).await?;
+                        credential::sign_out_subject(
+                            &mut attempt.transaction,
+                            self.database.id(),
+                            subject,
+                            attempt.now,
+                        )?;
+                        attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
+                        Ok(())
+                    })
+                })
+                .await?;
+            credential::outwait_sign_out().await;
+            Ok(())
+        })
+    }
+
+    /// Sets a user's password, and invalidates its sessions and mailed tokens.
+    ///
+    /// # Errors
+    /// As [`Users::block`]; `NOT_FOUND` if the schema has no `@account(login:)`; `PRECONDITION_FAILED` for a
+    /// user without a login.
+    pub fn set_password(
+        self,
+        session: &'f Session,
+        user: &'f str,
+        hash: &'f Secret,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.database
+                .transact(self.database.control_options(), |attempt| {
+                    Box::pin(async move {
+                        attempt.require_admin(session, Scope::Database).await?;
+                        attempt.set_password(user, hash).await
+                    })
+                })
+                .await
+        })
+    }
+
+    async fn manage_user(self, session: &Session, name: &str, action: UserAction) -> Result<(), TransactionError> {
+        let has_signed_out_subject = self
+            .database
+            .transact(self.database.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    attempt.manage_user(name, action).await
+                })
+            })
+            .await?;
+        if has_signed_out_subject {
+            credential::outwait_sign_out().await;
+        }
+        Ok(())
+    }
+}
+
+impl Attempt<'_> {
+    /// Returns whether it has invalidated the JWTs of a subject.
+    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<bool, TransactionError> {
+        let now = self.now;
+        let (directory, transaction) = self.directory();
+        let user = directory.find(transaction, name).await?;
+        let mut account = Account::of(transaction, user)?;
+        let signs_out_subject = action != UserAction::Unblock && account.user.subject(directory.catalog).is_some();
+        if action != UserAction::Unblock {
+            account.end_sessions(transaction, |_| true);
+            account.invalidate_mails(MailKind::Reset);
+            if let Some(subject) = account.user.subject(directory.catalog) {
+                credential::sign_out_subject(transaction, directory.database, subject, now)?;
+            }
+        }
+        let (action, blocked) = match action {
+            UserAction::Block => ("user.block", true),
+            UserAction::Unblock => ("user.unblock", false),
+            UserAction::SignOut => ("user.sign-out", account.state.blocked),
+        };
+        account.state.blocked = blocked;
+        account.save(transaction);
+        // By id: the log cannot be edited, and must not keep the address of a deleted user.
+        self.audit(action, &account.user.id.to_string())?;
+        Ok(signs_out_subject)
+    }
+
+    async fn set_password(&mut self, name: &str, hash: &Secret) -> Result<(), TransactionError> {
+        self.require_passwords()?;
+        let (directory, transaction) = self.directory();
+        let user = directory.find(transaction, name).await?;
+        if user.login(directory.catalog).is_none() {
+            let message = format!("The user {name} has no login to sign in with: give it one first.");
+            return Err(ApiError::new(Code::PreconditionFailed, message).into());
+        }
+        let mut account = Account::of(transaction, user)?;
+        account.set_password(hash);
+        account.end_sessions(transaction, |_| true);
+        account.save(transaction);
+        self.audit("user.set-password", &account.user.id.to_string())
+    }
+
+    async fn describe(&mut self, user: User) -> Result<UserInfo, TransactionError> {
+        let (directory, transaction) = self.directory();
+        let collides_with = directory.collisions(transaction, &user).await?;
+        let account = Account::of(&mut self.transaction, user)?;
+        let expiries = account.session_expiries(&self.transaction)?;
+        let Account { user, state } = account;
+        Ok(UserInfo {
+            id: user.id,
+            login: user.login(&self.catalog).map(str::to_owned),
+            collides_with,
+            subject: user.subject(&self.catalog).map(str::to_owned),
+            verified: user.verified(&self.catalog),
+            blocked: state.blocked,
+            has_password: state.password.is_some(),
+            sessions: expiries.iter().filter(|(expiry, _)| self.now < *expiry).count(),
+            created_at: user.created().0,
+        })
+    }
+}
