@@ -5,13 +5,13 @@
 use crate::auth::audit::{self, Event};
 use crate::auth::cells::CellKind;
 use crate::catalog::FieldKind;
-use crate::meta::{self, CATALOG_HISTORY, Marker};
+use crate::meta::{self, Marker};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::engine::{ERASURE_COUNT_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, Scan};
+use vivarium_storage::engine::{EntryEnd, ErasedIndexes, ErasedRecord, Scan};
 use vivarium_storage::key::successor;
-use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, KeyRange, MetaKind, Space, Version};
 
 /// The markers of one database. Every node has them in memory, at about 60 bytes each.
 const MARKERS_MAX: usize = 1_000_000;
@@ -35,7 +35,7 @@ impl Erasure<'_> {
         database: DatabaseId,
         catalog: &Catalog,
     ) -> Result<(), TransactionError> {
-        let count_key = meta::key(ERASURE_COUNT_PREFIX, database, &[]);
+        let count_key = meta::key(MetaKind::ErasureCount, database, &[]);
         let mut count: usize = meta::get(transaction, &count_key)?.unwrap_or(0);
         for id in self.records {
             let record = ErasedRecord { database, collection: id.collection, id: id.document };
@@ -90,7 +90,7 @@ type Indexes = BTreeMap<CollectionId, ErasedIndexes>;
 async fn indexes(transaction: &mut Transaction, database: DatabaseId, today: &Catalog) -> Result<Indexes, Error> {
     let mut indexes = Indexes::new();
     add_indexes(today, &mut indexes);
-    let range = KeyRange::prefix(&meta::key(CATALOG_HISTORY, database, &[]));
+    let range = KeyRange::prefix(&meta::key(MetaKind::CatalogHistory, database, &[]));
     let mut scan = Scan { range, reverse: false, limit: 1 };
     while let Some((key, cell)) = transaction.scan_rows(Space::Meta, &scan).await?.pop() {
         add_indexes(&meta::decode(&cell.value)?, &mut indexes);

@@ -4,21 +4,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
-use vivarium_storage::{DatabaseId, Error, Key, KeyRange, Space, Version};
+use vivarium_storage::{DatabaseId, Error, Key, KeyRange, MetaKind, Space, Version};
 
 /// The owner of the cells that belong to no database.
 pub(crate) const CLUSTER: DatabaseId = DatabaseId(0);
 /// Database ids are below this; markers use the rest.
 pub(crate) const DATABASE_ID_END: u32 = 1 << 30;
-
-/// Key prefixes; never reused. The owner's id follows.
-pub(crate) const CREDENTIALS: u8 = 0x0b;
-pub(crate) const AUDIT: u8 = 0x0c;
-pub(crate) const REGISTRY: u8 = 0x0d;
-pub(crate) const EXPIRY: u8 = 0x12;
-pub(crate) const CATALOG_HISTORY: u8 = 0x18;
-pub(crate) const ADVISORY_LOCKS: u8 = 0x19;
-pub(crate) const JOBS: u8 = 0x1e;
 
 /// An empty cell under the catalog key of a reserved id. Every snapshot has the versions of these cells in memory.
 #[derive(Clone, Copy)]
@@ -58,14 +49,14 @@ impl Marker {
     }
 }
 
-/// `[prefix][owner u32][rest]`
-pub(crate) fn key(prefix: u8, owner: DatabaseId, rest: &[u8]) -> Key {
-    [&[prefix][..], &owner.0.to_be_bytes(), rest].concat().into()
+/// `[kind][owner u32][rest]`
+pub(crate) fn key(kind: MetaKind, owner: DatabaseId, rest: &[u8]) -> Key {
+    [&[kind as u8][..], &owner.0.to_be_bytes(), rest].concat().into()
 }
 
-/// The owner and the rest of a key that has this prefix.
-pub(crate) fn split(prefix: u8, key: &[u8]) -> Option<(DatabaseId, &[u8])> {
-    let (owner, rest) = key.strip_prefix(&[prefix])?.split_first_chunk()?;
+/// The owner and the rest of a key of this kind.
+pub(crate) fn split(kind: MetaKind, key: &[u8]) -> Option<(DatabaseId, &[u8])> {
+    let (owner, rest) = key.strip_prefix(&[kind as u8])?.split_first_chunk()?;
     Some((DatabaseId(u32::from_be_bytes(*owner)), rest))
 }
 

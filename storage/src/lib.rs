@@ -21,6 +21,6 @@ pub use document::{Document, DocumentBuilder};
 pub use engine::{Cell, Mutation, Position, Snapshot, Space, Store, StoreOptions};
 pub use error::{Error, Result};
 pub use folder::{DataFolder, Epoch, Identity, Leftovers, Replacement, RestoreMarker};
-pub use key::{CollectionId, DatabaseId, DocumentId, FieldId, IndexId, Key, KeyRange, Version};
+pub use key::{CollectionId, DatabaseId, DocumentId, FieldId, IndexId, Key, KeyRange, MetaKind, Version};
 pub use value::{Value, ValueRef};
 pub use wal::{Wal, WalOptions};

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::cipher::{Fingerprint, Generation, WrappedKey};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::{CollectionId, DatabaseId, Error, Key, Result};
+use vivarium_storage::{CollectionId, DatabaseId, Error, Key, MetaKind, Result};
 
 /// The first byte of the cell's key in [`vivarium_storage::Space::Meta`]. The database's id follows.
-pub const KEYRING_PREFIX: u8 = 0x1d;
+pub const KEYRING_PREFIX: u8 = MetaKind::Keyring as u8;
 const FORMAT: u8 = 1;
 /// The first of the reserved ids under which the markers of keyrings are kept.
 const MARKERS_START: u32 = (1 << 31) + (1 << 8);

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 use vivarium_storage::engine::{Shard, ShardSet};
-use vivarium_storage::{Error, Result, Snapshot, Space};
+use vivarium_storage::{Error, MetaKind, Result, Snapshot, Space};
 
 const FORMAT: u8 = 1;
 /// `[node u64][holds u64][copies u64][target u64]`
@@ -61,7 +61,7 @@ pub struct ShardMap {
 
 impl ShardMap {
     /// The key of its row in [`vivarium_storage::Space::Meta`].
-    pub const KEY: &[u8] = &[0x0f];
+    pub const KEY: &[u8] = &[MetaKind::ShardMap as u8];
 
     /// The map of a cluster that has no row: each of `nodes` holds everything.
     ///

@@ -2,10 +2,10 @@
 
 use crate::Result;
 use std::path::PathBuf;
-use vivarium_storage::{Error, Key, Mutation, Snapshot, Space};
+use vivarium_storage::{Error, Key, MetaKind, Mutation, Snapshot, Space};
 
 /// The key in [`Space::Meta`] of the voters: a format byte, then what raft-rs calls a `ConfState`.
-pub(crate) const CONFIGURATION_KEY: u8 = 3;
+pub(crate) const CONFIGURATION_KEY: u8 = MetaKind::Configuration as u8;
 const CONFIGURATION_FORMAT: u8 = 1;
 
 pub(crate) fn configuration_mutation(voters: &[u8]) -> Mutation {

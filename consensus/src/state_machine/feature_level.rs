@@ -3,10 +3,10 @@
 //! A member without a row counts as level 0. Releases of level 0 replicate these rows and never read them.
 
 use vivarium_storage::engine::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
-use vivarium_storage::{Cell, Error, Key, KeyRange, Result};
+use vivarium_storage::{Cell, Error, Key, KeyRange, MetaKind, Result};
 
 /// The first byte of the rows' keys in [`vivarium_storage::Space::Meta`]; the node id follows, big-endian.
-const PREFIX: u8 = 0x10;
+const PREFIX: u8 = MetaKind::FeatureLevel as u8;
 const FORMAT: u8 = 1;
 
 /// Which kinds of replicated data a release understands. Each level includes all lower ones.

@@ -7,10 +7,10 @@ use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{Key, KeyRange, Mutation, Snapshot, Space};
+use vivarium_storage::{Key, KeyRange, MetaKind, Mutation, Snapshot, Space};
 
 /// The first byte of the rows' keys in [`Space::Meta`]; the node's id follows, big-endian.
-pub(crate) const MEMBER_PREFIX: u8 = 7;
+pub(crate) const MEMBER_PREFIX: u8 = MetaKind::Member as u8;
 const FORMAT: u8 = 1;
 const REMOVED_FLAG: u8 = 1;
 const REPLACES_FLAG: u8 = 2;

@@ -3,11 +3,11 @@
 //! Entries are numbered from 1 without gaps. Number 0 is the head: the number and hash of the newest entry.
 
 use super::Digest;
-use crate::meta::{self, AUDIT};
+use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{DatabaseId, Key, KeyRange, Space};
+use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Space};
 
 /// Maximum entries per read.
 const PAGE_MAX: usize = 1_000;
@@ -128,5 +128,5 @@ pub(crate) async fn verify(transaction: &mut Transaction, owner: DatabaseId) -> 
 }
 
 fn key(owner: DatabaseId, sequence: u64) -> Key {
-    meta::key(AUDIT, owner, &sequence.to_be_bytes())
+    meta::key(MetaKind::Audit, owner, &sequence.to_be_bytes())
 }

@@ -1,7 +1,7 @@
 //! The keys of credential cells: `[0b][owner u32][kind][id]`. See docs/internals/format.md, "Credentials".
 
-use crate::meta::{self, CREDENTIALS};
-use vivarium_storage::{DatabaseId, Key, KeyRange};
+use crate::meta;
+use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind};
 
 /// What a credential cell holds. The numbers are stored, and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub(crate) enum CellKind {
 
 impl CellKind {
     pub(crate) fn key(self, owner: DatabaseId, id: &[u8]) -> Key {
-        meta::key(CREDENTIALS, owner, &[&[self as u8][..], id].concat())
+        meta::key(MetaKind::Credential, owner, &[&[self as u8][..], id].concat())
     }
 
     pub(crate) fn range(self, owner: DatabaseId) -> KeyRange {
@@ -28,7 +28,7 @@ impl CellKind {
     /// The owner, kind and id of a key; `None` for other keys, and for kinds of later releases.
     pub(crate) fn split(key: &[u8]) -> Option<(DatabaseId, CellKind, &[u8])> {
         use CellKind::*;
-        let (owner, rest) = meta::split(CREDENTIALS, key)?;
+        let (owner, rest) = meta::split(MetaKind::Credential, key)?;
         let (tag, id) = rest.split_first()?;
         let kinds = [ApiKey, RevokedKey, Account, SessionToken, MailToken, NotBefore, LastUse, CursorKey];
         Some((owner, kinds.into_iter().find(|kind| *kind as u8 == *tag)?, id))

@@ -3,17 +3,13 @@
 //! Sources are kept for records that neither an id nor a unique key identifies, so that none is written twice, even
 //! days later.
 
-use crate::TransactionError;
+use crate::{TransactionError, meta};
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
 use vivarium_consensus::Transaction;
 use vivarium_storage::cipher::Blinder;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Error, Key};
-
-/// The first byte of a key in [`vivarium_storage::Space::Meta`] is its kind; these two are never reused.
-const SOURCE: u8 = 8;
-const BEGUN: u8 = 9;
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Error, Key, MetaKind};
 
 /// Bytes kept of a source key's hash: the chance of a collision among a billion keys is one in 10^20.
 const HASH_BYTES: usize = 16;
@@ -47,7 +43,11 @@ impl SourceKeys {
         let hashes = self.blinder.iter().map(|blinder| blinder.digest(&plain)).chain([plain]);
         hashes
             .map(|hash| {
-                [&[SOURCE][..], &self.database.0.to_be_bytes(), &self.collection.0.to_be_bytes(), &hash].concat().into()
+                meta::key(
+                    MetaKind::ImportSource,
+                    self.database,
+                    &[&self.collection.0.to_be_bytes()[..], &hash].concat(),
+                )
             })
             .collect()
     }
@@ -56,11 +56,7 @@ impl SourceKeys {
 /// `[9][database][collection][document]`: an import has created the record without some of its relations. An empty cell, until
 /// they are written.
 pub(super) fn begun_key(database: DatabaseId, collection: CollectionId, id: DocumentId) -> Key {
-    let mut key = vec![BEGUN];
-    key.extend_from_slice(&database.0.to_be_bytes());
-    key.extend_from_slice(&collection.0.to_be_bytes());
-    key.extend_from_slice(&id.0);
-    key.into_boxed_slice()
+    meta::key(MetaKind::UnfinishedImport, database, &[&collection.0.to_be_bytes()[..], &id.0].concat())
 }
 
 /// The record id stored in a cell.

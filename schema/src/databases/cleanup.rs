@@ -4,13 +4,12 @@ use super::Hosted;
 use crate::auth::{Scope, garbage};
 use crate::commit::{InternalAttempt, TransactOptions, transact_internal};
 use crate::database::registry::{self, DatabaseInfo};
-use crate::meta::CREDENTIALS;
 use crate::{Session, TransactionError};
 use vivarium_consensus::{Consistency, FeatureLevel};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::{buggify, mutant};
-use vivarium_storage::{Key, KeyRange, Space, Version};
+use vivarium_storage::{Key, KeyRange, MetaKind, Space, Version};
 
 /// Cells per commit: few enough not to delay other commits, and to fit into one even with the longest keys.
 const BATCH: usize = 500;
@@ -21,7 +20,7 @@ impl Hosted {
     pub(super) async fn expire(&self, time: u64) -> Result<(), TransactionError> {
         self.mark_due_databases(time).await?;
         self.sweep_answers(Version(time)).await?;
-        let mut scan = Scan { range: KeyRange::prefix(&[CREDENTIALS]), reverse: false, limit: BATCH };
+        let mut scan = Scan { range: KeyRange::prefix(&[MetaKind::Credential as u8]), reverse: false, limit: BATCH };
         loop {
             // Searching in a transaction of its own keeps active users out of the commit's read set.
             let mut search = self.read(Consistency::Stale).await?;

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use vivarium_consensus::{Consistency, Error, Node, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, Task, mutant};
-use vivarium_storage::{DatabaseId, Key, KeyRange, Space};
+use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Space};
 
 /// How long the locks of a holder that has crashed or is cut off stay taken.
 const LEASE: Duration = Duration::from_secs(10);
@@ -90,7 +90,7 @@ impl AdvisoryLock {
     ) -> BoxFuture<'_, Result<Vec<(AdvisoryLock, LockOwner)>, TransactionError>> {
         Box::pin(async move {
             let mut transaction = begin(database.node(), Consistency::Strong, deadline).await?;
-            let range = KeyRange::prefix(&meta::key(meta::ADVISORY_LOCKS, database.id(), &[0]));
+            let range = KeyRange::prefix(&meta::key(MetaKind::AdvisoryLock, database.id(), &[0]));
             let cells: Vec<Vec<Grant>> = meta::get_all(&mut transaction, range).await?;
             let now = database.node().runtime().now_micros();
             let held = cells.into_iter().flatten().filter(|grant| now <= grant.expires_micros);
@@ -247,12 +247,12 @@ impl Holder {
     /// Locks share 256 cells, so that crashed holders leave a bounded number behind.
     fn grants_key(&self, lock: &AdvisoryLock) -> Key {
         let slot = lock.key.to_be_bytes().into_iter().fold(0, u8::wrapping_add);
-        meta::key(meta::ADVISORY_LOCKS, self.database, &[0, slot])
+        meta::key(MetaKind::AdvisoryLock, self.database, &[0, slot])
     }
 
     /// The cell that lists a holder once it is evicted. Renewals do not write it, so commits can depend on it.
     fn eviction_key(&self, holder: u64) -> Key {
-        meta::key(meta::ADVISORY_LOCKS, self.database, &[1, holder.to_le_bytes()[0]])
+        meta::key(MetaKind::AdvisoryLock, self.database, &[1, holder.to_le_bytes()[0]])
     }
 }
 

@@ -13,11 +13,8 @@ use vivarium_catalog::reinstate::{FieldKey, Object};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, Version, key};
 
-/// The prefix of unfinished imports, here with the collection 0, which no catalog has. Every release deletes and backs
-/// up these cells with their database.
-const PREFIX: u8 = 9;
 /// Marks deleted per commit.
 const CLEANED_MAX: usize = 2_000;
 /// The undropped fields that are remembered: more than the dropped ones that any history lists.
@@ -110,7 +107,9 @@ pub(super) type RecordId = (CollectionId, DocumentId);
 
 /// `[9][database][0][part][rest]`
 pub(super) fn cell_key(database: DatabaseId, part: Part, rest: &[u8]) -> Key {
-    meta::key(PREFIX, database, &[&[0, 0, 0, 0, part as u8][..], rest].concat())
+    // The kind of unfinished imports, with the collection 0, which no catalog has: every release deletes and backs up
+    // these cells with their database.
+    meta::key(MetaKind::UnfinishedImport, database, &[&[0, 0, 0, 0, part as u8][..], rest].concat())
 }
 
 impl Job {

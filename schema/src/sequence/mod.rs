@@ -12,8 +12,8 @@ pub use reset::SequenceState;
 #[cfg(madsim)]
 pub(crate) use tape::Tape;
 
-use crate::TransactionError;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::{TransactionError, meta};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use std::time::Duration;
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture};
-use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, MetaKind, Space, Version};
 
 /// Numbers per reservation: one small commit covers this many creates, and a restart loses at most this many per
 /// sequence.
@@ -29,9 +29,6 @@ const BLOCK: i64 = 100;
 
 /// How long reserving may take, retries included.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The first byte of a key in [`Space::Meta`] is its kind; this one is never reused.
-const SEQUENCE: u8 = 4;
 
 /// The reserved block of each field.
 type Blocks = BTreeMap<(CollectionId, FieldId), Block>;
@@ -241,11 +238,7 @@ impl Sequences {
 
 /// `[4][database][collection][field]`: the next number that no block holds, 8 bytes big-endian.
 pub(crate) fn key(database: DatabaseId, collection: CollectionId, field: FieldId) -> Key {
-    let mut key = vec![SEQUENCE];
-    key.extend_from_slice(&database.0.to_be_bytes());
-    key.extend_from_slice(&collection.0.to_be_bytes());
-    key.extend_from_slice(&field.0.to_be_bytes());
-    key.into_boxed_slice()
+    meta::key(MetaKind::Sequence, database, &[&collection.0.to_be_bytes()[..], &field.0.to_be_bytes()].concat())
 }
 
 fn decode(bytes: &[u8]) -> Result<i64> {

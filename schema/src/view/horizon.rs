@@ -2,13 +2,13 @@
 //!
 //! Invariant: a horizon exists only during such a backlog, so the cell that readers depend on is rarely written.
 
-use crate::meta::{self, EXPIRY};
+use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{ChangePage, CommitChanges, Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{CollectionId, DatabaseId, Key, KeyRange, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
-/// The first byte after the database's id in the keys of [`EXPIRY`].
+/// The first byte after the database's id in the keys of [`MetaKind::Expiry`].
 const CURRENT: u8 = 0;
 const REPLACED: u8 = 1;
 pub(crate) const CLOCK: u8 = 2;
@@ -29,7 +29,7 @@ pub(crate) struct Horizons(Vec<(Expiring, i64)>);
 impl Horizons {
     /// The horizons at the transaction's version. They join its read set.
     pub(crate) async fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Horizons> {
-        let (key, version) = (meta::key(EXPIRY, database, &[CURRENT]), transaction.version());
+        let (key, version) = (meta::key(MetaKind::Expiry, database, &[CURRENT]), transaction.version());
         transaction.depend_on(Space::Meta, &key);
         let cell = match transaction.peek(&key)? {
             // The meta space has no history. A replaced value has its first version in its key, and ends at that of its cell.
@@ -50,7 +50,7 @@ impl Horizons {
         after: Version,
         limit: usize,
     ) -> Result<ChangePage> {
-        let (key, mut through) = (meta::key(EXPIRY, database, &[CURRENT]), transaction.version());
+        let (key, mut through) = (meta::key(MetaKind::Expiry, database, &[CURRENT]), transaction.version());
         transaction.depend_on(Space::Meta, &key);
         let mut versions = Vec::from_iter(transaction.peek(&key)?.map(|cell| cell.version).filter(|at| *at > after));
         if !versions.is_empty() {
@@ -78,7 +78,7 @@ impl Horizons {
                 transaction.delete(Space::Meta, Key::from(&*key));
             }
         }
-        let key = meta::key(EXPIRY, database, &[CURRENT]);
+        let key = meta::key(MetaKind::Expiry, database, &[CURRENT]);
         if let Some(cell) = transaction.peek(&key)? {
             transaction.put(Space::Meta, replaced_key(database, cell.version), cell.value.to_vec());
         }
@@ -107,7 +107,7 @@ impl Horizons {
 }
 
 fn replaced_key(database: DatabaseId, since: Version) -> Key {
-    meta::key(EXPIRY, database, &[&[REPLACED][..], &since.0.to_be_bytes()].concat())
+    meta::key(MetaKind::Expiry, database, &[&[REPLACED][..], &since.0.to_be_bytes()].concat())
 }
 
 /// The replaced horizons that began at or before a version.

@@ -5,11 +5,11 @@
 use super::Position;
 use super::cell::Cell;
 use super::fjall::{Batch, Table, Tables, View};
-use crate::{Error, Result, Version};
+use crate::{Error, MetaKind, Result, Version};
 use std::path::Path;
 
 /// The key in [`super::Space::Meta`] of the feature level that the data requires. Its value is `[1][level]`.
-pub const REQUIRED_LEVEL_KEY: &[u8] = &[0x10, 0, 0, 0, 0, 0, 0, 0, 0];
+pub const REQUIRED_LEVEL_KEY: &[u8] = &[MetaKind::FeatureLevel as u8, 0, 0, 0, 0, 0, 0, 0, 0];
 /// The newest format of stores and checkpoints that this release reads.
 pub const FORMAT_MAX: u32 = 8;
 /// From this format on, other nodes may read the store's shards.
@@ -17,11 +17,11 @@ pub(super) const FORMAT_SHARDS: u32 = 4;
 /// The format of data that every release reads.
 pub(super) const FORMAT_MIN: u32 = 1;
 
-const KEY_FORMAT: &[u8] = &[0, 1];
-const KEY_POSITION: &[u8] = &[0, 2];
-const KEY_WATERMARK: &[u8] = &[0, 3];
+const KEY_FORMAT: &[u8] = &[MetaKind::Store as u8, 1];
+const KEY_POSITION: &[u8] = &[MetaKind::Store as u8, 2];
+const KEY_WATERMARK: &[u8] = &[MetaKind::Store as u8, 3];
 /// The interval of versions in which every commit has its change rows. The only one of these rows in a checkpoint.
-pub(super) const KEY_CHANGE_COVERAGE: &[u8] = &[0, 4];
+pub(super) const KEY_CHANGE_COVERAGE: &[u8] = &[MetaKind::Store as u8, 4];
 
 /// The state that a store keeps about itself.
 #[derive(Clone, Copy)]

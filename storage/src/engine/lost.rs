@@ -7,10 +7,10 @@ use super::fjall::Table;
 use super::header::decode_version;
 use super::snapshot::Snapshot;
 use super::{Mutation, Space};
-use crate::{Error, Result, Version};
+use crate::{Error, MetaKind, Result, Version};
 
 /// The first byte of their cells in [`Space::Meta`]: `[prefix][resumed u64] -> [kept u64]`.
-pub(super) const LOST_PREFIX: u8 = 0x13;
+pub(super) const LOST_PREFIX: u8 = MetaKind::LostVersions as u8;
 
 /// The versions between two commits, both excluded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -32,7 +32,7 @@ mod store;
 mod tests;
 mod verify;
 
-use crate::{DatabaseId, Key, KeyRange, Version};
+use crate::{DatabaseId, Key, KeyRange, MetaKind, Version};
 use fjall::Table;
 use serde::{Deserialize, Serialize};
 
@@ -58,9 +58,9 @@ pub use store::{Compaction, Shrunk, Store};
 pub use verify::{TableVerification, Verification};
 
 /// The first caller key of [`Space::Meta`]; lower keys are internal to the store.
-const META_INTERNAL_END: &[u8] = &[1];
+const META_INTERNAL_END: &[u8] = &[MetaKind::Store as u8 + 1];
 /// The first byte of a catalog key.
-const CATALOG: u8 = 1;
+const CATALOG: u8 = MetaKind::Catalog as u8;
 
 /// A key space. Its newest versions are in one fjall keyspace, and its history in another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

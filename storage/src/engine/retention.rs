@@ -8,12 +8,12 @@ use super::cell::{Cell, split_past_key};
 use super::changes::change_row_collection;
 use super::fjall::{Table, Tables, View};
 use crate::runtime::mutant;
-use crate::{CollectionId, DatabaseId, Error, IndexId, Key, Result, Version};
+use crate::{CollectionId, DatabaseId, Error, IndexId, Key, MetaKind, Result, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The first byte of the retention cells in [`Space::Meta`]; the database and the collection follow.
-pub const RETENTION_PREFIX: u8 = 0x11;
+pub const RETENTION_PREFIX: u8 = MetaKind::Retention as u8;
 const FORMAT: u8 = 1;
 
 /// How long the history of a collection is kept.

@@ -2,6 +2,7 @@
 //!
 //! Numbers in a key are big-endian and fixed-width, except in tuple elements.
 
+mod meta;
 mod number;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
 
+pub use meta::{MetaKind, MetaOwner, Purge};
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
 pub(crate) use tuple::{leading_direction, leading_uuid};
 

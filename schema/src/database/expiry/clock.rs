@@ -1,10 +1,10 @@
 //! The last time that the sweeper trusted, stored so that it notices a jump of the clock across restarts and elections.
 
-use crate::meta::{self, EXPIRY};
+use crate::meta;
 use crate::view::CLOCK;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Result, Transaction};
-use vivarium_storage::{DatabaseId, Space};
+use vivarium_storage::{DatabaseId, MetaKind, Space};
 
 /// How far the stored time may be from the clock before it is written again.
 const HOUR_MICROS: u64 = 3_600_000_000;
@@ -34,11 +34,11 @@ impl Clock {
     }
 
     pub(in crate::database) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Clock>> {
-        meta::get(transaction, &meta::key(EXPIRY, database, &[CLOCK]))
+        meta::get(transaction, &meta::key(MetaKind::Expiry, database, &[CLOCK]))
     }
 
     pub(super) fn write(clock: Option<Clock>, transaction: &mut Transaction, database: DatabaseId) {
-        let key = meta::key(EXPIRY, database, &[CLOCK]);
+        let key = meta::key(MetaKind::Expiry, database, &[CLOCK]);
         match clock {
             Some(clock) => meta::put(transaction, key, &clock),
             None => transaction.delete(Space::Meta, key),

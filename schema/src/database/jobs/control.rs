@@ -3,11 +3,11 @@
 //! The cell names the cluster in which it may. A restore makes a new cluster, so every copy begins paused.
 
 use crate::Database;
-use crate::meta::{self, JOBS};
+use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DatabaseId, Key, Space};
+use vivarium_storage::{DatabaseId, Key, MetaKind, Space};
 
 /// Why no job runs, and no request leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,5 +57,5 @@ impl Control {
 }
 
 fn key(database: DatabaseId) -> Key {
-    meta::key(JOBS, database, &[0])
+    meta::key(MetaKind::Job, database, &[0])
 }

@@ -5,11 +5,11 @@
 use crate::catalog::Schedule;
 use crate::database::Outgoing;
 use crate::database::request::fingerprint::hash;
-use crate::meta::{self, JOBS};
+use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, Space, ValueRef};
+use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, ValueRef};
 
 /// The two parts of the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub(super) struct Place {
 
 impl JobState {
     pub(super) fn range(self, database: DatabaseId) -> KeyRange {
-        KeyRange::prefix(&meta::key(JOBS, database, &[self as u8]))
+        KeyRange::prefix(&meta::key(MetaKind::Job, database, &[self as u8]))
     }
 }
 
@@ -128,11 +128,15 @@ impl Place {
 
     pub(super) fn key(&self, database: DatabaseId) -> Key {
         let time = self.time_micros.max(0).to_be_bytes();
-        meta::key(JOBS, database, &[&[self.state as u8], self.lane.as_bytes(), &[0], &time, &self.id.0].concat())
+        meta::key(
+            MetaKind::Job,
+            database,
+            &[&[self.state as u8], self.lane.as_bytes(), &[0], &time, &self.id.0].concat(),
+        )
     }
 
     fn parse(key: &[u8]) -> Option<Place> {
-        let (state, rest) = meta::split(JOBS, key)?.1.split_first()?;
+        let (state, rest) = meta::split(MetaKind::Job, key)?.1.split_first()?;
         let (rest, id) = rest.split_last_chunk()?;
         let (lane, time) = rest.split_last_chunk()?;
         Some(Place {
@@ -164,7 +168,7 @@ pub(super) async fn places(transaction: &mut Transaction, range: KeyRange, limit
 /// The ranges of waiting rows after each of these lanes, up to the next. The lanes are ascending.
 pub(super) fn between_lanes(database: DatabaseId, lanes: &[&String]) -> Vec<KeyRange> {
     let key = |lane: &str, end: u8| {
-        meta::key(JOBS, database, &[&[JobState::Waiting as u8], lane.as_bytes(), &[end]].concat())
+        meta::key(MetaKind::Job, database, &[&[JobState::Waiting as u8], lane.as_bytes(), &[end]].concat())
     };
     let ends = lanes.iter().skip(1).map(|next| key(next, 0)).chain([JobState::Waiting.range(database).end]);
     lanes.iter().zip(ends).map(|(lane, end)| KeyRange { start: key(lane, 1), end }).collect()

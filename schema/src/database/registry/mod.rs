@@ -10,11 +10,11 @@ pub(crate) use ownership::{data_ranges, ranges};
 pub(super) use registration::Registration;
 
 use crate::auth::time::DAY;
-use crate::meta::{self, CLUSTER, Marker, REGISTRY};
+use crate::meta::{self, CLUSTER, Marker};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{DatabaseId, Key, KeyRange, Snapshot, Space};
+use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Snapshot, Space};
 
 /// The database that every cluster has.
 pub const MAIN: DatabaseId = DatabaseId(1);
@@ -117,9 +117,9 @@ fn with_main(mut databases: Vec<DatabaseInfo>) -> Vec<DatabaseInfo> {
 }
 
 fn key(database: DatabaseId) -> Key {
-    meta::key(REGISTRY, database, &[])
+    meta::key(MetaKind::Registry, database, &[])
 }
 
 fn entries() -> KeyRange {
-    KeyRange { start: key(MAIN), end: [REGISTRY + 1].into() }
+    KeyRange { start: key(MAIN), end: [MetaKind::Registry as u8 + 1].into() }
 }

@@ -4,13 +4,13 @@
 //! releases write no such cell, which leaves a gap that readers detect.
 
 use crate::Catalog;
-use crate::meta::{self, CATALOG_HISTORY};
+use crate::meta;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key::successor;
-use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space, Version};
+use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
 /// Maximum obsolete catalogs that one schema change deletes. Each change adds one.
 const PRUNED_MAX: usize = 16;
@@ -93,9 +93,9 @@ pub(super) fn add_migrations(
 }
 
 fn key(database: DatabaseId, from: Version) -> Key {
-    meta::key(CATALOG_HISTORY, database, &from.0.to_be_bytes())
+    meta::key(MetaKind::CatalogHistory, database, &from.0.to_be_bytes())
 }
 
 fn all(database: DatabaseId) -> KeyRange {
-    KeyRange::prefix(&meta::key(CATALOG_HISTORY, database, &[]))
+    KeyRange::prefix(&meta::key(MetaKind::CatalogHistory, database, &[]))
 }

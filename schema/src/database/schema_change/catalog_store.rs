@@ -8,17 +8,12 @@ use crate::catalog::{Conversion, Owner};
 use crate::migrate::Migration;
 use crate::write::delete::link_sides;
 use crate::write::sequence_key;
-use crate::{Catalog, sdl};
+use crate::{Catalog, meta, sdl};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::path::PathBuf;
 use vivarium_consensus::{Result, Retention, Transaction};
 use vivarium_storage::engine::{self, Scan};
-use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, Space, Version};
-
-/// Key prefixes in [`Space::Meta`]; never reused.
-const HISTORY: u8 = 5;
-const PENDING: u8 = 6;
-const RESUME_POINT: u8 = 10;
+use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version};
 
 /// The remaining work of a schema change, stored so that it survives a crash.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -108,22 +103,24 @@ impl Entry {
 
 /// `[5][database][version]`, big-endian: a schema that was applied.
 pub(super) fn history_key(database: DatabaseId, version: u32) -> Key {
-    [&[HISTORY][..], &database.0.to_be_bytes(), &version.to_be_bytes()].concat().into()
+    meta::key(MetaKind::SchemaHistory, database, &version.to_be_bytes())
 }
 
 /// The database whose first schema is stored under a key of the meta space.
 pub fn first_schema_of(key: &[u8]) -> Option<DatabaseId> {
-    crate::meta::split(HISTORY, key).map(|(database, _)| database).filter(|database| *history_key(*database, 1) == *key)
+    meta::split(MetaKind::SchemaHistory, key)
+        .map(|(database, _)| database)
+        .filter(|database| *history_key(*database, 1) == *key)
 }
 
 /// `[6][database]`: the pending change.
 pub(super) fn pending_key(database: DatabaseId) -> Key {
-    [&[PENDING][..], &database.0.to_be_bytes()].concat().into()
+    meta::key(MetaKind::PendingChange, database, &[])
 }
 
 /// `[10][database]`: the pending change's resume point.
 fn resume_point_key(database: DatabaseId) -> Key {
-    [&[RESUME_POINT][..], &database.0.to_be_bytes()].concat().into()
+    meta::key(MetaKind::ResumePoint, database, &[])
 }
 
 /// The catalog that the transaction sees, if there is one.
@@ -205,7 +202,7 @@ pub(super) fn put_history(
     let entry = Entry { applied_micros, sdl: catalog.sdl.clone(), module, functions: catalog.logic.module.clone() };
     transaction.put(Space::Meta, history_key(database, catalog.version), json(&entry));
     let old_key = history_key(database, catalog.version.saturating_sub(MODULES_KEPT));
-    if let Some(old @ Entry { functions: Some(_), .. }) = crate::meta::peek(transaction, &old_key)? {
+    if let Some(old @ Entry { functions: Some(_), .. }) = meta::peek(transaction, &old_key)? {
         transaction.put(Space::Meta, old_key, json(&Entry { functions: None, ..old }));
     }
     Ok(())
@@ -254,7 +251,7 @@ pub(super) async fn history(
     database: DatabaseId,
     limit: usize,
 ) -> Result<Vec<SchemaVersion>> {
-    let prefix = [&[HISTORY][..], &database.0.to_be_bytes()].concat();
+    let prefix = meta::key(MetaKind::SchemaHistory, database, &[]);
     let scan = Scan { range: KeyRange::prefix(&prefix), reverse: true, limit };
     let rows = transaction.scan_many(Space::Meta, &[scan]).await?.pop().unwrap_or_default();
     let mut versions = Vec::with_capacity(rows.len());

@@ -1,13 +1,13 @@
 //! The cells that an erasure writes in the meta space: docs/internals/format.md, "Erasures".
 
-use crate::{CollectionId, DatabaseId, DocumentId, Error, IndexId, Key, Result, key};
+use crate::{CollectionId, DatabaseId, DocumentId, Error, IndexId, Key, MetaKind, Result, key};
 use std::collections::BTreeSet;
 
 /// The first byte of the cell that counts a database's markers. It outlives the database, so that all nodes agree on
 /// the version of the last erasure.
-pub const ERASURE_COUNT_PREFIX: u8 = 0x1a;
+pub const ERASURE_COUNT_PREFIX: u8 = MetaKind::ErasureCount as u8;
 /// The first byte of markers and of [`ErasedIndexes`]; the database follows.
-pub const ERASURE_PREFIX: u8 = 0x1b;
+pub const ERASURE_PREFIX: u8 = MetaKind::Erasure as u8;
 
 /// The record that a marker names. The marker is empty: its version is that of the erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,10 +1,10 @@
 //! The records whose values a stored answer may contain. Their list follows the answer, which stays opaque.
 
-use crate::{DatabaseId, DocumentId};
+use crate::{DatabaseId, DocumentId, MetaKind};
 use std::collections::BTreeSet;
 
 /// The first byte of the keys of idempotency records in the meta space.
-pub const OUTCOME_PREFIX: u8 = 2;
+pub const OUTCOME_PREFIX: u8 = MetaKind::Outcome as u8;
 /// The bytes of such a record before its answer. They outlast an erasure, so that a retry still writes nothing.
 pub const OUTCOME_HEADER_BYTES: usize = 17;
 /// Ends the list. No text has these bytes.

@@ -5,11 +5,11 @@
 use super::set::{Shard, ShardSet};
 use crate::engine::fjall::{Batch, Rows, Table, Tables, View};
 use crate::runtime::mutant;
-use crate::{Error, Result, Snapshot, Space, Store};
+use crate::{Error, MetaKind, Result, Snapshot, Space, Store};
 use serde::{Deserialize, Serialize};
 
 /// The key of the holdings in `meta`. A store with all shards has no such row.
-pub(in crate::engine) const KEY_HOLDINGS: &[u8] = &[0, 5];
+pub(in crate::engine) const KEY_HOLDINGS: &[u8] = &[MetaKind::Store as u8, 5];
 
 /// The sharded tables, in copy order. History comes last: once the newest cells are copied, the store writes all
 /// further history itself, so the history that it copies is immutable.
