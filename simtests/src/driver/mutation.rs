@@ -1,7 +1,7 @@
 //! The command `mutants`: plants each bug, and runs seeds until a checker detects it.
 //!
-//! A bug is killed only if the run reached its site, and the same plan passes without it. The seed that last killed a
-//! bug is tried first. If it no longer does, the search starts from seed 1.
+//! A bug is killed only if the run reached its site. The seed that last killed a bug is tried first. If it no longer
+//! does, the search starts from seed 1. A seed that is new, or is being recorded, must also pass without the bug.
 
 use super::campaign::{RUN_LIMIT, is_same};
 use super::command::Mutants;
@@ -69,7 +69,8 @@ fn kill(mutant: &Mutant, arguments: &Mutants) -> Option<u64> {
         print_info(&format!("{label}: ONLY {only} may detect it, but seed {seed} is detected by {checkers}"));
         return None;
     }
-    if !attempt.passes_without_bug(mutant) {
+    let is_known = mutant.seed == Some(seed) && arguments.record.is_none();
+    if !is_known && !attempt.passes_without_bug(mutant) {
         return None;
     }
     let alone = if mutant.only.is_some() { " alone" } else { "" };
