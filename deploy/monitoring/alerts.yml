@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. A job is one cluster. docs/operating/runbooks.md says what to do about each alert.
+# Each `runbook_url` is a path in Vivarium's source. To make it a link: docs/operating/monitoring.md#alerts-and-the-dashboard
 groups:
   - name: vivarium
     rules:
@@ -8,7 +9,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumnodedown
+          runbook_url: docs/operating/runbooks.md#vivariumnodedown
 
       - alert: VivariumNoLeader
         expr: max by (job) (vivarium_raft_leader_known) == 0
@@ -16,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No node of {{ $labels.job }} knows a leader: writes and strong reads fail"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumnoleader
+          runbook_url: docs/operating/runbooks.md#vivariumnoleader
 
       - alert: VivariumPeerUnreachable
         expr: max by (job) (vivarium_raft_peers - vivarium_raft_peers_connected) > 0
@@ -24,7 +25,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Some nodes of {{ $labels.job }} cannot reach each other"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumpeerunreachable
+          runbook_url: docs/operating/runbooks.md#vivariumpeerunreachable
 
       - alert: VivariumShardsUnavailable
         expr: min by (job) (vivarium_shards_unavailable) > 0
@@ -32,7 +33,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} shards of {{ $labels.job }} have no reachable replica"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumshardsunavailable
+          runbook_url: docs/operating/runbooks.md#vivariumshardsunavailable
 
       - alert: VivariumShardsUnderReplicated
         expr: min by (job) (vivarium_shards_under_replicated) > 0
@@ -40,7 +41,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} shards of {{ $labels.job }} lack replicas"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumshardsunderreplicated
+          runbook_url: docs/operating/runbooks.md#vivariumshardsunderreplicated
 
       - alert: VivariumDiskStalled
         # Over a range, because the node exits after a minute.
@@ -48,7 +49,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The {{ $labels.disk }} of {{ $labels.instance }} has stalled"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskstalled
+          runbook_url: docs/operating/runbooks.md#vivariumdiskstalled
 
       - alert: VivariumDiskSlow
         expr: |
@@ -58,7 +59,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A sync of the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskslow
+          runbook_url: docs/operating/runbooks.md#vivariumdiskslow
 
       - alert: VivariumDiskFilling
         expr: vivarium_disk_free_bytes < 2 * vivarium_disk_reserve_bytes
@@ -66,7 +67,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free, less than twice its reserve"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskfilling
+          runbook_url: docs/operating/runbooks.md#vivariumdiskfilling
 
       - alert: VivariumDiskFull
         expr: max by (job) (vivarium_disk_full_nodes) > 0
@@ -74,7 +75,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} refuses writes that add data, because a disk is below its reserve"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskfull
+          runbook_url: docs/operating/runbooks.md#vivariumdiskfull
 
       - alert: VivariumExpiryLagging
         expr: max by (job) (vivarium_expiry_lag_seconds) > 300
@@ -82,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Expired data of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for its deletion"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumexpirylagging
+          runbook_url: docs/operating/runbooks.md#vivariumexpirylagging
 
       - alert: VivariumJobsLagging
         expr: |
@@ -92,7 +93,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A job of the database {{ $labels.database }} has been due for {{ $value | humanizeDuration }}"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumjobslagging
+          runbook_url: docs/operating/runbooks.md#vivariumjobslagging
 
       - alert: VivariumJobsGivenUp
         expr: max by (job, database) (vivarium_jobs_failed) > 0
@@ -100,7 +101,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The database {{ $labels.database }} has given up {{ $value }} jobs or deliveries"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumjobsgivenup
+          runbook_url: docs/operating/runbooks.md#vivariumjobsgivenup
 
       - alert: VivariumJobsPaused
         expr: max by (job, database) (vivarium_jobs_paused) == 1
@@ -108,7 +109,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The database {{ $labels.database }} runs no jobs and sends no requests"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumjobspaused
+          runbook_url: docs/operating/runbooks.md#vivariumjobspaused
 
       - alert: VivariumBackupOld
         expr: |
@@ -117,7 +118,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has had no backup of all databases for more than a day"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumbackupold
+          runbook_url: docs/operating/runbooks.md#vivariumbackupold
 
       - alert: VivariumContinuousBackupBehind
         # From the newest time that any node has reported as covered, because a node forgets it when it restarts.
@@ -128,7 +129,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The continuous backup of {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumcontinuousbackupbehind
+          runbook_url: docs/operating/runbooks.md#vivariumcontinuousbackupbehind
 
       - alert: VivariumRequestsFailing
         expr: |
@@ -140,7 +141,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} fails {{ $value | humanize }} requests a second"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumrequestsfailing
+          runbook_url: docs/operating/runbooks.md#vivariumrequestsfailing
 
       - alert: VivariumOperationsSlow
         expr: |
@@ -150,7 +151,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The 99th percentile of {{ $labels.job }} is {{ $value | humanizeDuration }}"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumoperationsslow
+          runbook_url: docs/operating/runbooks.md#vivariumoperationsslow
 
       - alert: VivariumManyConflicts
         expr: |
@@ -161,4 +162,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The database {{ $labels.database }} has {{ $value | humanize }} conflicts a second"
-          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariummanyconflicts
+          runbook_url: docs/operating/runbooks.md#vivariummanyconflicts

@@ -29,6 +29,13 @@ test('no snippet has a secret, wherever it was typed', () => {
   expect(python(found).notes).toEqual(['The header prefer-version is not sent.']);
 });
 
+test('the clients are installed from a checkout, since a registry may give their names to others', () => {
+  const found = request({ query: '{ customers { totalCount } }' });
+  expect(python(found).setup).toBe('pip install /path/to/vivarium/clients/python');
+  expect(typescript(found).setup).toMatch(/^npm install \/path\/to\/vivarium\/clients\/typescript\/\S+\.tgz$/m);
+  expect(typescript(found).setup).not.toContain('://');
+});
+
 test('a snippet has the chosen operation and its fragments, and no others', () => {
   const query =
     'fragment F on Order { id }\nquery A { customers { totalCount } }\nquery B { orders { nodes { ...F } } }';

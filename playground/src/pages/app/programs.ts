@@ -3,7 +3,8 @@
 import { type AppRequest, KEY_VARIABLE, type Snippet, unsentHeaders } from './request';
 import { isRounded, JAVASCRIPT, literal, PYTHON } from './value';
 
-const REPOSITORY = 'https://github.com/vivarium-db/vivarium';
+/** The clients are in no registry, so they are installed from a checkout. */
+const CLIENTS = '/path/to/vivarium/clients';
 const BEARER = `{ authorization: \`Bearer \${process.env.${KEY_VARIABLE}}\` }`;
 
 const hasVariables = ({ variables }: AppRequest) => Object.keys(variables).length > 0;
@@ -35,9 +36,8 @@ export function typescript(request: AppRequest): Snippet {
   const given = hasVariables(request) ? 'operation, variables' : 'operation';
   return {
     setup: [
-      `git clone ${REPOSITORY}`,
-      '(cd vivarium/clients/typescript && npm ci && npm pack)',
-      'npm install ./vivarium/clients/typescript/vivarium-db-client-*.tgz',
+      `(cd ${CLIENTS}/typescript && npm ci && npm pack)`,
+      `npm install ${CLIENTS}/typescript/vivarium-db-client-*.tgz`,
     ].join('\n'),
     code: program(
       ["import { connect } from '@vivarium-db/client';"],
@@ -56,7 +56,7 @@ export function python(request: AppRequest): Snippet {
   const given = hasVariables(request) ? 'operation, variables' : 'operation';
   const text = indented(request.query, '    ').replaceAll('\\', '\\\\').replaceAll('"""', '\\"\\"\\"');
   return {
-    setup: `pip install "git+${REPOSITORY}#subdirectory=clients/python"`,
+    setup: `pip install ${CLIENTS}/python`,
     code: program(
       ['import json', request.needsKey && 'import os'],
       ['from vivarium_db import Vivarium'],

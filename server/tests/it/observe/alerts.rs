@@ -50,7 +50,8 @@ fn every_metric_that_is_named_is_served_and_every_alert_has_a_runbook() {
     }
     assert_eq!(alerts(), RUNBOOKS.lines().filter_map(|line| line.strip_prefix("## ")).collect());
     for alert in alerts() {
-        assert!(RULES.contains(&format!("/runbooks.md#{}\n", alert.to_lowercase())), "{alert} has no link");
+        let link = format!("runbook_url: docs/operating/runbooks.md#{}\n", alert.to_lowercase());
+        assert!(RULES.contains(&link), "{alert} has no link");
     }
 }
 
