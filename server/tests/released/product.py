@@ -8,6 +8,7 @@ import hmac
 import http.client
 import itertools
 import json
+import math
 import os
 import secrets
 import socket
@@ -16,8 +17,11 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from string import Template
 from typing import Any, Self
 
 Json = Any
@@ -29,6 +33,8 @@ MANY_FAILURES = {"VIVARIUM_RATE_LIMITS_FAILURES_PER_MINUTE": "1000"}
 # Members that a program may not rely on: wording, opaque cursors, and what differs from call to call.
 VOLATILE = {"message", "requestId", "startCursor", "endCursor"}
 PROBLEM_WORDING = {"title", "detail", "errors"}
+# Results of floating-point sums, whose last digits depend on the order of the terms.
+APPROXIMATE = (".score", ".distance")
 
 
 class Broken(Exception):
@@ -42,9 +48,12 @@ class Binary:
     def environment(self, more: dict[str, str] | None = None) -> dict[str, str]:
         return {name: value for name, value in os.environ.items() if not name.startswith("VIVARIUM_")} | (more or {})
 
-    def run(self, *args: str | Path, env: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+    def run(
+        self, *args: str | Path, env: dict[str, str] | None = None, cwd: Path | None = None
+    ) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [self.path, *args],
+            cwd=cwd,
             env=self.environment(env),
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -114,25 +123,89 @@ class Server:
         raise Broken(f"{self.log.stem} does not get ready: {self.last_words()}")
 
     def send(
-        self, method: str, path: str, body: Json = None, headers: dict[str, str] | None = None, first_line: bool = False
+        self, method: str, path: str, body: Json = None, headers: dict[str, str] | None = None, changes: int = 0
     ) -> tuple[int, http.client.HTTPMessage, str]:
+        """With `changes`, the answer is a stream, which is read until it has given so many."""
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_S)
         try:
             content = {} if body is None else {"content-type": "application/json"}
             connection.request(method, path, None if body is None else json.dumps(body), content | (headers or {}))
             response = connection.getresponse()
-            return response.status, response.headers, (response.readline() if first_line else response.read()).decode()
+            return response.status, response.headers, joined(response, changes) if changes else response.read().decode()
         finally:
             connection.close()
 
 
+def joined(stream: http.client.HTTPResponse, count: int) -> str:
+    """The messages of a change stream as one. A slow server sends fewer changes in each."""
+    changes: list[Json] = []
+    for line in filter(bytes.strip, stream):
+        message = json.loads(line)
+        if not message.get("data"):
+            return line.decode()
+        ((name, more),) = message["data"].items()
+        changes += more
+        if len(changes) >= count:
+            return json.dumps(message | {"data": {name: changes}})
+    raise Broken(f"a stream ends after {len(changes)} of {count} changes")
+
+
+class Receiver(ThreadingHTTPServer):
+    """Takes the requests of functions, on loopback. A folder names a destination, and the configuration its URL."""
+
+    def __init__(self, secrets_folder: Path):
+        super().__init__(("127.0.0.1", 0), Delivery)
+        self.secrets, self.status, self.requests = secrets_folder, 200, dict[str, Json]()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
+
+    def configure(self, template: str, file: Path) -> list[str | Path]:
+        """Returns the options of `serve`."""
+        file.write_text(
+            Template(template).substitute(secrets=self.secrets, receiver=f"http://127.0.0.1:{self.server_port}")
+        )
+        return ["--config", file]
+
+
+class Delivery(BaseHTTPRequestHandler):
+    server: Receiver
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["content-length"] or 0))
+        stamp = dict(part.split("=", 1) for part in self.headers.get("vivarium-signature", "t=").split(","))
+        signature = hmac.digest(
+            (self.server.secrets / "signing").read_bytes().strip(), stamp["t"].encode() + b"." + body, "sha256"
+        )
+        headers = {name: self.headers[name] for name in ("idempotency-key", "authorization", "content-type", "x-label")}
+        request = headers | {"body": body.decode(), "signed": signature.hex() == stamp.get("v1")}
+        self.server.requests[f"{self.command} {self.path}"] = request  # it may come twice
+        self.send_response(self.server.status)
+        self.send_header("content-length", "6")
+        self.end_headers()
+        self.wfile.write(b"thanks")
+
+    do_PUT = do_POST
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
 @dataclass
 class Client:
-    """Asks one server, as any of the callers in `credentials`: a name gives a key's token, or a user's email and password."""
+    """Asks one server, as any of the callers in `credentials`.
+
+    There a name gives a key's token, or a user's email and password. A user outside `main` is called DATABASE/NAME.
+    Recorded commands run in `folder`.
+    """
 
     binary: Binary
     server: Server
     credentials: dict[str, Json]
+    folder: Path | None = None
+    receiver: Receiver | None = None
     sessions: dict[str, str] = field(default_factory=dict)
 
     def token(self, caller: str) -> str:
@@ -140,7 +213,7 @@ class Client:
         if isinstance(credential, str):
             return credential
         if caller not in self.sessions:
-            status, _, text = self.server.send("POST", "/auth/sign-in", credential)
+            status, _, text = self.server.send("POST", f"{prefix_of(caller)}/auth/sign-in", credential)
             if status != 200:
                 raise Broken(f"{caller} cannot sign in: {status} {text[:200]}")
             self.sessions[caller] = json.loads(text)["token"]
@@ -169,15 +242,29 @@ class Client:
             raise Broken(f"{query[:80]} fails: {text[:400]}")
         return json.loads(text)["data"]
 
+    @contextmanager
+    def sql(self, database: str, caller: str = "admin") -> Iterator[SqlSession]:
+        assert self.server.sql_port
+        with socket.create_connection(("127.0.0.1", self.server.sql_port), TIMEOUT_S) as connection:
+            yield SqlSession(connection, caller, self.token(caller), database)
+
     def ask(self, question: Json) -> Json:
-        """What a program may rely on in the answer to a recorded question."""
+        """What a program may rely on in the answer to a question. One with `until` is repeated until it gets that."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while difference(question.get("until", {}), answer := self.ask_once(question)) and time.monotonic() < deadline:
+            time.sleep(0.2)
+        return answer
+
+    def ask_once(self, question: Json) -> Json:
+        if "received" in question:
+            assert self.receiver
+            return {"count": len(self.receiver.requests), "requests": dict(sorted(self.receiver.requests.items()))}
         caller = question["as"]
         if "sql" in question:
-            assert self.server.sql_port
-            with socket.create_connection(("127.0.0.1", self.server.sql_port), TIMEOUT_S) as connection:
-                return SqlSession(connection).answer(caller, self.token(caller), question["database"], question["sql"])
+            with self.sql(question["database"], caller) as session:
+                return session.answer(question["sql"])
         if "command" in question:
-            done = self.binary.run(*question["command"], env=self.environment(caller))
+            done = self.binary.run(*question["command"], env=self.environment(caller), cwd=self.folder)
             printed = json.loads(done.stdout) if done.stdout and "--json" in question["command"] else None
             return {"exit": done.returncode, "printed": without(printed, VOLATILE | set(question.get("ignore", [])))}
         method, path = question["http"].split(" ", 1)
@@ -186,7 +273,7 @@ class Client:
             path,
             question.get("body"),
             self.headers(caller) | question.get("headers", {}),
-            question.get("stream", False),
+            question.get("stream", 0),
         )
         kind = headers.get_content_type() if text else None
         body = json.loads(text) if kind and "json" in kind else text
@@ -202,6 +289,10 @@ class Client:
         return answer | {name: headers[name] for name in question.get("keep", [])}
 
 
+def prefix_of(user: str) -> str:
+    return f"/db/{user.split('/')[0]}" if "/" in user else ""
+
+
 def without(value: Json, names: set[str]) -> Json:
     if isinstance(value, dict):
         return {name: without(member, names) for name, member in value.items() if name not in names}
@@ -209,7 +300,7 @@ def without(value: Json, names: set[str]) -> Json:
 
 
 def difference(before: Json, now: Json, place: str = "") -> str | None:
-    """The first thing of `before` that `now` lacks. An object may have more members; a list may not have more elements."""
+    """The first thing of `before` that `now` lacks. An object may have gained members, but a list no elements."""
     if isinstance(before, dict) and isinstance(now, dict):
         found = (
             difference(value, now[name], f"{place}.{name}") if name in now else f"{place}.{name} is gone"
@@ -219,18 +310,25 @@ def difference(before: Json, now: Json, place: str = "") -> str | None:
         if len(before) != len(now):
             return f"{place} had {len(before)} elements and has {len(now)}: {json.dumps(now)[:120]}"
         found = (difference(old, new, f"{place}[{n}]") for n, (old, new) in enumerate(zip(before, now)))
-    elif before == now and isinstance(before, bool) == isinstance(now, bool):
+    elif is_same(before, now, place):
         return None
     else:
         return f"{place} was {json.dumps(before)[:120]}, is {json.dumps(now)[:120]}"
     return next(filter(None, found), None)
 
 
-class SqlSession:
-    """As much of PostgreSQL's protocol as one simple query needs, after SCRAM-SHA-256."""
+def is_same(before: Json, now: Json, place: str) -> bool:
+    if place.endswith(APPROXIMATE) and isinstance(before, float) and isinstance(now, float):
+        return math.isclose(before, now, rel_tol=1e-6, abs_tol=1e-6)
+    return bool(before == now) and isinstance(before, bool) == isinstance(now, bool)
 
-    def __init__(self, connection: socket.socket):
+
+class SqlSession:
+    """As much of PostgreSQL's protocol as simple queries need, after SCRAM-SHA-256."""
+
+    def __init__(self, connection: socket.socket, user: str, password: str, database: str):
         self.connection, self.reader = connection, connection.makefile("rb")
+        self.refusal = self.sign_in(user, password, database)
 
     def write(self, kind: bytes, body: bytes) -> None:
         self.connection.sendall(kind + struct.pack("!I", len(body) + 4) + body)
@@ -243,20 +341,28 @@ class SqlSession:
                 return
             yield head[:1], body
 
-    def answer(self, user: str, password: str, database: str, sql: str) -> Json:
+    def sign_in(self, user: str, password: str, database: str) -> str | None:
         self.write(b"", b"\0\3\0\0" + f"user\0{user}\0database\0{database}\0\0".encode())
         first = f"n=,r={secrets.token_hex(12)}"
         for kind, body in self.messages():
             step = int.from_bytes(body[:4], "big") if kind == b"R" else None
             if kind == b"E":
-                return {"refused": sqlstate(body)}
+                return error_field(body, b"C")
             if step == 3:
-                return {"refused": "asks for the token in clear text"}
+                return "asks for the token in clear text"
             if step == 10:
                 self.write(b"p", b"SCRAM-SHA-256\0" + struct.pack("!I", len(first) + 3) + f"n,,{first}".encode())
             if step == 11:
                 self.write(b"p", scram_proof(password, first, body[4:].decode()))
+        return None
+
+    def send(self, sql: str) -> None:
         self.write(b"Q", sql.encode() + b"\0")
+
+    def answer(self, sql: str) -> Json:
+        if self.refusal:
+            return {"refused": self.refusal}
+        self.send(sql)
         answer: dict[str, Json] = {"columns": [], "rows": [], "tags": [], "error": None}
         for kind, body in self.messages():
             if kind == b"T":
@@ -266,7 +372,9 @@ class SqlSession:
             elif kind == b"C":
                 answer["tags"].append(body[:-1].decode())
             elif kind == b"E":
-                answer["error"] = sqlstate(body)
+                answer["error"] = error_field(body, b"C")
+                if constraint := error_field(body, b"n"):
+                    answer["constraint"] = constraint
         return answer
 
 
@@ -278,8 +386,8 @@ def scram_proof(password: str, first: str, challenge: str) -> bytes:
     return f"{final},p=".encode() + base64.b64encode(bytes(a ^ b for a, b in zip(key, signature)))
 
 
-def sqlstate(error: bytes) -> str:
-    return next(part[1:].decode() for part in error.split(b"\0") if part[:1] == b"C")
+def error_field(error: bytes, tag: bytes) -> str | None:
+    return next((part[1:].decode() for part in error.split(b"\0") if part[:1] == tag), None)
 
 
 def columns(body: bytes) -> Iterator[str]:

@@ -189,6 +189,26 @@ def error_codes(binary: Binary, candidates: Iterable[str]) -> list[str]:
     return [code for code in candidates if code.encode() in program]
 
 
+def workload_directives(checkout: Path) -> Iterator[str]:
+    """The directives of `vivarium sim`, from the file that declares them for editors."""
+    texts = (file.read_text("utf-8") for file in sorted(checkout.glob("*/src/**/*.graphql")))
+    text = next((text for text in texts if "directive @invariant" in text), "")
+    text = re.sub(
+        r'""".*?"""|(?<!= )(?<=[\s(])"[^"\n]*"', "", " " + text, flags=re.DOTALL
+    )  # descriptions, but not defaults
+    for name, arguments, places in re.findall(
+        r"directive (@\w+)(?:\((.*?)\))?(?: repeatable)? on ([A-Z_ |]+)", text, re.DOTALL
+    ):
+        yield name
+        yield from (f"{name} stands on {place}" for place in parts(places, "|"))
+        for argument, kind, default in re.findall(r"(\w+): ([\w\[\]!]+)(?: = (\S+))?", arguments):
+            yield f"{name} takes {argument}: {kind.rstrip('!')}"
+            if default or kind.endswith("!"):
+                yield f"{name} has {argument} = {default}" if default else f"{name} requires {argument}"
+    for name, values in re.findall(r"enum (\w+) \{(.*?)\}", text, re.DOTALL):
+        yield from (f"{name} has {value}" for value in values.split())
+
+
 # The clients
 
 

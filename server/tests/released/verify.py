@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Checks a binary against what earlier releases promised: verify.py BINARY
 
-Each folder with a cases.json holds data folders and backups, which must open and return the recorded answers, and lists of
-names, which must still exist in the binary and the client packages. Additions pass. See README.md.
+Each folder with a cases.json holds data folders and backups, which must open and return the recorded answers, and
+lists of names, which must still exist in the binary, the client packages and workload files. Additions pass.
+See README.md.
 """
 
 from __future__ import annotations
@@ -20,7 +21,16 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import surface
-from product import SMALL_LOG, Binary, Broken, Client, Json, Server, difference
+from product import (
+    SMALL_LOG,
+    Binary,
+    Broken,
+    Client,
+    Json,
+    Receiver,
+    Server,
+    difference,
+)
 
 HERE = Path(__file__).resolve().parent
 CHECKOUT = HERE.parents[2]
@@ -52,24 +62,31 @@ class Release:
         if (self.folder / "python.txt").exists():
             yield from self.fact_faults("python.txt", surface.python_client(CHECKOUT))
             yield from self.fact_faults("typescript.txt", surface.typescript_client(CHECKOUT))
+        if (self.folder / "workloads.txt").exists():
+            yield from self.fact_faults("workloads.txt", surface.workload_directives(CHECKOUT))
         yield from self.fact_faults("options.txt", surface.options(self.binary))
 
     def case_faults(self, case: Json, work: Path) -> Iterator[str]:
         folders = self.unpack(case, work)
         # Before the first start and after the last: a start must neither hide damage nor cause any.
-        yield from self.damage(folders)
+        yield from self.damage(case, folders)
         with ExitStack() as running:
+            receiver = running.enter_context(Receiver(self.folder / "secrets")) if "config" in case else None
+            config = receiver.configure(self.text(case["config"]), work / "node.toml") if receiver else []
             servers = [
-                running.enter_context(Server(self.binary, folder, *self.paths(args), sql=case.get("sql", False)))
+                running.enter_context(
+                    Server(self.binary, folder, *self.paths(args), *config, sql=case.get("sql", False))
+                )
                 for folder, args in zip(folders, case["folders"].values())
             ]
             for server in servers:
                 server.wait_ready()
             credentials = json.loads(self.text(case["credentials"])) if "credentials" in case else {}
-            yield from self.served_faults(case, [Client(self.binary, server, credentials) for server in servers], work)
+            clients = [Client(self.binary, server, credentials, self.folder, receiver) for server in servers]
+            yield from self.served_faults(case, clients, work)
         # A node that cannot read its store builds another from the log, which a database of real size no longer has.
         yield from (f"{aside.relative_to(work)} was set aside" for aside in sorted(work.glob("*/*.damaged-*")))
-        yield from self.damage(folders)
+        yield from self.damage(case, folders)
 
     def paths(self, args: list[str]) -> list[str | Path]:
         return [self.folder / arg if arg.startswith("./") else arg for arg in args]
@@ -77,19 +94,18 @@ class Release:
     def unpack(self, case: Json, work: Path) -> list[Path]:
         folders = [work / name for name in case["folders"]]
         if "restore" in case:
-            self.binary.must("backup", "verify", *self.paths(case["restore"]))
-            self.binary.must(
-                "restore", *self.paths(case["restore"]), *case.get("at", []), "--data", folders[0], env=SMALL_LOG
-            )
+            backup, options = self.paths(case["restore"]), self.paths(case.get("at", []))
+            self.binary.must("backup", "verify", *backup)
+            self.binary.must("restore", *backup, *options, "--data", folders[0], env=SMALL_LOG)
         else:
             with tarfile.open(self.folder / case["archive"]) as archive:
                 archive.extraction_filter = getattr(tarfile, "data_filter", None)
                 archive.extractall(work)
         return folders
 
-    def damage(self, folders: list[Path]) -> Iterator[str]:
+    def damage(self, case: Json, folders: list[Path]) -> Iterator[str]:
         for folder in folders:
-            done = self.binary.run("check", "--data", folder)
+            done = self.binary.run("check", "--data", folder, *self.paths(case.get("check", [])))
             if done.returncode != 0:
                 yield f"`check` of {folder.name} exits with {done.returncode}: {' '.join((done.stdout + done.stderr).split())[-200:]}"
 
@@ -110,6 +126,8 @@ class Release:
             yield from self.fact_faults(name, surface.openapi(json.loads(client.get(path, caller))))
         for name in case.get("answers", []):
             for n, recorded in enumerate(map(json.loads, self.text(name).splitlines())):
+                if recorded["ask"].get("stream") is True:  # format-4 does not say how many changes to wait for
+                    recorded["ask"]["stream"] = sum(map(len, recorded["answer"]["body"]["data"].values()))
                 if found := difference(recorded["answer"], clients[n % len(clients)].ask(recorded["ask"])):
                     yield f"{name}:{n + 1}: {found[1:]}"
         if "metrics" in case:
