@@ -386,11 +386,11 @@ impl Cluster {
         voters.map(|member| member["node"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// The leader, once these nodes agree on one of them.
+    /// The leader, once each of these nodes knows the same one of them. Until then a node may refuse calls.
     pub fn leader(&self, among: &[usize]) -> usize {
         until("one leads", || {
             let views: Vec<Value> = among.iter().map(|number| self.view(*number)).collect();
-            let leaders: BTreeSet<&str> = views.iter().filter_map(|view| view["leader"].as_str()).collect();
+            let leaders: BTreeSet<&str> = views.iter().map(|view| view["leader"].as_str()).collect::<Option<_>>()?;
             let leader = leaders.first().filter(|_| leaders.len() == 1)?;
             Some(among[views.iter().position(|view| view["node"] == *leader)?])
         })
