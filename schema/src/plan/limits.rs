@@ -1,10 +1,15 @@
 //! The limits of one request, and their defaults. Documented in docs/reference/limits.md.
 
+use serde::Deserialize;
+
 /// The tokens of a field with three variables and their definitions, white space included.
 const WRITE_TOKENS: usize = 100;
 
 /// The limits of one request. Its shape is checked before execution, and its reads during execution.
-#[derive(Clone, Debug)]
+///
+/// Each member is a setting in `[limits]` of the server's configuration, so its name does not change.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 pub struct Limits {
     /// Field nesting depth.
     pub depth_max: usize,
@@ -15,6 +20,7 @@ pub struct Limits {
     /// Root fields and aliases in a mutation of an admin, if that is more than the two limits above.
     pub admin_writes_max: usize,
     /// Whether `admin_writes_max` has raised other limits. Not a setting.
+    #[serde(skip)]
     pub is_for_admin_mutation: bool,
     /// Directives in a document.
     pub directives_max: usize,
@@ -50,20 +56,20 @@ pub struct Limits {
     pub live_answer_bytes_max: usize,
     /// Bytes that all subscriptions on one node hold.
     pub subscription_memory_bytes_max: usize,
-    /// Interrupts of the functions of one attempt. One comes after 10,000 calls or loop turns.
-    pub function_interrupts_max: u32,
-    /// Their time in the engine, in milliseconds.
-    pub function_time_ms: u64,
-    /// The operations that they run.
-    pub function_operations_max: usize,
-    /// The heap of one engine.
-    pub function_heap_bytes_max: usize,
-    /// Engines at once on one node; further calls wait.
-    pub engines_max: usize,
     /// The size of the node's [memory budget](crate::memory).
     pub node_memory_bytes_max: usize,
     /// The most of it that cached vectors take; 0 turns their cache off.
     pub vector_cache_bytes_max: usize,
+    /// Interrupts of the functions of one attempt. One comes after 10,000 calls or loop turns.
+    pub function_interrupts_max: u32,
+    /// Their time in the engine, in milliseconds.
+    pub function_time_ms: u64,
+    /// The heap of one engine.
+    pub function_heap_bytes_max: usize,
+    /// The operations that the functions of one attempt run.
+    pub function_operations_max: usize,
+    /// Engines at once on one node; further calls wait.
+    pub engines_max: usize,
 }
 
 impl Limits {

@@ -298,7 +298,7 @@ impl Settings {
             sql: SqlSettings { listen: flags.sql_listen.or(file.sql.listen), ..file.sql },
             auth,
             rate_limits: file.rate_limits,
-            limits: file.limits.apply_to(Limits::default()),
+            limits: file.limits,
             storage: file.storage,
             explicit_memory: file.explicit_memory,
         };

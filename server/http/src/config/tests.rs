@@ -32,6 +32,12 @@ fn a_wrong_entry_is_named_with_its_place() {
 }
 
 #[test]
+fn the_mark_of_an_admin_mutation_is_no_setting() {
+    let failure = with_file("[limits]\nis_for_admin_mutation = true", ServeFlags::default()).unwrap_err();
+    assert!(failure.to_string().contains("unknown field `is_for_admin_mutation`"), "{failure}");
+}
+
+#[test]
 fn the_documented_file_holds_every_setting_and_its_default() {
     let page = include_str!("../../../../docs/reference/configuration.md");
     let text = page.split("```toml").nth(1).unwrap().split("```").next().unwrap();
