@@ -2,7 +2,7 @@
 //!
 //! Node ids ascend and are never reused, so the row of a removed node is kept.
 
-use super::feature_level::FeatureLevel;
+use super::FeatureLevel;
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -4,7 +4,6 @@
 
 pub(crate) mod command;
 mod configuration;
-mod feature_level;
 pub(crate) mod idempotency;
 mod member_table;
 mod prepare_log;
@@ -15,12 +14,12 @@ mod tests;
 
 pub(crate) use command::{EncodedCommit, Write, watermark};
 pub(crate) use configuration::stored_configuration;
-pub use feature_level::FeatureLevel;
 pub use idempotency::{CommitOutcome, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub(crate) use member_table::{JoinId, MEMBER_PREFIX, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
 pub(crate) use prepare_log::PrepareLog;
 pub(crate) use prepared_writes::{Decision, PreparedTransaction, PreparedValue, PreparedWrites, part_shard};
 pub(crate) use recovery_commit::recovery_commit;
+pub use vivarium_storage::engine::FeatureLevel;
 
 use crate::Result;
 use crate::conflict_check::WriteSet;

@@ -11,6 +11,7 @@ mod corruption;
 mod counts;
 mod earlier;
 mod erasure;
+mod feature_level;
 mod fjall;
 mod foreign_files;
 mod gaps;
@@ -45,6 +46,7 @@ pub use erasure::{
     ERASURE_COUNT_PREFIX, ERASURE_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX,
     Quoted,
 };
+pub use feature_level::FeatureLevel;
 pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
 pub use lost::LostVersions;

@@ -2,16 +2,16 @@
 //!
 //! A member without a row counts as level 0. Releases of level 0 replicate these rows and never read them.
 
-use vivarium_storage::engine::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
-use vivarium_storage::{Cell, Error, Key, KeyRange, MetaKind, Result};
+use super::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
+use crate::{Cell, Error, Key, KeyRange, MetaKind, Result};
 
-/// The first byte of the rows' keys in [`vivarium_storage::Space::Meta`]; the node id follows, big-endian.
+/// The first byte of the rows' keys in [`crate::Space::Meta`]; the node id follows, big-endian.
 const PREFIX: u8 = MetaKind::FeatureLevel as u8;
 const FORMAT: u8 = 1;
 
 /// Which kinds of replicated data a release understands. Each level includes all lower ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct FeatureLevel(pub(crate) u8);
+pub struct FeatureLevel(pub u8);
 
 const _: () = assert!(FeatureLevel::CURRENT.0 as u32 == FORMAT_MAX, "a store's format is its required level");
 
@@ -41,7 +41,7 @@ impl FeatureLevel {
     pub const CURRENT: FeatureLevel = FeatureLevel::SEARCH;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
-    pub(crate) fn running() -> FeatureLevel {
+    pub fn running() -> FeatureLevel {
         #[cfg(madsim)]
         if let Some(level) = SIMULATED.get().and_then(|level_of_caller| level_of_caller()) {
             return FeatureLevel(level);
@@ -56,22 +56,22 @@ impl FeatureLevel {
     }
 
     /// The key of the row with the level that a joining node must have. No member has the id 0.
-    pub(crate) fn required_key() -> Key {
+    pub fn required_key() -> Key {
         REQUIRED_LEVEL_KEY.into()
     }
 
     /// The keys of all rows.
-    pub(crate) fn rows() -> KeyRange {
+    pub fn rows() -> KeyRange {
         KeyRange::prefix(&[PREFIX])
     }
 
     /// The key of a member's row.
-    pub(crate) fn key(node: u64) -> Key {
+    pub fn key(node: u64) -> Key {
         [&[PREFIX][..], &node.to_be_bytes()].concat().into()
     }
 
     /// The value of a member's row.
-    pub(crate) fn encode(self) -> Vec<u8> {
+    pub fn encode(self) -> Vec<u8> {
         vec![FORMAT, self.0]
     }
 
@@ -79,7 +79,7 @@ impl FeatureLevel {
     ///
     /// # Errors
     /// `Corrupt` for an unknown format.
-    pub(crate) fn decode(row: Option<&Cell>) -> Result<FeatureLevel> {
+    pub fn decode(row: Option<&Cell>) -> Result<FeatureLevel> {
         match row.map(|cell| &*cell.value) {
             None => Ok(FeatureLevel::BASELINE),
             Some([FORMAT, level]) => Ok(FeatureLevel(*level)),
@@ -94,7 +94,7 @@ impl FeatureLevel {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use vivarium_storage::Version;
+    use crate::Version;
 
     #[test]
     fn the_row_encoding_is_stable() {
