@@ -16,9 +16,9 @@ pub struct BlindKey {
     /// The data key that it is derived from.
     pub generation: Generation,
     #[serde(skip)]
-    blinder: Arc<OnceLock<Blinder>>,
+    pub(super) blinder: Arc<OnceLock<Blinder>>,
     #[serde(skip)]
-    missing: Arc<Mutex<Option<Fingerprint>>>,
+    pub(super) missing: Arc<Mutex<Option<Fingerprint>>>,
 }
 
 /// Writes the values of one index element into keys.

@@ -1,6 +1,7 @@
 //! The catalog: a database's schema, with every name resolved to an ID that is never reused.
 //!
-//! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that later releases can read it.
+//! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that later releases can read it. A new member or
+//! variant needs a place in `feature_level/`.
 
 mod access;
 mod aggregation;
@@ -9,6 +10,7 @@ mod constraint;
 mod conversion;
 mod encryption;
 mod expression;
+pub(crate) mod feature_level;
 mod foreign_key;
 mod lifetime;
 pub mod limits;
@@ -28,6 +30,7 @@ pub use constraint::{Deferral, ForeignKeyMapping, IndexMapping, KeyConstraint, R
 pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, PendingCatalog};
 pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
+pub use feature_level::RequiredLevel;
 pub use foreign_key::{ForeignKey, foreign_keys, key_values};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};

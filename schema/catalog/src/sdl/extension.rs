@@ -61,7 +61,7 @@ pub(super) fn cut(sdl: &str, range: Range<usize>) -> String {
 }
 
 /// Whether it extends a type. `extend schema` does not.
-pub(super) fn is_extension(definition: &Definition) -> bool {
+pub(crate) fn is_extension(definition: &Definition) -> bool {
     matches!(
         definition,
         Definition::ObjectTypeExtension(_)

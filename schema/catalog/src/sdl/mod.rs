@@ -7,6 +7,7 @@
 mod abstract_type;
 mod access;
 mod account;
+pub(crate) mod annotation;
 mod bucket;
 mod build;
 mod caller_value;
@@ -22,7 +23,6 @@ pub mod edit;
 mod encryption;
 mod entry_point;
 pub(crate) mod extension;
-mod feature_level;
 mod function;
 mod ids;
 mod index;
@@ -40,10 +40,11 @@ mod spatial;
 mod sql_schema;
 mod table;
 
+pub use crate::catalog::feature_level::is_extended;
+pub use annotation::is_annotated;
 pub use caller_value::{editable_text, escaped, stored_warnings, unescaped};
 pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
-pub use feature_level::{is_annotated, is_extended};
 
 use crate::Catalog;
 use report::Report;
@@ -146,14 +147,14 @@ fn compile(
 pub fn with_sql_names(mut catalog: Catalog) -> Catalog {
     let is_declared = ["@table", "@column", "@sql"].iter().any(|name| catalog.sdl.contains(name));
     let lacks_names = is_declared && !table::is_used(&catalog);
-    if lacks_names || feature_level::may_lack_annotations(&catalog) {
+    if lacks_names || annotation::may_lack_annotations(&catalog) {
         let sdl = std::mem::take(&mut catalog.sdl);
         if let Ok((declared, _)) = compile(&sdl, Some(&catalog), Origin::Stored) {
             if lacks_names {
                 table::copy(&declared, &mut catalog);
             }
             if is_annotated(&declared) {
-                feature_level::copy_annotations(&declared, &mut catalog);
+                annotation::copy_annotations(&declared, &mut catalog);
             }
         }
         catalog.sdl = sdl;

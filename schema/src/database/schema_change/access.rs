@@ -20,33 +20,26 @@ pub(super) async fn check_applicable(
         TransactionError::Consensus(error) => error.into(),
     };
     Registration::new(database).check_live(transaction).map_err(refused)?;
-    if target.has_rules() || target.account.is_some() {
-        auth::require_level(node, transaction).await.map_err(refused)?;
+    require_level(node, transaction, target).await.map_err(refused)?;
+    sealing::prepare((node, database), transaction, target).await.map_err(refused)
+}
+
+/// Fails while a member would misread `target`. Once the transaction commits, no such node can join.
+async fn require_level(node: &Node, transaction: &mut Transaction, target: &Catalog) -> Result<(), TransactionError> {
+    let level = target.required_level().map(|required| required.level);
+    if let Some(level) = level {
+        if !node.members_below(level).await?.is_empty() {
+            // The refusal names the first feature that a member lacks.
+            for required in target.required_levels() {
+                feature_level::require(node, transaction, required.level, required.reason).await?;
+            }
+        }
+        transaction.require_level(level)?;
     }
-    if !target.buckets.is_empty() || target.collections.iter().any(|each| each.history.is_some() || each.ttl.is_some())
-    {
-        let reason = "Older releases ignore @history, @ttl and @bucket.";
-        feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
-    }
-    if !target.logic.is_empty() {
-        let reason = "Older releases would write without running the triggers.";
-        feature_level::require(node, transaction, FeatureLevel::FUNCTIONS, reason).await.map_err(refused)?;
-    }
-    if target.has_positions() {
-        let reason = "Older releases cannot read a schema that has a GeoPoint or a Vector.";
-        feature_level::require(node, transaction, FeatureLevel::SEARCH, reason).await.map_err(refused)?;
-    }
-    if target.has_text_index() {
-        let reason = "Older releases would write wrong entries into an index of words or trigrams.";
-        feature_level::require(node, transaction, FeatureLevel::SEARCH, reason).await.map_err(refused)?;
-    }
-    sealing::prepare((node, database), transaction, target).await.map_err(refused)?;
     // Annotations do not wait for the last upgrade. After it they forbid going back, to a release that cannot edit them.
-    if crate::sdl::is_extended(target)
-        || crate::sdl::is_annotated(target) && node.members_below(FeatureLevel::EXTENDED_SDL).await?.is_empty()
-    {
-        let reason = "Older releases do not understand @deprecated, type extensions, the length of a text, or these declarations of SQL.";
-        feature_level::require(node, transaction, FeatureLevel::EXTENDED_SDL, reason).await.map_err(refused)?;
+    let extended = FeatureLevel::EXTENDED_SDL;
+    if level < Some(extended) && crate::sdl::is_annotated(target) && node.members_below(extended).await?.is_empty() {
+        transaction.require_level(extended)?;
     }
     Ok(())
 }

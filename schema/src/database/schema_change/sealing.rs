@@ -3,11 +3,11 @@
 //! Invariant: writes are sealed from the first commit of a change that encrypts. They are plain only in a later change
 //! than the one that took the last encrypted field away, so no rollback finds a record in clear.
 
+use crate::TransactionError;
 use crate::catalog::{Catalog, Collection};
 use crate::database::encryption::require_on_members;
-use crate::{TransactionError, feature_level};
 use std::collections::BTreeSet;
-use vivarium_consensus::{Error, FeatureLevel, Node, Transaction};
+use vivarium_consensus::{Error, Node, Transaction};
 use vivarium_storage::cipher::Generation;
 use vivarium_storage::{CollectionId, DatabaseId};
 
@@ -35,7 +35,6 @@ pub(super) async fn prepare(
     if !target.is_sealed() || keyring.as_ref().is_some_and(|it| it.stored().required_master().is_some()) {
         return Ok(());
     }
-    feature_level::require(node, transaction, FeatureLevel::PRIVACY, "Older releases ignore @encrypted.").await?;
     require_on_members(node).await?;
     transaction.rotate_keyring(database)?;
     Ok(check_readable(transaction, database, target)?)

@@ -1,18 +1,91 @@
-//! Whether a schema uses what releases below feature level 5 would misread, or only overlook.
+//! The feature level that every member must run before a catalog is stored.
 //!
-//! Invariant: nothing that such a release can store violates a declaration that it overlooks.
+//! Invariant: a release of that level decodes the catalog, and stores nothing that violates it.
 
-use super::{document, extension};
+#[cfg(test)]
+mod members;
+#[cfg(test)]
+mod tests;
+
+use super::{Catalog, Check, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule};
 use crate::Input;
-use crate::catalog::{
-    Catalog, Check, Collection, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule,
-};
+use crate::sdl::annotation::has_annotation;
+use crate::sdl::{document, extension};
+use vivarium_storage::engine::FeatureLevel;
 
-/// A text that has an annotation has one of these words.
-const ANNOTATION_WORDS: [&str; 8] =
-    ["@sequence", "@foreignKey", "sql:", "constraint:", "deferrable:", "using:", "options:", "include:"];
+/// A level that a catalog needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RequiredLevel {
+    /// The first level that has the feature.
+    pub level: FeatureLevel,
+    /// A sentence on what older releases would do with it.
+    pub reason: &'static str,
+}
 
-/// Whether it has `@deprecated`, which those releases drop; a type extension, which their DDL cannot edit; or the
+/// Something that a catalog may use, and that older releases lack.
+struct Feature {
+    is_used: fn(&Catalog) -> bool,
+    level: FeatureLevel,
+    reason: &'static str,
+}
+
+/// In the order in which refusals name them.
+const FEATURES: &[Feature] = &[
+    Feature {
+        is_used: |catalog| catalog.has_rules() || catalog.account.is_some(),
+        level: FeatureLevel::ACCESS_CONTROL,
+        reason: "Older releases ignore keys, accounts, access rules and further databases.",
+    },
+    Feature {
+        is_used: has_live_data,
+        level: FeatureLevel::LIVE_DATA,
+        reason: "Older releases ignore @history, @ttl and @bucket.",
+    },
+    Feature {
+        is_used: |catalog| !catalog.logic.is_empty(),
+        level: FeatureLevel::FUNCTIONS,
+        reason: "Older releases would write without running the triggers.",
+    },
+    Feature {
+        is_used: Catalog::has_positions,
+        level: FeatureLevel::SEARCH,
+        reason: "Older releases cannot read a schema that has a GeoPoint or a Vector.",
+    },
+    Feature {
+        is_used: Catalog::has_text_index,
+        level: FeatureLevel::SEARCH,
+        reason: "Older releases would write wrong entries into an index of words or trigrams.",
+    },
+    Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
+    Feature {
+        is_used: is_extended,
+        level: FeatureLevel::EXTENDED_SDL,
+        reason: "Older releases do not understand @deprecated, type extensions, the length of a text, or these \
+                 declarations of SQL.",
+    },
+];
+
+impl Catalog {
+    /// The highest of its [`Catalog::required_levels`]; `None` if every release can serve it.
+    ///
+    /// [Annotations](crate::sdl::is_annotated) need no level. Nor do conversions of values and relations: the schema
+    /// change that makes them refuses members of level 0.
+    pub fn required_level(&self) -> Option<RequiredLevel> {
+        self.required_levels().into_iter().max_by_key(|required| required.level)
+    }
+
+    /// The level of each feature that it uses.
+    pub fn required_levels(&self) -> Vec<RequiredLevel> {
+        let used = FEATURES.iter().filter(|feature| (feature.is_used)(self));
+        used.map(|feature| RequiredLevel { level: feature.level, reason: feature.reason }).collect()
+    }
+}
+
+fn has_live_data(catalog: &Catalog) -> bool {
+    !catalog.buckets.is_empty() || catalog.collections.iter().any(|each| each.history.is_some() || each.ttl.is_some())
+}
+
+/// Whether it has `@deprecated`, which releases below level 5 drop; a type extension, which their DDL cannot edit; or the
 /// `length` of a text in a check or a rule, or a declaration of SQL, which they cannot decode or would break.
 pub fn is_extended(catalog: &Catalog) -> bool {
     let uses = |fields: &[Field], checks: &[Check], rules: &[Rule]| {
@@ -32,42 +105,6 @@ pub fn is_extended(catalog: &Catalog) -> bool {
         || !catalog.sql_schemas.is_empty()
         || !catalog.unowned_sequences.is_empty()
         || document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))
-}
-
-/// Whether its collections have annotations: declarations of SQL that those releases serve the schema without, such as
-/// the name of a constraint, or that a column is a `serial`. They cannot compile its text.
-pub fn is_annotated(catalog: &Catalog) -> bool {
-    catalog.collections.iter().any(|each| !each.index_mappings.is_empty() || has_annotation(&each.fields, &each.checks))
-}
-
-/// Whether a member of such a release may have stored the catalog without its annotations.
-pub(super) fn may_lack_annotations(catalog: &Catalog) -> bool {
-    !is_annotated(catalog) && ANNOTATION_WORDS.iter().any(|word| catalog.sdl.contains(word))
-}
-
-/// Gives a catalog the annotations of `declared`, which its text was compiled to.
-pub(super) fn copy_annotations(declared: &Catalog, catalog: &mut Catalog) {
-    for collection in &mut catalog.collections {
-        let Some(from) = declared.collection(collection.id) else { continue };
-        let is_stored = |own: &Collection, mapping: &IndexMapping| {
-            mapping.index.is_none_or(|id| own.indexes.iter().any(|index| index.id == id))
-        };
-        let mappings = from.index_mappings.iter().filter(|mapping| is_stored(collection, mapping)).cloned().collect();
-        collection.index_mappings = mappings;
-        for field in &mut collection.fields {
-            let Some(from) = from.field(field.id) else { continue };
-            field.column.clone_from(&from.column);
-        }
-        for (check, from) in collection.checks.iter_mut().zip(&from.checks) {
-            check.name.clone_from(&from.name);
-        }
-    }
-}
-
-fn has_annotation(fields: &[Field], checks: &[Check]) -> bool {
-    let mut columns = fields.iter().filter_map(|field| field.column.as_ref());
-    checks.iter().any(|check| check.name.is_some())
-        || columns.any(|column| column.declared.is_some() || column.sequence.is_some() || column.foreign_key.is_some())
 }
 
 fn has_formula(mapping: &IndexMapping) -> bool {

@@ -1,0 +1,121 @@
+//! The level of a catalog is that of its members, and that of docs/operating/upgrading.md.
+
+use super::members;
+use crate::{Catalog, sdl};
+use vivarium_storage::engine::FeatureLevel;
+
+/// The words of the manual for what has no name of its own there.
+const SQL: &str = "declarations of SQL";
+const NONE: &str = "none of the following";
+
+/// The words of the manual for a feature, and a declaration that has no other feature: see [`catalog`].
+const BY_MEMBER: &[(&str, &str)] = &[
+    (NONE, r#"{ a: Int @index @check(expr: { gt: 0 }) b: Int @computed(expr: "a + 1") up: T }"#),
+    (NONE, r#"@table(name: "ts") { a: Float @column(name: "b", type: "real") up: T @foreignKey(name: "up") }"#),
+    (NONE, r#"{ a: Int! @autoIncrement @sequence(kind: SERIAL) @unique(sql: "one", constraint: UNIQUE) }"#),
+    ("`@account`", r#"@account(subject: "a") { a: String! @unique }"#),
+    ("`@access`", r#"@access(to: READ, role: "a") { }"#),
+    ("`@access`", r#"{ a: Int @access(to: READ, role: "a") }"#),
+    ("`@access`", r#"@access(to: READ, role: "a") { a: String @default(value: "$jwt.sub") }"#),
+    ("`@history`", "@history { }"),
+    ("`@ttl`", r#"@ttl(field: "a") { a: DateTime }"#),
+    ("a bucket rule", r#"{ } extend schema @bucket(name: "a", to: READ, role: "a")"#),
+    ("`@deprecated`", "{ a: Int @deprecated }"),
+    ("`@deprecated`", "{ a: E } enum E { A B @deprecated }"),
+    (
+        "`@deprecated`",
+        "{ } interface I { id: ID! a: Int @deprecated } type U implements I @collection { id: ID! a: Int }",
+    ),
+    (SQL, r#"{ } extend schema @sqlSchema(name: "a")"#),
+    (SQL, r#"{ } extend schema @sequence(name: "a")"#),
+    (SQL, r#"{ a: Int @check(expr: { gt: 0 }, condition: "0 < a") }"#),
+    (SQL, r#"{ a: String @index(sql: "i", expressions: ["lower(a)"]) }"#),
+    (SQL, r#"{ a: Int @index(sql: "i", predicate: "a > 0") }"#),
+    (SQL, "{ a: Int! @autoIncrement @sequence(bytes: 2) }"),
+    (SQL, "{ a: Int! @autoIncrement @sequence(min: 1) }"),
+    (SQL, "{ a: Int! @autoIncrement @sequence(max: 9) }"),
+    (SQL, r#"@table(key: "a") { a: Int! @unique up: T @foreignKey(types: "smallint") }"#),
+    (SQL, r#"@table(key: "a") { a: Int! @unique up: T @foreignKey(onUpdate: SET_NULL) }"#),
+    (SQL, "{ a: Int! @unique up: T @default(key: { a: 1 }) }"),
+    (SQL, "{ a: UUID @default(uuid: true) }"),
+    (SQL, r#"{ a: DateTime @default(now: true, plus: "P1D") }"#),
+    (SQL, r#"{ a: DateTime @column(type: "timestamp(3)") }"#),
+    (SQL, r#"{ a: DateTime @column(type: "timestamptz(3)") }"#),
+    (SQL, r#"{ a: String @column(type: "varchar") }"#),
+    (SQL, r#"{ a: String @column(type: "char(2)") }"#),
+    (SQL, r#"{ a: Decimal @column(type: "numeric(40,2)") }"#),
+    (SQL, r#"{ a: JSON @column(type: "jsonb") }"#),
+    (SQL, r#"{ a: E @column(type: "enum") } enum E { A }"#),
+    (SQL, r#"{ a: Int! @unique b: Int } => { a: Int! @unique up: T @column(references: "a") @convert(from: "b") }"#),
+    ("`@encrypted`", "{ a: String @encrypted @unique }"),
+    ("[functions]", r#"@trigger(run: "a", on: UPDATED) { }"#),
+    ("[functions]", r#"{ } type Query { a(b: Int): Int @function(role: "a") }"#),
+    ("`@search`", "{ a: String @search }"),
+    ("an index of trigrams", "{ a: String @index(kind: TRIGRAM) }"),
+    ("`GeoPoint`", "{ a: GeoPoint }"),
+    ("`GeoPoint`", "{ a: GeoPoint @index(kind: GEO) }"),
+    ("`GeoPoint`", r#"{ } type Query { a(b: GeoPoint): Int @function(role: "a") }"#),
+    ("`Vector`", "{ a: Vector @vector(dimensions: 2) }"),
+];
+
+/// The same where no single member tells: the level follows from a text, or from two members.
+const BY_VALUE: &[(&str, &str)] = &[
+    ("a type extension", "{ } extend type T { a: Int }"),
+    ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
+    (SQL, r#"{ a: Int b: Int @computed(expr: "a", stored: true, sql: "a") }"#),
+    (SQL, r#"{ a: Int! @unique up: T @foreignKey @column(references: "a") }"#),
+    (SQL, "{ a: P } type P { a: Int @check(expr: { gt: 0 }, sql: \"positive\") }"),
+];
+
+/// The catalog of a collection `T` that continues with this text. `=>` separates the steps of a schema change.
+fn catalog(declaration: &str) -> Catalog {
+    let mut catalog = None;
+    for step in declaration.split("=>") {
+        let text = format!("type T @collection {}", step.replacen('{', "{ id: ID!", 1));
+        catalog = Some(sdl::declare(&text, catalog.as_ref()).unwrap_or_else(|errors| panic!("{text}: {errors:?}")));
+    }
+    catalog.unwrap()
+}
+
+fn level(catalog: &Catalog) -> u8 {
+    catalog.required_level().map_or(0, |required| required.level.0)
+}
+
+#[test]
+fn a_catalog_requires_the_highest_level_of_its_members() {
+    let mut untested = members::exceptions();
+    for (_, declaration) in BY_MEMBER {
+        let catalog = catalog(declaration);
+        let used = members::used_by(&catalog);
+        let highest = *used.values().max().unwrap();
+        assert_eq!(level(&catalog), highest, "{declaration}");
+        untested.retain(|name, _| used.get(name) != Some(&highest));
+    }
+    assert!(untested.is_empty(), "these need a declaration in BY_MEMBER: {untested:?}");
+}
+
+#[test]
+fn the_manual_has_the_store_format_of_each_feature() {
+    let page = include_str!("../../../../../docs/operating/upgrading.md");
+    let table = page.lines().skip_while(|line| !line.starts_with("| ever used | store format |"));
+    let mut rows: Vec<(&str, u8)> = Vec::new();
+    for line in table.skip(2).take_while(|line| line.starts_with('|')) {
+        let cells = Vec::from_iter(line.split('|').map(str::trim));
+        rows.push((cells[1], cells[2].parse().unwrap()));
+    }
+    let formats = Vec::from_iter(rows.iter().map(|(_, format)| *format));
+    assert_eq!(formats, Vec::from_iter(1..=FeatureLevel::CURRENT.0), "each level has a row");
+    for (words, declaration) in BY_MEMBER.iter().chain(BY_VALUE) {
+        let documented = rows.iter().filter(|(features, _)| features.contains(words)).map(|(_, format)| *format);
+        // Format 1 is that of level 0 too.
+        assert_eq!(Vec::from_iter(documented), [level(&catalog(declaration)).max(1)], "{words}: {declaration}");
+    }
+}
+
+#[test]
+fn the_required_level_has_the_reason_of_the_newest_feature() {
+    let catalog = catalog("@history { a: String @encrypted b: Int @deprecated }");
+    let levels = Vec::from_iter(catalog.required_levels().iter().map(|required| required.level));
+    assert_eq!(levels, [FeatureLevel::LIVE_DATA, FeatureLevel::PRIVACY, FeatureLevel::EXTENDED_SDL]);
+    assert_eq!(catalog.required_level().unwrap().reason, "Older releases ignore @encrypted.");
+}
