@@ -162,7 +162,7 @@ enums! {
         CountryCode, GeoPoint @ 8, Vector @ 8
     }
     OnDelete @ 0 { Restrict, Cascade, SetNull }
-    Default @ 0 { Value(input), Now, Uuid @ 5, Key(input) @ 5, Caller(name) @ 2, Later(micros) @ 5, Sql }
+    Default @ 0 { Value(input), Now, Uuid @ 5, Key(input) @ 5, Caller(name) @ 2, Later(micros) @ 5, Sql @ 5 }
     Input @ 0 {
         Null, Bool(value), Int(value), Number(digits), String(text), Enum(name), List(items), Object(members),
         Coerced(scalar)

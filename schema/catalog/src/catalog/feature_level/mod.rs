@@ -115,7 +115,7 @@ fn has_formula(mapping: &IndexMapping) -> bool {
 fn has_declaration(field: &Field) -> bool {
     use ColumnType::{Json, Real, SmallInt, Time, Timestamp};
     !matches!(field.column_type(), None | Some((SmallInt | Real | Timestamp | Time | Json, [])))
-        || matches!(field.default, Some(Default::Uuid | Default::Key(_) | Default::Later(_)))
+        || matches!(field.default, Some(Default::Uuid | Default::Key(_) | Default::Later(_) | Default::Sql))
         || field.column.as_ref().is_some_and(|column| {
             let (sequence, key) = (column.sequence.as_ref(), column.foreign_key.as_ref());
             sequence.is_some_and(|it| it.min.is_some() || it.max.is_some() || it.bytes.is_some())

@@ -39,6 +39,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     (SQL, "{ a: Int! @unique up: T @default(key: { a: 1 }) }"),
     (SQL, "{ a: UUID @default(uuid: true) }"),
     (SQL, r#"{ a: DateTime @default(now: true, plus: "P1D") }"#),
+    (SQL, r#"{ a: Float @default(sql: "random()") }"#),
     (SQL, r#"{ a: DateTime @column(type: "timestamp(3)") }"#),
     (SQL, r#"{ a: DateTime @column(type: "timestamptz(3)") }"#),
     (SQL, r#"{ a: String @column(type: "varchar") }"#),
