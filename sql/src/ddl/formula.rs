@@ -1,19 +1,26 @@
-//! The parts of checks and unique indexes that a filter cannot express, as hidden `@computed` fields.
+//! SQL expressions as `@computed` fields: generated columns, and the parts of checks and unique indexes that a filter
+//! cannot express.
 //!
-//! Invariant: a formula has the value of its SQL expression for every row, or the expression is refused.
+//! Invariant: a formula has the value of its SQL expression for every row, or the expression is refused. Only the last
+//! digits of a float in a generated column may differ.
 
 use super::check::unnested;
 use super::default::{DEPTH_MAX, call};
 use super::naming::camel_case;
 use super::schema::Schema;
 use crate::tables::names::literal;
+use crate::tables::value::MODIFIER_OFFSET;
 use sqlparser::ast::{self, BinaryOperator as Operator, Expr, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type, identifier};
+use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type, Utc, Value, identifier};
 
 /// More than the SDL takes. `IS NULL` and `IN` repeat their operand, so a text could grow exponentially.
 const TEXT_BYTES_MAX: usize = 4_000;
+/// 2^52. From here on a double has no fraction, so a sum that gets there is rounded, halves to even.
+const DOUBLE_WHOLE_MIN: u64 = 1 << 52;
+/// 2^29 + 1, with which Veltkamp's splitting rounds the 53 bits of a double to the 24 of a `real`.
+const REAL_SPLITTER: u64 = (1 << 29) + 1;
 /// The functions that mean the same in both languages, by their names in SQL and in the SDL.
 const FUNCTIONS: [(&str, &str); 7] = [
     ("lower", "lower"),
@@ -36,9 +43,33 @@ pub(super) struct Formula {
 
 impl Schema {
     pub(super) fn formula(&self, table: &str, expr: &Expr) -> Result<Formula> {
-        let mut translator = Translator { schema: self, table, fields: Vec::new(), references: Vec::new() };
-        let text = translator.term(expr, DEPTH_MAX)?;
-        Ok(Formula { text, fields: translator.fields, references: translator.references })
+        self.translate(table, expr, None)
+    }
+
+    /// Makes a column `GENERATED ALWAYS AS (expr)`.
+    pub(super) fn compute(&mut self, table: &str, column: &str, expr: &Expr) -> Result<()> {
+        let field = self.own_field(table, column)?;
+        self.own_expression(table, expr)?;
+        let sql = &self.column(table, column)?.sql;
+        let formula = self.translate(table, expr, Some(sql.ty).filter(|ty| *ty != Type::Bool));
+        let Formula { mut text, mut fields, references } = formula.map_err(for_generated_column)?;
+        if !references.is_empty() {
+            return Err(for_generated_column(unsupported().with_detail("It reads a foreign key.")));
+        }
+        // SQL rounds a value to its column's scale, whereas `@precision` would reject it.
+        if sql.ty == Type::Numeric && sql.modifier != NO_MODIFIER {
+            text = format!("round({text}, {})", (sql.modifier - MODIFIER_OFFSET) & 0xffff);
+        }
+        let computed = Directive::new("computed").with("expr", Input::String(text)).with("stored", Input::Bool(true));
+        fields.push(field.clone());
+        let probed = self.probe(table, &fields, |item| {
+            let member = item.members.iter_mut().find(|member| member.name == field);
+            member.expect("the probe has the field").directives.push(computed.clone());
+        });
+        probed.map_err(|detail| for_generated_column(unsupported().with_detail(detail)))?;
+        self.member(table, &field).directives.push(computed.with("sql", Input::String(expr.to_string())));
+        self.slot(table, column).is_empty = false;
+        Ok(())
     }
 
     /// Declares a field for a formula of the constraint `owner`, and returns the field's name.
@@ -63,11 +94,20 @@ impl Schema {
         self.item(table).push(member);
         Ok(field)
     }
+
+    fn translate(&self, table: &str, expr: &Expr, shown_as: Option<Type>) -> Result<Formula> {
+        let mut translator = Translator { schema: self, table, shown_as, fields: Vec::new(), references: Vec::new() };
+        let text = translator.term(expr, DEPTH_MAX)?;
+        Ok(Formula { text, fields: translator.fields, references: translator.references })
+    }
 }
 
 struct Translator<'a> {
     schema: &'a Schema,
     table: &'a str,
+    /// The type of the column that shows the value. `None` where something is decided by it: a condition, a key, or
+    /// the direction of a rounding.
+    shown_as: Option<Type>,
     fields: Vec<String>,
     references: Vec<String>,
 }
@@ -77,20 +117,19 @@ impl Translator<'_> {
         let depth = depth.checked_sub(1).ok_or_else(unsupported)?;
         let negated = |text: String, negated: bool| if negated { format!("(not {text})") } else { text };
         Ok(match unnested(expr) {
-            Expr::Identifier(name) => {
-                // These are stored in another form than the one that SQL computes with.
-                if matches!(self.type_of(expr), Some(Type::Float4 | Type::Bpchar | Type::Time)) {
-                    return Err(unsupported());
+            Expr::Identifier(name) => match self.type_of(expr) {
+                Some(ty) if self.would_misread(ty) => {
+                    return Err(unsupported().with_detail(format!("It reads a column of type {ty}.")));
                 }
-                self.field(name)?
-            }
+                _ => self.field(name)?,
+            },
             Expr::Value(value) => match &value.value {
                 ast::Value::Number(digits, _) => digits.clone(),
                 ast::Value::SingleQuotedString(text) => literal(text),
                 ast::Value::Boolean(value) => value.to_string(),
                 _ => return Err(unsupported()),
             },
-            Expr::Cast { expr, data_type, .. } if self.is_lossless(expr, data_type) => self.term(expr, depth)?,
+            Expr::Cast { expr, data_type, .. } => self.cast(expr, data_type, depth)?,
             Expr::UnaryOp { op: UnaryOperator::Minus, expr } => format!("(-{})", self.term(expr, depth)?),
             Expr::UnaryOp { op: UnaryOperator::Not, expr } => negated(self.term(expr, depth)?, true),
             test @ (Expr::IsNull(operand) | Expr::IsNotNull(operand)) => {
@@ -112,18 +151,105 @@ impl Translator<'_> {
                 let tests = list.iter().map(|item| self.binary(expr, &Operator::Eq, item, depth));
                 negated(format!("({})", tests.collect::<Result<Vec<_>>>()?.join(" or ")), *not)
             }
-            function @ Expr::Function(_) => {
-                let (name, arguments) = call(function).ok_or_else(unsupported)?;
-                if name == "num_nonnulls" {
-                    let counts = arguments.into_iter().map(|it| Ok(format!("if({}, 1, 0)", self.is_set(it, depth)?)));
-                    return Ok(format!("({})", counts.collect::<Result<Vec<_>>>()?.join(" + ")));
-                }
-                let (_, name) = FUNCTIONS.iter().find(|(each, _)| *each == name).ok_or_else(unsupported)?;
-                let arguments = arguments.into_iter().map(|argument| self.term(argument, depth));
-                format!("{name}({})", arguments.collect::<Result<Vec<_>>>()?.join(", "))
-            }
+            function @ Expr::Function(_) => self.function(function, depth)?,
             _ => return Err(unsupported()),
         })
+    }
+
+    /// Whether a column is stored in another form than the one that SQL computes with, and that matters here.
+    fn would_misread(&self, ty: Type) -> bool {
+        match ty {
+            // As its shortest decimal, which only a `real` shows.
+            Type::Float4 => self.shown_as != Some(ty),
+            // As a text, which compares differently with a literal.
+            Type::Bpchar | Type::Time => self.shown_as.is_none(),
+            // As its length, without the months and days that SQL shows.
+            Type::Interval => self.shown_as.is_some(),
+            Type::Json | Type::Jsonb => true,
+            _ => false,
+        }
+    }
+
+    /// A cast that changes no value, such as those that `pg_dump` adds, or that prints an exact number.
+    fn cast(&mut self, operand: &Expr, data_type: &ast::DataType, depth: usize) -> Result<String> {
+        let to = match Type::from_ast(data_type) {
+            Ok((to, NO_MODIFIER)) => to,
+            Err(error) if self.shown_as.is_some() => return Err(error),
+            _ => return Err(unsupported()),
+        };
+        let from = self.type_of(operand).ok_or_else(unsupported)?;
+        let is_dropped = match to {
+            Type::Text | Type::Varchar if self.is_exact(operand) => {
+                return Ok(format!("('' + {})", self.term(operand, depth)?));
+            }
+            Type::Text | Type::Varchar => is_text(from),
+            Type::Int8 => from.is_integer(),
+            Type::Numeric => self.is_exact(operand),
+            Type::Float8 if self.shown_as.is_some() => from.category() == 'N',
+            Type::Float8 => matches!(from, Type::Int2 | Type::Int4 | Type::Float8),
+            _ => false,
+        };
+        if is_dropped { self.term(operand, depth) } else { Err(unsupported()) }
+    }
+
+    fn function(&mut self, function: &Expr, depth: usize) -> Result<String> {
+        let (name, arguments) = call(function).ok_or_else(unsupported)?;
+        match (name.as_str(), &arguments[..]) {
+            ("num_nonnulls", _) => {
+                let counts = arguments.iter().map(|it| Ok(format!("if({}, 1, 0)", self.is_set(it, depth)?)));
+                Ok(format!("({})", counts.collect::<Result<Vec<_>>>()?.join(" + ")))
+            }
+            ("round", [number]) if self.is_exact(number) => Ok(format!("round({})", self.term(number, depth)?)),
+            ("round", [number]) => self.round_float(number, depth),
+            ("round", [number, scale]) if self.is_exact(number) => {
+                let scale = usize::from(self.term(scale, depth)?.parse::<u8>().map_err(|_| unsupported())?);
+                // The sum has all those digits after the point, as in SQL.
+                Ok(format!("(round({}, {scale}) + {:.scale$})", self.term(number, depth)?, 0.0))
+            }
+            _ => {
+                let (_, name) = FUNCTIONS.iter().find(|(each, _)| *each == name).ok_or_else(unsupported)?;
+                let result = self.type_of(function);
+                let arguments = arguments.iter().map(|argument| self.argument(argument, result, depth));
+                Ok(format!("{name}({})", arguments.collect::<Result<Vec<_>>>()?.join(", ")))
+            }
+        }
+    }
+
+    /// A literal in `coalesce` has the type of the result, and so needs the form in which that type is stored.
+    fn argument(&mut self, argument: &Expr, result: Option<Type>, depth: usize) -> Result<String> {
+        let Expr::Value(ast::ValueWithSpan { value: ast::Value::SingleQuotedString(text), .. }) = unnested(argument)
+        else {
+            return self.term(argument, depth);
+        };
+        Ok(match result {
+            Some(Type::Time) => literal(&Value::from_text(text, Type::Time, &Utc)?.to_text(Type::Time, &Utc)?),
+            Some(Type::Bpchar) => literal(text.trim_end_matches(' ')),
+            _ => literal(text),
+        })
+    }
+
+    /// SQL rounds the halves of a float to even. The SDL has no such function, but the arithmetic of doubles does it.
+    fn round_float(&mut self, number: &Expr, depth: usize) -> Result<String> {
+        let number = match unnested(number) {
+            Expr::Cast { expr, .. } if self.type_of(number) == Some(Type::Float8) => unnested(expr),
+            number => number,
+        };
+        let value = match number {
+            Expr::Identifier(name) if self.type_of(number) == Some(Type::Float4) => {
+                let field = self.field(name)?;
+                format!("({field} * {REAL_SPLITTER} - ({field} * {REAL_SPLITTER} - {field}))")
+            }
+            _ if self.is_double(number, depth) => {
+                let shown_as = self.shown_as.take();
+                let value = self.term(number, depth);
+                self.shown_as = shown_as;
+                value?
+            }
+            _ => return Err(unsupported()),
+        };
+        let whole = DOUBLE_WHOLE_MIN;
+        let rounded = format!("if({value} < 0, {value} - {whole} + {whole}, {value} + {whole} - {whole})");
+        bounded(format!("if(abs({value}) < {whole}, {rounded}, {value})"))
     }
 
     /// `IS NOT NULL`: only null does not equal itself.
@@ -137,7 +263,7 @@ impl Translator<'_> {
         let symbol = match operator {
             Operator::And => "and".to_owned(),
             Operator::Or => "or".to_owned(),
-            Operator::StringConcat => "+".to_owned(),
+            Operator::StringConcat if self.can_concatenate(left, right) => "+".to_owned(),
             Operator::Plus | Operator::Minus | Operator::Multiply if is_number(one) && is_number(other) => {
                 operator.to_string()
             }
@@ -159,10 +285,12 @@ impl Translator<'_> {
                 (self.field(left)?, self.field(right)?)
             }
             // A time with a zone meets one without in the session's zone.
-            _ if one != other && one.is_some_and(|ty| ty.category() == 'D') => return Err(unsupported()),
+            _ if one != other && one.is_some_and(|ty| ty.category() == 'D') && symbol != "+" => {
+                return Err(unsupported());
+            }
             _ => (self.term(left, depth)?, self.term(right, depth)?),
         };
-        Some(format!("({left} {symbol} {right})")).filter(|text| text.len() <= TEXT_BYTES_MAX).ok_or_else(unsupported)
+        bounded(format!("({left} {symbol} {right})"))
     }
 
     fn field(&mut self, column: &ast::Ident) -> Result<String> {
@@ -198,22 +326,74 @@ impl Translator<'_> {
         self.schema.deparse(self.table, expr).map(|shown| shown.ty())
     }
 
-    /// Whether a cast is one that `pg_dump` adds.
-    fn is_lossless(&self, expr: &Expr, data_type: &ast::DataType) -> bool {
-        let (Some(from), Ok((to, NO_MODIFIER))) = (self.type_of(expr), Type::from_ast(data_type)) else { return false };
-        match to {
-            Type::Text | Type::Varchar => matches!(from, Type::Text | Type::Varchar | Type::Unknown),
-            Type::Numeric | Type::Int8 => from.is_integer(),
-            Type::Float8 => matches!(from, Type::Int2 | Type::Int4),
-            _ => false,
+    /// Whether the operands are two texts, or a text and a number that both languages print alike.
+    fn can_concatenate(&self, left: &Expr, right: &Expr) -> bool {
+        match [left, right].map(|operand| self.type_of(operand).is_some_and(is_text)) {
+            [true, true] => true,
+            [true, false] => self.is_exact(right),
+            [false, true] => self.is_exact(left),
+            [false, false] => false,
+        }
+    }
+
+    /// Whether it is a `numeric` or a whole number.
+    fn is_exact(&self, expr: &Expr) -> bool {
+        self.type_of(expr).is_some_and(|ty| ty == Type::Numeric || ty.category() == 'N' && self.is_whole(expr))
+    }
+
+    /// Whether it is an integer, or a double that is made of integers. `round` makes one of an integer.
+    fn is_whole(&self, expr: &Expr) -> bool {
+        let mut pending = vec![expr];
+        while let Some(expr) = pending.pop() {
+            match unnested(expr) {
+                _ if self.type_of(expr).is_some_and(Type::is_integer) => {}
+                Expr::Cast { expr, .. } | Expr::UnaryOp { expr, .. } => pending.push(expr),
+                Expr::BinaryOp { left, right, .. } => pending.extend([&**left, &**right]),
+                other => match call(other) {
+                    Some((_, arguments)) => pending.extend(arguments),
+                    None => return false,
+                },
+            }
+        }
+        true
+    }
+
+    /// Whether `@computed` has it as a double for every row. It converts an exact number only where that meets a double.
+    fn is_double(&self, expr: &Expr, depth: usize) -> bool {
+        let Some(depth) = depth.checked_sub(1) else { return false };
+        match unnested(expr) {
+            Expr::Identifier(_) => self.type_of(expr) == Some(Type::Float8),
+            Expr::Cast { expr, .. } | Expr::UnaryOp { expr, .. } => self.is_double(expr, depth),
+            Expr::BinaryOp { left, right, .. } => self.is_double(left, depth) || self.is_double(right, depth),
+            other => call(other).is_some_and(|(_, arguments)| arguments.iter().all(|it| self.is_double(it, depth))),
         }
     }
 }
 
+/// Whether values of this type are stored as the text that SQL casts them to.
+fn is_text(ty: Type) -> bool {
+    matches!(ty, Type::Text | Type::Varchar | Type::Bpchar | Type::Time | Type::Unknown)
+}
+
+fn bounded(text: String) -> Result<String> {
+    if text.len() <= TEXT_BYTES_MAX { Ok(text) } else { Err(unsupported()) }
+}
+
+/// Says in a refusal that the expression is that of a generated column.
+fn for_generated_column(error: Error) -> Error {
+    if error.code != SqlState::FEATURE_NOT_SUPPORTED {
+        return error;
+    }
+    Error { detail: error.detail, ..Error::unsupported("this generated column") }.with_hint(
+        "It may use comparisons, AND, OR, NOT, IS NULL, +, -, *, ||, lower, upper, length, abs, coalesce and round. \
+         @computed in the SDL has more.",
+    )
+}
+
 fn unsupported() -> Error {
     Error::unsupported("this expression").with_hint(
-        "It may use comparisons, AND, OR, NOT, IS NULL, +, -, *, ||, lower, upper, length, abs and coalesce, over \
-         columns that are not enums, arrays, JSON or generated. A check can test a foreign key for null, or for being \
+        "It may use comparisons, AND, OR, NOT, IS NULL, +, -, *, ||, lower, upper, length, abs, coalesce and round, \
+         over columns that are not enums, arrays, JSON or generated. A check can test a foreign key for null, or for being \
          equal to another.",
     )
 }

@@ -6,7 +6,6 @@
 mod check;
 mod column;
 mod column_type;
-mod computed;
 mod constraint;
 mod default;
 mod enum_type;

@@ -48,6 +48,24 @@ fn a_generated_column_refuses_operands_that_it_would_misread() {
 }
 
 #[test]
+fn a_generated_column_is_refused_if_a_row_could_get_another_value_than_in_postgresql() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (a int, n numeric, f float8, r real, c char(2), i interval)");
+    for (ty, expression) in [
+        ("int", "a || a"),
+        ("int", "round(n::float8)"),
+        ("float8", "round(coalesce(f, 2.5))"),
+        ("real", "round(r * 5)"),
+        ("float8", "f::numeric"),
+        ("text", "n::float8 || 'x'"),
+        ("boolean", "c = 'a '"),
+        ("interval", "coalesce(i, i)"),
+    ] {
+        session.fails(&format!("ALTER TABLE t ADD g {ty} GENERATED ALWAYS AS ({expression}) STORED"), "0A000");
+    }
+}
+
+#[test]
 fn graphql_obeys_the_types_and_gets_the_defaults() {
     let server = SqlServer::start();
     let mut session = server.session(

@@ -213,6 +213,7 @@ fn signature(name: &str, arguments: &[Node]) -> Option<(Vec<Type>, Type)> {
         ("abs", [number]) if NUMBERS.contains(number) => (vec![*number], *number),
         ("round", [Int2 | Int4 | Int8 | Numeric, Int4]) => (vec![Numeric, Int4], Numeric),
         ("round", [Numeric]) => (given, Numeric),
+        ("round", [number]) if NUMBERS.contains(number) => (vec![Float8], Float8),
         ("jsonb_typeof", [Jsonb]) => (given, Text),
         ("cardinality", [array]) if array.element().is_some() => (given, Int4),
         ("num_nonnulls" | "num_nulls", [_, ..]) => (given, Int4),
@@ -263,6 +264,8 @@ fn operator_types(left: Type, symbol: &str, right: Type) -> Option<(Type, Type, 
             (if one == Bpchar { one } else { Text }, Text, Bool)
         }
         "||" if are_texts => (Text, Text, Text),
+        "||" if is_text(left) && (NUMBERS.contains(&right) || right == Time) => (Text, right, Text),
+        "||" if is_text(right) && (NUMBERS.contains(&left) || left == Time) => (left, Text, Text),
         "->" | "->>" if matches!(left, Json | Jsonb) => {
             (left, if right == Int4 { right } else { Text }, if symbol == "->" { left } else { Text })
         }
