@@ -386,13 +386,35 @@ impl Cluster {
         voters.map(|member| member["node"].as_str().unwrap().to_owned()).collect()
     }
 
-    /// The leader, once each of these nodes knows the same one of them. Until then a node may refuse calls.
+    /// The leader, once each of these nodes knows the same one of them.
     pub fn leader(&self, among: &[usize]) -> usize {
-        until("one leads", || {
-            let views: Vec<Value> = among.iter().map(|number| self.view(*number)).collect();
-            let leaders: BTreeSet<&str> = views.iter().map(|view| view["leader"].as_str()).collect::<Option<_>>()?;
-            let leader = leaders.first().filter(|_| leaders.len() == 1)?;
-            Some(among[views.iter().position(|view| view["node"] == *leader)?])
+        until("one leads", || self.agreed_leader(among))
+    }
+
+    /// The leader, if each of these nodes knows the same one of them now.
+    pub fn agreed_leader(&self, among: &[usize]) -> Option<usize> {
+        let views: Vec<Value> = among.iter().map(|number| self.view(*number)).collect();
+        let leaders: BTreeSet<&str> = views.iter().map(|view| view["leader"].as_str()).collect::<Option<_>>()?;
+        let leader = leaders.first().filter(|_| leaders.len() == 1)?;
+        Some(among[views.iter().position(|view| view["node"] == *leader)?])
+    }
+
+    /// The leader, once every member has applied what it had applied, and knows it. Until then a member may refuse
+    /// calls: one that is far behind finds its leader, reopens to install a checkpoint, and must find it again.
+    pub fn converge(&self) -> usize {
+        let members = self.members();
+        let target = self.applied_index(self.leader(&members));
+        for number in &members {
+            until("a member applies the log", || (self.applied_index(*number) >= target).then_some(()));
+        }
+        self.leader(&members)
+    }
+
+    fn applied_index(&self, number: usize) -> u64 {
+        let body = json!({ "query": "{ status { appliedIndex } }" });
+        until("the node gives its status", || {
+            let reply = post(&self.endpoint(number).unwrap(), "/admin/graphql", &[], &body, TIMEOUT).unwrap();
+            reply.json()["data"]["status"]["appliedIndex"].as_str()?.parse().ok()
         })
     }
 

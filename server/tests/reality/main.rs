@@ -253,12 +253,11 @@ fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_
     });
     recorder.note(&format!("the write that the old leader took ended as {early:?}"));
     assert!(matches!(early, End::Lost(_)), "{early:?}");
-    assert_eq!(cluster.view(old)["leader"], Value::Null);
+    assert_eq!(cluster.agreed_leader(&[1, 2, 3]), None, "the old leader knows no leader");
     network.heal();
     // The old leader may take 3 s to reconnect, and a call waits only 2 s for a node to find its leader.
-    cluster.leader(&[1, 2, 3]);
-    assert_ne!(cluster.view(old)["leader"], Value::Null);
-    recorder.note("all know the new leader");
+    cluster.converge();
+    recorder.note("all have caught up with the new leader");
     // The idempotency key shows whether it took effect; after this it certainly has.
     for step in [&first, &read] {
         let end = recorder.call(&endpoint, caller, step);

@@ -128,7 +128,7 @@ impl Run<'_> {
             self.cluster.ready(*node);
         }
         super::disks::await_room(self.cluster);
-        let leader = self.cluster.leader(&all);
+        let leader = self.cluster.converge();
         self.recorder.note(&format!("all are ready after {} ms, node {leader} leads", since.elapsed().as_millis()));
     }
 
