@@ -51,6 +51,7 @@ struct Waiters {
     indexes: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     versions: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     ends: Vec<oneshot::Sender<()>>,
+    elections: Vec<oneshot::Sender<()>>,
 }
 
 #[derive(Clone, Default)]
@@ -191,6 +192,27 @@ impl Progress {
         // Under the lock, so that a node that has stopped never leads again.
         let waiting = self.waiting();
         self.sole_leader.store(alone && matches!(waiting.state, NodeState::Running), Ordering::Release);
+    }
+
+    /// A channel that closes at the next [`Progress::announce_election`], and when the node stops or reopens.
+    ///
+    /// # Errors
+    /// As [`Progress::check`].
+    pub fn next_election(&self) -> Result<oneshot::Receiver<()>> {
+        let mut waiting = self.waiting();
+        waiting.state.check()?;
+        // A leader asks without waiting, so the list is swept before it would grow.
+        if waiting.elections.len() == waiting.elections.capacity() {
+            waiting.elections.retain(|election| !election.is_closed());
+        }
+        let (wake, elected) = oneshot::channel();
+        waiting.elections.push(wake);
+        Ok(elected)
+    }
+
+    /// Wakes the tasks that only a leader runs. The node's status must already say that it leads.
+    pub fn announce_election(&self) {
+        self.waiting().elections.clear();
     }
 
     /// Records that all commits acknowledged before `asked` are readable locally.
@@ -356,6 +378,7 @@ impl Waiters {
     fn end(&mut self) {
         self.indexes.clear();
         self.versions.clear();
+        self.elections.clear();
         for end in self.ends.drain(..) {
             // The receiver may be dropped.
             let _ = end.send(());

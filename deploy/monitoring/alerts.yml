@@ -77,6 +77,14 @@ groups:
           summary: "{{ $labels.job }} refuses writes that add data, because a disk is below its reserve"
           runbook_url: docs/operating/runbooks.md#vivariumdiskfull
 
+      - alert: VivariumBackgroundTaskFailing
+        expr: sum by (job, task) (rate(vivarium_background_failures_total[5m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The background task {{ $labels.task }} of {{ $labels.job }} keeps failing"
+          runbook_url: docs/operating/runbooks.md#vivariumbackgroundtaskfailing
+
       - alert: VivariumExpiryLagging
         expr: max by (job) (vivarium_expiry_lag_seconds) > 300
         for: 10m

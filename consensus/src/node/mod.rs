@@ -24,6 +24,7 @@ use crate::conflict_check::ReadSet;
 use crate::membership::{self, LostMajority, Member, Token};
 use crate::options::{ClusterOptions, NodeOptions, VOTERS_MAX};
 use crate::progress::with_deadline;
+use crate::raft::Role;
 use crate::raft_loop::{DriverMessage, QueueDepths};
 use crate::rpc::snapshot_client;
 use crate::running_node::{ClusterAccess, NodeStatus, RunningNode};
@@ -263,7 +264,36 @@ impl Node {
         })
     }
 
-    /// The number of calls of [`Node::changed`] that are waiting.
+    /// As [`Node::changed`], but the future does not hold the node, and so keeps no folder open.
+    ///
+    /// # Errors
+    /// `Reopened` while the node reopens, `Stopped`.
+    pub fn watch(&self, reads: ReadSet, since: Version) -> Result<BoxFuture<'static, ()>> {
+        let watch = self.running()?.watches.clone().watch(reads, since);
+        Ok(Box::pin(async move {
+            if let Some(watch) = watch {
+                watch.fired().await;
+            }
+        }))
+    }
+
+    /// `None` if this node leads. Otherwise a future that resolves when it may have begun to, and when it reopens or
+    /// stops. The future does not hold the node.
+    ///
+    /// # Errors
+    /// `Reopened` while the node reopens, `Stopped`.
+    pub fn election(&self) -> Result<Option<BoxFuture<'static, ()>>> {
+        let running = self.running()?;
+        // Before the role is read, so that no election falls in between.
+        let elected = running.progress.next_election()?;
+        if running.role() == Role::Leader {
+            return Ok(None);
+        }
+        // Nothing is ever sent.
+        Ok(Some(Box::pin(async move { elected.await.unwrap_or(()) })))
+    }
+
+    /// The number of watches that are waiting.
     pub fn watches(&self) -> usize {
         self.running().map_or(0, |running| running.watches.count())
     }

@@ -33,7 +33,7 @@ use crate::address_book::AddressBook;
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::{PanicGuard, Progress};
-use crate::raft::Group;
+use crate::raft::{Group, Role};
 use crate::state_transfer::{SnapshotFetcher, SnapshotSender};
 use applier::ApplyTask;
 use arc_swap::ArcSwap;
@@ -214,7 +214,11 @@ impl Driver {
         self.replicas.values_mut().try_for_each(Replica::process_ready)?;
         let raft_status = RaftStatus::of(self.replica(GROUP).group());
         if **self.raft_status.load() != raft_status {
-            self.raft_status.store(Arc::new(raft_status));
+            let leads = raft_status.role == Role::Leader;
+            let before = self.raft_status.swap(Arc::new(raft_status));
+            if leads && before.role != Role::Leader {
+                self.progress.announce_election();
+            }
         }
         Ok(())
     }

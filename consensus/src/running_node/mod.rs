@@ -244,6 +244,11 @@ impl RunningNode {
         }
     }
 
+    /// The role in [`RunningNode::status`], which allocates.
+    pub fn role(&self) -> Role {
+        self.raft_status.load().role
+    }
+
     pub fn status(&self) -> NodeStatus {
         let raft_status = self.raft_status.load();
         let progress = &self.progress;

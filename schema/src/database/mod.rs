@@ -4,6 +4,7 @@ mod access_report;
 pub(crate) mod account_record;
 mod authenticate;
 pub(crate) mod authorize;
+pub(crate) mod background;
 mod compiled_api;
 mod compiled_schema;
 mod counters;
@@ -43,12 +44,12 @@ use registry::Registration;
 use request::{operation, response};
 use schema_change::ActiveChanges;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
 pub use access_report::AccessReport;
@@ -101,6 +102,8 @@ struct Inner {
     expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
+    /// Its background work, which ends with it.
+    tasks: OnceLock<[Task; 4]>,
 }
 
 /// What all databases of a node share.
@@ -111,6 +114,7 @@ struct Shared {
     vector_memory: MemoryBudget,
     engines: functions::Engines,
     outbox: jobs::Outbox,
+    failures: background::Failures,
 }
 
 /// The errors of control-plane calls.
@@ -254,6 +258,7 @@ impl Database {
             memory,
             engines: functions::Engines::new(&limits),
             outbox: jobs::Outbox::default(),
+            failures: background::Failures::default(),
         };
         Database::new(node, id, if id == MAIN { MAIN_NAME } else { "" }, limits, Arc::new(shared))
     }
@@ -274,6 +279,7 @@ impl Database {
             registration: Registration::new(id),
             expiry: expiry::Expiry::default(),
             measured_bytes: AtomicU64::new(0),
+            tasks: OnceLock::new(),
             shared,
             functions: functions::Functions::default(),
             node,
@@ -293,10 +299,14 @@ impl Database {
     }
 
     pub(crate) fn spawn_tasks(&self) {
-        runtime::spawn("schema change", schema_change::resume_interrupted(Arc::downgrade(&self.inner))).detach();
-        runtime::spawn("expiry", expiry::run(Arc::downgrade(&self.inner))).detach();
-        runtime::spawn("jobs", jobs::run(Arc::downgrade(&self.inner))).detach();
-        runtime::spawn("sweep", sweep::run(Arc::downgrade(&self.inner))).detach();
+        self.inner.tasks.get_or_init(|| {
+            [
+                self.repeat(schema_change::Resumption::default()),
+                self.repeat(expiry::Deletion),
+                self.repeat(jobs::Lanes::default()),
+                self.repeat(sweep::Sweep),
+            ]
+        });
     }
 
     pub(crate) fn sequences(&self) -> &Sequences {

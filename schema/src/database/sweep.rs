@@ -2,46 +2,50 @@
 //!
 //! Dead links are already invisible, so a sweep may run on any node at any time, repeat, or crash.
 
-use super::Inner;
+use super::Database;
+use super::background::{Next, Schedule, TaskKind, Work};
+use crate::TransactionError;
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
-use std::sync::Weak;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, Role, TombstoneId, Transaction, tombstones};
+use vivarium_consensus::{Consistency, Error, Node, ReadSet, TombstoneId, Transaction, tombstones};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
-use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sometimes};
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version};
 
-/// Each poll is one small read on the leader.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Tombstones that are written closer together than this share a sweep.
+const DELAY: Duration = Duration::from_millis(500);
 /// Links deleted per commit, two keys each: few enough not to delay other commits.
 const BATCH: usize = 2_000;
 /// Tombstones per read.
 const TOMBSTONES: usize = 1_000;
-/// Attempts per batch. After the last, the next poll starts over.
+/// Attempts per batch. After the last, the next round starts over.
 const ATTEMPTS_MAX: u32 = 50;
 /// How long one batch may take, waiting included.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Sweeps periodically until the database is dropped.
-pub(super) async fn run(database: Weak<Inner>) {
-    loop {
-        sleep(POLL_INTERVAL).await;
-        let Some(inner) = database.upgrade() else { return };
-        match sweep(&inner.node, inner.id).await {
-            Ok(()) => {}
-            Err(Error::Stopped(_)) => return,
-            Err(error) => tracing::debug!(%error, "dead links are not removed yet"),
-        }
+/// Sweeps on the leader, after each new tombstone.
+pub(super) struct Sweep;
+
+impl Work for Sweep {
+    fn schedule(&self) -> Schedule {
+        Schedule { kind: TaskKind::LinkSweep, is_leader_only: true, interval: DELAY }
+    }
+
+    fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
+        Box::pin(async move {
+            let since = database.node().store()?.snapshot().version();
+            sweep(database.node(), database.id()).await?;
+            let mut reads = ReadSet::default();
+            reads.range(Space::Index, tombstones(database.id()));
+            Ok(Next::idle(reads, since, DELAY))
+        })
     }
 }
 
-/// Deletes all currently dead links, if this node is the leader.
+/// Deletes all currently dead links.
 async fn sweep(node: &Node, database: DatabaseId) -> Result<(), Error> {
-    if node.status().role != Role::Leader {
-        return Ok(());
-    }
     // Continue after the last row: rescanning from the start would step over all deleted ones.
     let mut range = tombstones(database);
     loop {

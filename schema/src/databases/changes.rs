@@ -10,7 +10,7 @@ use vivarium_consensus::FeatureLevel;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space};
 
-/// Databases per cluster, dropped ones included. Each has its own caches and background polls.
+/// Databases per cluster, dropped ones included. Each has its own caches and background tasks.
 const DATABASES_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 63;
 

@@ -1,14 +1,16 @@
 //! Periodic work for all databases of a node. Each job has its own task, so that a long one delays no other.
 
 use super::Hosted;
-use crate::TransactionError;
 use crate::auth::audit;
 use crate::auth::time::DAY;
-use crate::meta::CLUSTER;
+use crate::database::background::{Next, Schedule, TaskKind, Work};
+use crate::meta::{CLUSTER, Marker};
+use crate::{Database, TransactionError};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Role};
-use vivarium_storage::runtime::{self, Task};
+use vivarium_consensus::{Consistency, ReadSet};
+use vivarium_storage::Space;
+use vivarium_storage::runtime::{self, BoxFuture, Task};
 
 /// The interval of jobs that cost a local read when there is nothing to do.
 const TICK: Duration = Duration::from_secs(1);
@@ -27,41 +29,60 @@ enum Job {
     Report,
 }
 
-pub(super) fn spawn(hosted: &Arc<Hosted>) -> Vec<Task> {
-    let jobs = [
-        (Job::FlushActivity, TICK),
-        (Job::Measure, TICK),
-        (Job::Purge, TICK),
-        (Job::Expire, HOUR),
-        (Job::Report, HOUR),
-    ];
-    jobs.map(|(job, interval)| runtime::spawn("maintenance", repeat(hosted.clone(), job, interval))).into()
+struct Maintenance {
+    hosted: Arc<Hosted>,
+    job: Job,
+    /// The clock at the end of the last round.
+    time_before_pause: u64,
 }
 
-async fn repeat(hosted: Arc<Hosted>, job: Job, interval: Duration) {
-    let mut pause = interval.min(MINUTE);
-    loop {
-        let time_before_pause = hosted.now();
-        runtime::sleep(pause).await;
-        let (began, leads) = (runtime::now(), hosted.main.node().status().role == Role::Leader);
-        let done = match job {
-            Job::FlushActivity => hosted.flush_activity().await,
-            Job::Measure => hosted.measure().await,
-            Job::Report => hosted.report().await,
-            Job::Purge | Job::Expire if !leads => Ok(()),
-            Job::Purge => hosted.purge().await,
-            // The earlier of two readings: a clock that briefly jumps ahead deletes nothing.
-            Job::Expire => hosted.expire(time_before_pause.min(hosted.now())).await,
-        };
-        pause = match (done, job) {
-            (Ok(()), Job::Measure) => ((runtime::now() - began) * MEASURE_PAUSE_FACTOR).clamp(interval, HOUR),
-            (Ok(()), _) => interval,
-            (Err(TransactionError::Consensus(Error::Stopped(_))), _) => return,
-            (Err(error), _) => {
-                tracing::debug!(?job, ?error, "maintenance is postponed");
-                interval.min(MINUTE)
+pub(super) fn spawn(hosted: &Arc<Hosted>) -> Vec<Task> {
+    let jobs = [Job::FlushActivity, Job::Measure, Job::Purge, Job::Expire, Job::Report];
+    let work = |job| Maintenance { hosted: hosted.clone(), job, time_before_pause: hosted.now() };
+    jobs.map(|job| hosted.main.repeat(work(job))).into()
+}
+
+impl Work for Maintenance {
+    fn schedule(&self) -> Schedule {
+        match self.job {
+            Job::FlushActivity => Schedule { kind: TaskKind::TokenActivity, is_leader_only: false, interval: TICK },
+            Job::Measure => Schedule { kind: TaskKind::Quota, is_leader_only: false, interval: TICK },
+            Job::Purge => Schedule { kind: TaskKind::Purge, is_leader_only: true, interval: TICK },
+            Job::Expire => Schedule { kind: TaskKind::Cleanup, is_leader_only: true, interval: MINUTE },
+            Job::Report => Schedule { kind: TaskKind::Report, is_leader_only: false, interval: MINUTE },
+        }
+    }
+
+    fn round<'f>(&'f mut self, _: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
+        Box::pin(async move {
+            let next = self.run().await;
+            self.time_before_pause = self.hosted.now();
+            next
+        })
+    }
+}
+
+impl Maintenance {
+    async fn run(&self) -> Result<Next, TransactionError> {
+        let hosted = &self.hosted;
+        match self.job {
+            Job::FlushActivity => hosted.flush_activity().await.map(|()| Next::After(TICK)),
+            Job::Measure => {
+                let began = runtime::now();
+                hosted.measure().await?;
+                Ok(Next::After(((runtime::now() - began) * MEASURE_PAUSE_FACTOR).clamp(TICK, HOUR)))
             }
-        };
+            Job::Purge => {
+                let since = hosted.main.node().store()?.snapshot().version();
+                hosted.purge().await?;
+                let mut reads = ReadSet::default();
+                reads.key(Space::Meta, &Marker::Registry.key());
+                Ok(Next::idle(reads, since, TICK))
+            }
+            // The earlier of two readings: a clock that briefly jumps ahead deletes nothing.
+            Job::Expire => hosted.expire(self.time_before_pause.min(hosted.now())).await.map(|()| Next::After(HOUR)),
+            Job::Report => hosted.report().await.map(|()| Next::After(HOUR)),
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 mod access;
 mod api;
 mod auth;
+mod background;
 mod encryption;
 mod examples;
 mod expiry;

@@ -11,18 +11,18 @@ mod outage;
 mod queue;
 mod sweeper;
 
-use super::{Database, Inner};
+use super::Database;
+use super::background::{Next, Schedule, TaskKind, Work};
 use crate::auth::Scope;
 use crate::commit::begin;
 use crate::view::{Horizons, View};
 use crate::{Session, TransactionError};
 use lag::Lag;
-use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use sweeper::{POLL_INTERVAL, Sweeper};
 use tokio::sync::Mutex;
-use vivarium_consensus::{Consistency, Error, Role};
+use vivarium_consensus::{Consistency, Role};
 use vivarium_storage::runtime;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -107,43 +107,43 @@ impl Database {
         Box::pin(async move {
             let mut sweeper = self.inner.expiry.sweeper.lock().await;
             *sweeper = Sweeper::default();
-            while Box::pin(sweeper.round(self)).await?.is_zero() {}
+            while let Next::After(Duration::ZERO) = Box::pin(sweeper.round(self)).await? {}
             Ok(())
         })
     }
 
     /// Hides the data that expired while the node was down, before it serves a request.
     pub(super) async fn expire_overdue(&self) {
-        let _ = runtime::timeout(FIRST_ROUND_TIME_MAX, Box::pin(self.expire_as_leader())).await;
+        if self.node().status().role == Role::Leader {
+            // The background task repeats it, and reports a failure.
+            let _ = runtime::timeout(FIRST_ROUND_TIME_MAX, self.expiry_round()).await;
+        }
     }
 
-    /// Runs one round if this node leads. Returns the time until the next, or `None` once the node has stopped.
-    fn expire_as_leader(&self) -> BoxFuture<'_, Option<Duration>> {
-        Box::pin(async move {
-            if self.node().status().role != Role::Leader {
-                self.inner.expiry.lag.set(None);
-                return Some(POLL_INTERVAL);
-            }
-            match self.inner.expiry.sweeper.lock().await.round(self).await {
-                Ok(pause) => Some(pause),
-                Err(TransactionError::Consensus(Error::Stopped(_))) => None,
-                Err(error) => {
-                    tracing::debug!(?error, "expiry is postponed");
-                    Some(POLL_INTERVAL)
-                }
-            }
-        })
+    fn expiry_round(&self) -> BoxFuture<'static, Result<Next, TransactionError>> {
+        let database = self.clone();
+        Box::pin(async move { database.inner.expiry.sweeper.lock().await.round(&database).await })
     }
 }
 
-/// Sweeps until the database is dropped.
-pub(super) async fn run(database: Weak<Inner>) {
-    let mut pause = POLL_INTERVAL;
-    loop {
-        runtime::sleep(pause).await;
-        let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
-        let round = Box::pin(async move { database.expire_as_leader().await });
-        let Some(next) = runtime::offload(Duration::ZERO, round).await else { return };
-        pause = next.max(PAUSE_MIN);
+/// Runs the sweeper on the leader.
+pub(super) struct Deletion;
+
+impl Work for Deletion {
+    fn schedule(&self) -> Schedule {
+        Schedule { kind: TaskKind::Expiry, is_leader_only: true, interval: POLL_INTERVAL }
+    }
+
+    fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
+        Box::pin(async move {
+            Ok(match runtime::offload(Duration::ZERO, database.expiry_round()).await? {
+                Next::After(pause) => Next::After(pause.max(PAUSE_MIN)),
+                idle => idle,
+            })
+        })
+    }
+
+    fn stand_by(&mut self, database: &Database) {
+        database.inner.expiry.lag.set(None);
     }
 }

@@ -6,7 +6,7 @@ use crate::kv::layout;
 use crate::view::{Expiring, IndexRef, View};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, Direction};
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Value, ValueRef};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Space, Value, ValueRef};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::database) enum Queue {
@@ -32,6 +32,13 @@ impl Queue {
         match self {
             Queue::Records(collection, _) => Expiring::Collection(collection),
             Queue::Buckets => Expiring::Buckets,
+        }
+    }
+
+    pub(super) fn space(self) -> Space {
+        match self {
+            Queue::Records(..) => Space::Index,
+            Queue::Buckets => Space::KeyValue,
         }
     }
 

@@ -5,16 +5,17 @@ use super::commit::{Action, Candidates, Committer};
 use super::outage::Outage;
 use super::queue::{Item, Queue};
 use crate::database::Database;
+use crate::database::background::Next;
 use crate::database::jobs;
 use crate::view::{Horizons, View};
 use crate::write::Dependents;
-use crate::{TransactionError, commit};
+use crate::{TransactionError, commit, meta};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, FeatureLevel};
+use vivarium_consensus::{Consistency, Error, FeatureLevel, ReadSet};
 use vivarium_storage::runtime::{self, Instant, buggify_setting, mutant, sometimes};
-use vivarium_storage::{CollectionId, DocumentId, Key, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, Version, key};
 
-/// The longest pause between rounds, and so the time until a new item is noticed.
+/// The longest pause between rounds while anything can expire, and so the time until a new item is noticed.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Items that one commit deletes.
 const BATCH: usize = 500;
@@ -66,8 +67,8 @@ struct Pass<'a> {
 }
 
 impl Sweeper {
-    /// Runs a round, and returns the time until the next: zero if more work may be waiting.
-    pub(super) async fn round(&mut self, database: &Database) -> Result<Duration, TransactionError> {
+    /// Runs a round, and returns what the next waits for: no time if more work may be waiting.
+    pub(super) async fn round(&mut self, database: &Database) -> Result<Next, TransactionError> {
         if self.outage.refresh(database) {
             // They may have passed items of the shards that were missing.
             self.cursors.clear();
@@ -78,22 +79,23 @@ impl Sweeper {
                 if !(shards - missing).is_empty() && !mutant("expiry-waits-for-missing-shard") =>
             {
                 self.outage.shards = missing | shards;
-                Ok(Duration::ZERO)
+                Ok(Next::After(Duration::ZERO))
             }
             outcome => outcome,
         }
     }
 
-    async fn sweep(&mut self, database: &Database) -> Result<Duration, TransactionError> {
+    async fn sweep(&mut self, database: &Database) -> Result<Next, TransactionError> {
         let (lag, is_partial) = (&database.inner.expiry.lag, !self.outage.shards.is_empty());
         lag.start();
         let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
-        snapshot.read_only();
-        snapshot.skip_shards(self.outage.shards);
+        let since = snapshot.version();
         if snapshot.required_level()? < FeatureLevel::LIVE_DATA {
             lag.set(None);
-            return Ok(POLL_INTERVAL);
+            return Ok(Next::idle(snapshot.into_reads(), since, POLL_INTERVAL));
         }
+        snapshot.read_only();
+        snapshot.skip_shards(self.outage.shards);
         let schema = database.compiled_schema(&mut snapshot).await?;
         let (horizons, old) =
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
@@ -104,10 +106,10 @@ impl Sweeper {
         let is_idle = self.cursors.iter().all(is_empty) && horizons.backlogs().next().is_none() && !has_jobs;
         if is_idle && old.is_none() {
             lag.set(None);
-            return Ok(POLL_INTERVAL);
+            return Ok(self.idle(database.id(), since));
         }
         let Some(now) = database.node().agreed_time().await?.and_then(|now| i64::try_from(now).ok()) else {
-            return Ok(POLL_INTERVAL);
+            return Ok(Next::After(POLL_INTERVAL));
         };
         if !is_partial {
             let oldest = self.cursors.iter().filter_map(Cursor::oldest).min().filter(|head| *head <= now);
@@ -145,7 +147,23 @@ impl Sweeper {
             let next = pass.run(&mut view).await;
             pause = pause.and_then(|pause| Ok(pause.min(next?)));
         }
-        pause
+        pause.map(Next::After)
+    }
+
+    /// What to wait for after a round that has found nothing in the snapshot at `since`.
+    fn idle(&self, database: DatabaseId, since: Version) -> Next {
+        let has_read_all = |cursor: &Cursor| cursor.start == cursor.queue.start(database);
+        if !self.outage.shards.is_empty() || !self.cursors.iter().all(has_read_all) {
+            return Next::After(POLL_INTERVAL);
+        }
+        let mut reads = ReadSet::default();
+        for kind in [MetaKind::Catalog, MetaKind::Expiry, MetaKind::Job] {
+            reads.range(Space::Meta, KeyRange::prefix(&meta::key(kind, database, &[])));
+        }
+        for Cursor { queue, start, .. } in &self.cursors {
+            reads.range(queue.space(), KeyRange { start: start.clone(), end: queue.after(database, i64::MAX) });
+        }
+        Next::idle(reads, since, POLL_INTERVAL)
     }
 
     pub(super) async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), TransactionError> {

@@ -7,7 +7,7 @@ use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DatabaseId, Key, MetaKind, Space};
+use vivarium_storage::{DatabaseId, Key, MetaKind};
 
 /// Why no job runs, and no request leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,15 +37,14 @@ impl Control {
         Ok(control.is_paused.then_some(Pause::ByAdmin))
     }
 
-    /// Whether the local store has the cell.
-    pub(super) fn exists(database: &Database) -> bool {
-        let Ok(snapshot) = database.node().store().map(|store| store.snapshot()) else { return false };
-        snapshot.get_many(Space::Meta, &[key(database.id())], snapshot.version()).is_ok_and(|cells| cells[0].is_some())
+    /// Whether there is such a cell. It joins the read set.
+    pub(super) fn exists(database: DatabaseId, transaction: &mut Transaction) -> Result<bool> {
+        Ok(meta::get::<Control>(transaction, &key(database))?.is_some())
     }
 
     /// Writes the cell of a running queue, unless there is one.
     pub(super) fn create((node, database): (&Node, DatabaseId), transaction: &mut Transaction) -> Result<()> {
-        if meta::get::<Control>(transaction, &key(database))?.is_none() {
+        if !Control::exists(database, transaction)? {
             Control::write((node, database), transaction, None);
         }
         Ok(())

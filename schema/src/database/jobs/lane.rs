@@ -2,21 +2,22 @@
 
 use super::control::{Control, Pause};
 use super::row::{self, Place};
+use crate::database::Database;
+use crate::database::background::{Change, Next, Outcomes, Schedule, TaskKind, Work};
 use crate::database::expiry::Clock;
 use crate::database::functions::lock;
 use crate::database::request::operation::catch_panic;
-use crate::database::{Database, Inner};
 use crate::{TransactionError, commit};
 use std::collections::BTreeSet;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use vivarium_consensus::{Consistency, Error, ReadSet, Role, Transaction};
-use vivarium_storage::runtime::{self, Instant};
-use vivarium_storage::{DocumentId, KeyRange, Version};
+use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
+use vivarium_storage::{DocumentId, Key, KeyRange};
 
-/// The longest pause between rounds.
+/// The longest pause between the rounds of a lane that has rows.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Jobs that arrive closer together than this share a round.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -29,6 +30,7 @@ const BATCH: usize = 256;
 const LOOK_BACK_MICROS: i64 = 1_000_000;
 /// Such a scan must skip deleted rows, so the next waits this many times its duration.
 const RESCAN_PAUSE_FACTOR: u32 = 50;
+/// Also the longest pause of an empty lane.
 const PRUNE_INTERVAL_MICROS: u64 = 60_000_000;
 
 pub(super) struct Lane {
@@ -40,6 +42,8 @@ pub(super) struct Lane {
     start_micros: i64,
     rescan_at: Instant,
     pruned_micros: i64,
+    /// Of the attempts, which run beside the rounds. An attempt that has recorded its job's failure has succeeded.
+    attempts: Arc<Outcomes>,
 }
 
 /// A job that this node is working on.
@@ -49,57 +53,46 @@ struct Running {
     _slot: OwnedSemaphorePermit,
 }
 
-/// What a lane waits for after a round.
-enum Wait {
-    Nothing,
-    Poll,
-    /// A write into what it has read, or else the next due time.
-    Change(Box<ReadSet>, Version, Duration),
+impl Work for Lane {
+    fn schedule(&self) -> Schedule {
+        Schedule { kind: TaskKind::Jobs, is_leader_only: true, interval: POLL_INTERVAL }
+    }
+
+    fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
+        Box::pin(self.start_due(database))
+    }
 }
 
 impl Lane {
     pub(super) fn new(name: String) -> Lane {
         let slots = Arc::new(Semaphore::new(if name.is_empty() { CALLS_AT_ONCE } else { DELIVERIES_AT_ONCE }));
-        Lane { name, slots, running: Arc::default(), start_micros: 0, rescan_at: runtime::now(), pruned_micros: 0 }
-    }
-
-    /// Runs until the database is closed.
-    pub(super) async fn run(mut self, database: Weak<Inner>) {
-        while let Some(database) = database.upgrade().map(|inner| Database { inner }) {
-            let (round, node) = (self.round(&database).await, database.node().clone());
-            drop(database);
-            match round {
-                Ok(Wait::Nothing) => {}
-                Ok(Wait::Change(reads, version, time)) => {
-                    runtime::sleep(PAUSE_MIN).await;
-                    let _ = runtime::timeout(time.saturating_sub(PAUSE_MIN), node.changed(*reads, version)).await;
-                }
-                Err(TransactionError::Consensus(Error::Stopped(_))) => return,
-                Ok(Wait::Poll) | Err(_) => {
-                    drop(node);
-                    runtime::sleep(POLL_INTERVAL).await;
-                }
-            }
+        Lane {
+            name,
+            slots,
+            running: Arc::default(),
+            start_micros: 0,
+            rescan_at: runtime::now(),
+            pruned_micros: 0,
+            attempts: Arc::new(Outcomes::new(TaskKind::Jobs)),
         }
     }
 
-    async fn round(&mut self, database: &Database) -> Result<Wait, TransactionError> {
-        if database.node().status().role != Role::Leader {
-            return Ok(Wait::Poll);
-        }
+    async fn start_due(&mut self, database: &Database) -> Result<Next, TransactionError> {
         let Some(now) = database.node().agreed_time().await?.and_then(|now| i64::try_from(now).ok()) else {
-            return Ok(Wait::Poll);
+            return Ok(Next::After(POLL_INTERVAL));
         };
         // Taken before the snapshot, which therefore has the commit of every job that has left this set.
         let running = lock(&self.running).clone();
         let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         database.inner.registration.check_live(&mut snapshot)?;
         if pause(database, &mut snapshot, now)?.is_some() {
-            return Ok(Wait::Poll);
+            return Ok(Next::After(POLL_INTERVAL));
         }
+        let is_rescan = runtime::now() >= self.rescan_at;
         let mut due = self.scan(database, &mut snapshot, now).await?;
+        let is_empty = is_rescan && due.is_empty() && self.later_rows(database, &mut snapshot, now).await?.is_empty();
         let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
-        let (version, reads, is_full) = (snapshot.version(), Box::new(snapshot.into_reads()), due.len() == BATCH);
+        let (since, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
             self.start(database.clone(), place).await;
         }
@@ -107,15 +100,23 @@ impl Lane {
         if is_prune_due && !database.prune_failed_jobs(now).await? {
             self.pruned_micros = now;
         }
-        let next = later.first().map_or(POLL_INTERVAL, |place| Duration::from_micros(place.time_micros.abs_diff(now)));
-        Ok(if is_full { Wait::Nothing } else { Wait::Change(reads, version, next.min(POLL_INTERVAL)) })
+        if is_full {
+            return Ok(Next::After(Duration::ZERO));
+        }
+        let is_pruned = !is_prune_due || self.pruned_micros == now;
+        let timeout = match later.first() {
+            Some(place) => Duration::from_micros(place.time_micros.abs_diff(now)).clamp(PAUSE_MIN, POLL_INTERVAL),
+            None if is_empty && is_pruned => Duration::from_micros(PRUNE_INTERVAL_MICROS),
+            None => POLL_INTERVAL,
+        };
+        Ok(Next::Change(Box::new(Change { reads, since, delay: PAUSE_MIN, timeout: Some(timeout) })))
     }
 
     /// The first rows that are due before the next round.
     async fn scan(&mut self, database: &Database, snapshot: &mut Transaction, now: i64) -> Result<Vec<Place>, Error> {
         let began = runtime::now();
         let is_rescan = began >= self.rescan_at;
-        let key = |time| Place::waiting(&self.name, time, DocumentId([0; 16])).key(database.id());
+        let key = |time| self.key(database, time);
         let start = key(if is_rescan { 0 } else { self.start_micros.min(now) });
         let places =
             row::places(snapshot, KeyRange { start, end: key(now + POLL_INTERVAL.as_micros() as i64) }, BATCH).await?;
@@ -126,6 +127,16 @@ impl Lane {
         Ok(places)
     }
 
+    /// The first row that is due from `now` on, if there is one.
+    async fn later_rows(&self, database: &Database, snapshot: &mut Transaction, now: i64) -> Result<Vec<Place>, Error> {
+        row::places(snapshot, KeyRange { start: self.key(database, now), end: self.key(database, i64::MAX) }, 1).await
+    }
+
+    /// The key before the rows that are due at this time.
+    fn key(&self, database: &Database, time_micros: i64) -> Key {
+        Place::waiting(&self.name, time_micros, DocumentId([0; 16])).key(database.id())
+    }
+
     /// Waits for a free slot, and works on a row in a task of its own.
     async fn start(&self, database: Database, place: Place) {
         let slot = self.slots.clone().acquire_owned().await.expect("the semaphore is never closed");
@@ -134,6 +145,7 @@ impl Lane {
         }
         let (running, is_call) =
             (Running { all: self.running.clone(), id: place.id, _slot: slot }, self.name.is_empty());
+        let (attempts, reporter) = (self.attempts.clone(), database.clone());
         let work = Box::pin(async move {
             let attempt = async {
                 if is_call { database.attempt_call(&place).await } else { database.attempt_delivery(&place).await }
@@ -144,9 +156,13 @@ impl Lane {
             }
         });
         let task = async move {
-            if let Err(error) = runtime::offload(Duration::ZERO, work).await {
-                tracing::debug!(?error, "a job is postponed");
-                runtime::sleep(POLL_INTERVAL).await;
+            match runtime::offload(Duration::ZERO, work).await {
+                Ok(()) => attempts.record_success(),
+                Err(error) => {
+                    attempts.record_failure(&reporter, &error);
+                    drop(reporter);
+                    runtime::sleep(POLL_INTERVAL).await;
+                }
             }
             drop(running);
         };

@@ -10,17 +10,18 @@ mod delivery;
 mod lane;
 mod row;
 
+use super::Database;
+use super::background::{self, Next, Schedule, TaskKind};
 use super::request::execution::Execution;
-use super::{Database, Inner};
 use crate::catalog::Logic;
+use crate::{TransactionError, commit};
 use lane::{Lane, POLL_INTERVAL};
 use row::{Job, Place};
 use std::collections::BTreeMap;
-use std::sync::Weak;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, Result, Transaction};
+use vivarium_consensus::{Consistency, Node, Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{self, Task, mutant, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 pub use admin::{JobInfo, JobKind, JobStatus};
@@ -31,43 +32,47 @@ pub use delivery::{DELIVERY_TIMEOUT, Delivery, Reply};
 pub use row::JobState;
 pub(super) use row::Work;
 
-/// How often it looks for requests that have no lane.
-const STRAY_INTERVAL: Duration = Duration::from_secs(2);
+/// Starts the lanes of a database's queue, once it has a module. Each destination has a lane of its own, so that one
+/// that hangs holds up no other.
+#[derive(Default)]
+pub(super) struct Lanes(BTreeMap<String, Task>);
 
-/// Works off a database's queue until the database is closed. Each destination has a lane of its own, so that one that
-/// hangs holds up no other.
-pub(super) async fn run(database: Weak<Inner>) {
-    let endpoints = loop {
-        runtime::sleep(POLL_INTERVAL).await;
-        let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
-        if let Some(endpoints) = database.endpoints().filter(|_| Control::exists(&database)) {
-            break endpoints;
-        }
-    };
-    let mut lanes = BTreeMap::<String, Task>::new();
-    let mut names = Vec::from_iter([String::new()].into_iter().chain(endpoints.destinations.iter().cloned()));
-    loop {
-        for name in names {
-            lanes.insert(name.clone(), runtime::spawn("job lane", Lane::new(name).run(database.clone())));
-        }
-        runtime::sleep(STRAY_INTERVAL).await;
-        let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
-        names = match stray_lanes(&database, &lanes).await {
-            Err(Error::Stopped(_)) => return,
-            found => found.unwrap_or_default(),
-        };
+impl background::Work for Lanes {
+    fn schedule(&self) -> Schedule {
+        Schedule { kind: TaskKind::Jobs, is_leader_only: false, interval: POLL_INTERVAL }
+    }
+
+    fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, std::result::Result<Next, TransactionError>> {
+        Box::pin(async move {
+            let mut snapshot = commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
+            if Control::exists(database.id(), &mut snapshot)? {
+                let Some(endpoints) = database.endpoints() else { return Ok(Next::After(POLL_INTERVAL)) };
+                let mut names = vec![String::new()];
+                names.extend(endpoints.destinations.iter().cloned());
+                names.retain(|name| !self.0.contains_key(name));
+                if names.is_empty() {
+                    names = self.strays(database.id(), &mut snapshot).await?;
+                }
+                if !names.is_empty() {
+                    self.0.extend(names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name)))));
+                    return Ok(Next::After(POLL_INTERVAL));
+                }
+            }
+            let since = snapshot.version();
+            Ok(Next::idle(snapshot.into_reads(), since, POLL_INTERVAL))
+        })
     }
 }
 
-/// Destinations with requests that this node's configuration lacks. In a lane they fail with that reason.
-async fn stray_lanes(database: &Database, known: &BTreeMap<String, Task>) -> Result<Vec<String>> {
-    let mut snapshot = crate::commit::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
-    snapshot.read_only();
-    let mut strays = Vec::new();
-    for gap in row::between_lanes(database.id(), &Vec::from_iter(known.keys())) {
-        strays.extend(row::places(&mut snapshot, gap, 1).await?.into_iter().map(|place| place.lane));
+impl Lanes {
+    /// Destinations with requests that this node's configuration lacks. In a lane they fail with that reason.
+    async fn strays(&self, database: DatabaseId, snapshot: &mut Transaction) -> Result<Vec<String>> {
+        let mut strays = Vec::new();
+        for gap in row::between_lanes(database, &Vec::from_iter(self.0.keys())) {
+            strays.extend(row::places(snapshot, gap, 1).await?.into_iter().map(|place| place.lane));
+        }
+        Ok(strays)
     }
-    Ok(strays)
 }
 
 /// Adds a job to a function's transaction.
@@ -116,7 +121,7 @@ pub(super) async fn has_any(transaction: &mut Transaction, database: DatabaseId)
 /// How many jobs and requests name each export. Those that were given up count, since they can be retried.
 pub(super) async fn queued_calls(node: &Node, database: DatabaseId) -> Result<BTreeMap<String, usize>> {
     let deadline = runtime::now() + Duration::from_secs(30);
-    let mut snapshot = crate::commit::begin(node, Consistency::Strong, deadline).await?;
+    let mut snapshot = commit::begin(node, Consistency::Strong, deadline).await?;
     snapshot.read_only();
     let mut calls = BTreeMap::new();
     let all = KeyRange { end: JobState::Failed.range(database).end, ..JobState::Waiting.range(database) };

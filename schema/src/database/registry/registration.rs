@@ -46,15 +46,23 @@ impl Registration {
         Ok(self.state_in(transaction)?.quotas)
     }
 
-    /// The quotas in the local store; the last known ones while that cannot be read.
     pub(crate) fn quotas(&self, node: &Node) -> Quotas {
+        self.local_state(node).quotas
+    }
+
+    pub(crate) fn is_dropped(&self, node: &Node) -> bool {
+        self.local_state(node).dropped
+    }
+
+    /// The state in the local store; the last known one while that cannot be read.
+    fn local_state(&self, node: &Node) -> State {
         let newest = node.store().and_then(|store| {
             let snapshot = store.snapshot();
             self.state(snapshot.catalog_version(Marker::Registry.id()), |key| {
                 Ok(snapshot.get_many(Space::Meta, std::slice::from_ref(key), snapshot.version())?.pop().flatten())
             })
         });
-        newest.map_or_else(|_| self.cached.load().quotas, |state| state.quotas)
+        newest.unwrap_or_else(|_| **self.cached.load())
     }
 
     fn state_in(&self, transaction: &Transaction) -> Result<State, Error> {

@@ -30,7 +30,7 @@ pub(crate) use catalog_history::Archived;
 pub use catalog_store::first_schema_of;
 pub(crate) use catalog_store::schema_version;
 pub(crate) use resume::delete_dropped_later;
-pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
+pub(super) use resume::{ActiveChanges, Resumption, adopt};
 pub(crate) use runner::full_disk;
 pub(crate) use transition::{index_ids, tightened};
 

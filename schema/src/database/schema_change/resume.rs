@@ -6,18 +6,18 @@
 use super::progress::ProgressReport;
 use super::{backfill, catalog_store, runner};
 use crate::catalog::{Catalog, PendingCatalog};
-use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::database::background::{Next, Schedule, TaskKind, Work};
 use crate::database::{Database, Error, Inner};
+use crate::{ApiError, Code, TransactionError, commit};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
-use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node, Role};
-use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes, spawn};
+use vivarium_consensus::{Consistency, DiskSpace, Node, Role};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sometimes, spawn};
 use vivarium_storage::{DatabaseId, Version};
 
-/// Each poll is one small local read.
+/// Each poll is one small local read. There is none while no change is pending.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a change may be idle when its runner is unreachable, or is this node and not running it. A leader hears
 /// from every live node within a second.
@@ -82,24 +82,37 @@ struct Observation {
     abandoned_since: Option<Instant>,
 }
 
-/// Polls for interrupted changes until the database is dropped.
-pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
-    let mut seen: Option<Observation> = None;
-    if mutant("orphaned-schema-change-not-resumed") {
-        return;
+/// Watches the pending change of a database, and resumes it if it is interrupted.
+#[derive(Default)]
+pub(in crate::database) struct Resumption {
+    seen: Option<Observation>,
+}
+
+impl Work for Resumption {
+    fn schedule(&self) -> Schedule {
+        Schedule { kind: TaskKind::SchemaChange, is_leader_only: false, interval: POLL_INTERVAL }
     }
-    loop {
-        sleep(POLL_INTERVAL).await;
-        let Some(inner) = database.upgrade() else { return };
-        match poll(&inner, &mut seen).await {
-            Ok(()) => {}
-            Err(Error::Consensus(NodeError::Stopped(_))) => return,
-            Err(error) => tracing::debug!(%error, "a schema change cannot be resumed yet"),
-        }
+
+    fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
+        Box::pin(async move {
+            let mut snapshot = commit::begin(database.node(), Consistency::Stale, backfill::deadline()).await?;
+            let pending = catalog_store::pending(&mut snapshot, database.id()).await?;
+            let since = snapshot.version();
+            let reads = snapshot.into_reads();
+            if pending.is_none() || mutant("orphaned-schema-change-not-resumed") {
+                self.seen = None;
+                return Ok(Next::idle(reads, since, POLL_INTERVAL));
+            }
+            match poll(&database.inner, &mut self.seen).await {
+                Ok(()) => Ok(Next::After(POLL_INTERVAL)),
+                Err(Error::Consensus(error)) => Err(error.into()),
+                Err(error) => Err(ApiError::new(Code::InternalServerError, error.to_string()).into()),
+            }
+        })
     }
 }
 
-/// Deletes the rows that a committed transaction has dropped. [`resume_interrupted`] takes over if this fails, or
+/// Deletes the rows that a committed transaction has dropped. [`Resumption`] takes over if this fails, or
 /// if this node is at work on a change.
 pub(crate) fn delete_dropped_later(Database { inner }: Database) {
     if !inner.active_changes.is_empty() {
@@ -114,7 +127,7 @@ pub(crate) fn delete_dropped_later(Database { inner }: Database) {
     spawn("schema change", delete).detach();
 }
 
-async fn poll(inner: &Arc<Inner>, seen: &mut Option<Observation>) -> Result<(), Error> {
+async fn poll(inner: &Inner, seen: &mut Option<Observation>) -> Result<(), Error> {
     let node = &inner.node;
     let status = node.status();
     let pending = if inner.active_changes.is_empty() { read_pending(node, inner.id).await? } else { None };

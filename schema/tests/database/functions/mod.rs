@@ -1,7 +1,7 @@
 //! Functions, triggers, jobs and hooks, against one schema whose functions run the code that a test gives them.
 
 mod calls;
-mod fixture;
+pub mod fixture;
 mod hooks;
 mod jobs;
 mod limits;

@@ -1,6 +1,7 @@
 //! Live queries: what wakes them, what they send, and what they share.
 
 use super::fixture::*;
+use crate::background::{WATCHES_OF_A_NODE, await_watches};
 use vivarium_storage::runtime;
 
 pub const NAMES: &str = "tasks(orderBy: [{ name: ASC }]) { nodes { name } }";
@@ -54,10 +55,10 @@ async fn equal_subscribers_share_one_evaluation_and_leave_nothing_behind() {
     }
     let metrics = db.live_metrics();
     assert_eq!([metrics.live_queries, metrics.sources, metrics.evaluations, metrics.messages], [50, 1, 2, 100]);
-    let watches = db.node().watches();
+    await_watches(db, WATCHES_OF_A_NODE + 51).await;
     drop(all);
-    until("all is released", || async { db.live_metrics().memory_bytes == 0 && db.node().watches() <= watches - 51 })
-        .await;
+    await_watches(db, WATCHES_OF_A_NODE).await;
+    until("all is released", || async { db.live_metrics().memory_bytes == 0 }).await;
     assert_eq!([db.live_metrics().live_queries, db.live_metrics().sources], [0, 0]);
 }
 

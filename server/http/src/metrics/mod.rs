@@ -282,6 +282,11 @@ pub async fn encode_transient(all: &Databases) -> String {
     databases::register(&mut registry, &counters);
     functions::register_counters(&mut registry, &counters);
     functions::register_queues(&mut registry, &queues);
+    let failures = Family::<[(&str, &str); 1], Counter>::default();
+    for (task, count) in all.main().background_failures() {
+        failures.get_or_create(&[("task", task)]).inc_by(count);
+    }
+    registry.register("background_failures", "Rounds of background tasks that failed, by task", failures);
     process::register(&mut registry);
     let mut text = String::new();
     encode_registry(&mut text, &registry).expect("a string takes everything");

@@ -149,6 +149,9 @@ fn with_missing_nodes(cluster: &Cluster, prometheus: &Prometheus) {
     let unavailable = format!("{missing} ShardsUnavailable ExpiryLagging");
     prometheus.expect(&unavailable);
     sending(cluster, 4, COUNT, || prometheus.expect(&format!("{unavailable} RequestsFailing OperationsSlow")));
+    // Measuring a database for its quota reads all shards.
+    succeed(&["database", "quotas", "main", "--bytes", "1000000000", "--url", &cluster.url(1)]);
+    prometheus.expect(&format!("{unavailable} BackgroundTaskFailing"));
     cluster.resume(3);
     prometheus.expect("");
 }

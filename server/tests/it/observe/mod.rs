@@ -1,6 +1,7 @@
 //! What an operator sees and can do: the slow log, running operations, metrics and alerts.
 
 mod alerts;
+mod background;
 mod prometheus;
 mod running;
 mod slow_log;

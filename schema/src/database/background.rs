@@ -1,0 +1,246 @@
+//! The one loop for background work. It waits, checks for leadership, backs off and reports failures.
+//!
+//! Invariant: between rounds the loop holds neither the database nor its node, so it keeps no folder open.
+
+use super::functions::lock;
+use super::request::operation::catch_panic;
+use super::{Database, Inner};
+use crate::TransactionError;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+use vivarium_consensus::{Error, ReadSet};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, BoxFuture, Instant, Task};
+
+/// A failure that has lasted this long is a warning. Elections and reopenings are shorter.
+const WARNING_DELAY: Duration = Duration::from_secs(10);
+/// A node warns at most this often about each kind of task, however many databases it has.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// A failing task pauses for this part of the time that it has been failing, so it soon notices a recovery.
+const BACKOFF_DIVISOR: u32 = 10;
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
+
+/// Work that is done in rounds. A round may fail or be repeated at any point, and may run on a former leader.
+pub(crate) trait Work: Send + 'static {
+    /// When its rounds run.
+    fn schedule(&self) -> Schedule;
+
+    /// Does what is due, and returns what the next round waits for.
+    fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>>;
+
+    /// Called in place of a round while only the leader works, and another node leads.
+    fn stand_by(&mut self, _: &Database) {}
+}
+
+/// When the rounds of a task run.
+#[derive(Clone, Copy)]
+pub(crate) struct Schedule {
+    pub kind: TaskKind,
+    pub is_leader_only: bool,
+    /// The pause before the first round, and the shortest after a failure.
+    pub interval: Duration,
+}
+
+/// What the next round waits for.
+pub(crate) enum Next {
+    After(Duration),
+    Change(Box<Change>),
+}
+
+/// A commit after `since` that writes into `reads`.
+pub(crate) struct Change {
+    pub reads: ReadSet,
+    pub since: Version,
+    /// The pause after it. Commits that come closer together than this share a round.
+    pub delay: Duration,
+    /// When the next round begins without such a commit.
+    pub timeout: Option<Duration>,
+}
+
+/// A kind of background task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TaskKind {
+    Expiry,
+    Jobs,
+    LinkSweep,
+    SchemaChange,
+    TokenActivity,
+    Quota,
+    Purge,
+    Cleanup,
+    Report,
+}
+
+/// The failures of the background tasks of a node.
+#[derive(Default)]
+pub(super) struct Failures([KindFailures; TaskKind::ALL.len()]);
+
+#[derive(Default)]
+struct KindFailures {
+    count: AtomicU64,
+    warned_at: Mutex<Option<Instant>>,
+}
+
+/// Counts and logs the failures of one task.
+pub(super) struct Outcomes {
+    kind: TaskKind,
+    failing_since: Mutex<Option<Instant>>,
+}
+
+impl Next {
+    /// For a task that has nothing to do until a commit after `since` writes into `reads`.
+    pub(crate) fn idle(reads: ReadSet, since: Version, delay: Duration) -> Next {
+        Next::Change(Box::new(Change { reads, since, delay, timeout: None }))
+    }
+}
+
+impl TaskKind {
+    /// In the order of their numbers, each with its name in logs and metrics.
+    const ALL: [(TaskKind, &str); 9] = [
+        (TaskKind::Expiry, "expiry"),
+        (TaskKind::Jobs, "jobs"),
+        (TaskKind::LinkSweep, "link_sweep"),
+        (TaskKind::SchemaChange, "schema_change"),
+        (TaskKind::TokenActivity, "token_activity"),
+        (TaskKind::Quota, "quota"),
+        (TaskKind::Purge, "purge"),
+        (TaskKind::Cleanup, "cleanup"),
+        (TaskKind::Report, "report"),
+    ];
+
+    fn name(self) -> &'static str {
+        let (kind, name) = TaskKind::ALL[self as usize];
+        assert_eq!(kind, self, "the list has each kind at its number");
+        name
+    }
+}
+
+impl Database {
+    /// How often each kind of background task has failed on this node, in all its databases.
+    pub fn background_failures(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let failures = &self.inner.shared.failures.0;
+        TaskKind::ALL.into_iter().map(|(kind, name)| (name, failures[kind as usize].count.load(Relaxed)))
+    }
+
+    /// Repeats `work` until the task or the database is dropped, or the node stops.
+    pub(crate) fn repeat(&self, work: impl Work) -> Task {
+        let name = work.schedule().kind.name();
+        runtime::spawn(name, repeat(Arc::downgrade(&self.inner), Box::new(work)))
+    }
+}
+
+impl Outcomes {
+    pub(super) fn new(kind: TaskKind) -> Outcomes {
+        Outcomes { kind, failing_since: Mutex::default() }
+    }
+
+    pub(super) fn record_success(&self) {
+        *lock(&self.failing_since) = None;
+    }
+
+    /// Returns for how long the task has failed without a success in between.
+    pub(super) fn record_failure(&self, database: &Database, error: &TransactionError) -> Duration {
+        // A handle can outlive the drop of its database, which then refuses all work.
+        if database.inner.registration.is_dropped(database.node()) {
+            return Duration::MAX;
+        }
+        let now = runtime::now();
+        let lasted = now - *lock(&self.failing_since).get_or_insert(now);
+        let failures = &database.inner.shared.failures.0[self.kind as usize];
+        failures.count.fetch_add(1, Relaxed);
+        let (task, database) = (self.kind.name(), database.inner.name.as_str());
+        let error = match error {
+            TransactionError::Failed(failure) => failure.message.clone(),
+            TransactionError::Consensus(error) => error.to_string(),
+        };
+        let mut warned_at = lock(&failures.warned_at);
+        if lasted >= WARNING_DELAY && warned_at.is_none_or(|at| now - at >= WARNING_INTERVAL) {
+            *warned_at = Some(now);
+            tracing::warn!(task, database, seconds = lasted.as_secs(), error, "a background task keeps failing");
+        } else {
+            tracing::debug!(task, database, error, "a background task has failed");
+        }
+        lasted
+    }
+}
+
+async fn repeat(database: Weak<Inner>, mut work: Box<dyn Work>) {
+    let outcomes = Outcomes::new(work.schedule().kind);
+    let mut wait = pause(work.schedule().interval);
+    loop {
+        wait.await;
+        let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
+        let Some(next) = step(&database, &mut *work, &outcomes).await else { return };
+        wait = next;
+    }
+}
+
+/// Runs a round if this node may. Returns what to wait for, or `None` once the node has stopped.
+async fn step(database: &Database, work: &mut dyn Work, outcomes: &Outcomes) -> Option<BoxFuture<'static, ()>> {
+    let Schedule { is_leader_only, interval, .. } = work.schedule();
+    if is_leader_only {
+        let election = match database.node().election() {
+            Ok(election) => election,
+            Err(Error::Stopped(_)) => return None,
+            Err(_) => Some(pause(interval)),
+        };
+        if election.is_some() {
+            outcomes.record_success();
+            work.stand_by(database);
+            return election;
+        }
+    }
+    let round = catch_panic(std::pin::pin!(work.round(database))).await;
+    match round.unwrap_or_else(|panic| Err(panic.into())) {
+        Ok(next) => {
+            outcomes.record_success();
+            Some(match next {
+                Next::After(time) => pause(time),
+                Next::Change(change) => watch(database, *change).unwrap_or_else(|_| pause(interval)),
+            })
+        }
+        Err(TransactionError::Consensus(Error::Stopped(_))) => None,
+        Err(error) => Some(pause(backoff(interval, outcomes.record_failure(database, &error)))),
+    }
+}
+
+fn watch(database: &Database, change: Change) -> Result<BoxFuture<'static, ()>, Error> {
+    let Change { reads, since, delay, timeout } = change;
+    let changed = database.node().watch(reads, since)?;
+    let delayed = async move {
+        changed.await;
+        runtime::sleep(delay).await;
+    };
+    Ok(match timeout {
+        Some(timeout) => Box::pin(async move { runtime::timeout(timeout, delayed).await.unwrap_or(()) }),
+        None => Box::pin(delayed),
+    })
+}
+
+fn pause(time: Duration) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        if time.is_zero() {
+            tokio::task::yield_now().await;
+        } else {
+            runtime::sleep(time).await;
+        }
+    })
+}
+
+/// The pause of a task that has been failing for the time `lasted`.
+fn backoff(interval: Duration, lasted: Duration) -> Duration {
+    (lasted / BACKOFF_DIVISOR).min(BACKOFF_MAX).max(interval)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_backoff_grows_with_the_failure_and_is_never_below_the_interval() {
+        let seconds = |interval, lasted| backoff(Duration::from_secs(interval), Duration::from_secs(lasted)).as_secs();
+        assert_eq!([0, 10, 50, 3_600].map(|lasted| seconds(1, lasted)), [1, 1, 5, 10]);
+        assert_eq!(seconds(60, 3_600), 60);
+    }
+}
