@@ -14,6 +14,7 @@ mod functions;
 mod history;
 mod kv;
 mod laws;
+mod layers;
 mod live;
 mod locks;
 mod mutations;
