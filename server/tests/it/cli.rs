@@ -230,7 +230,7 @@ fn a_test_build_says_so_in_its_version() {
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "needs an unoptimised build")]
-fn a_test_build_warns_at_its_start_and_names_the_planted_bug() {
+fn a_test_build_warns_at_its_start_and_names_what_is_planted() {
     for bug in [None, Some("some-bug")] {
         let (test_dir, mut program) = (TestDir::new(), vivarium());
         program.args(["serve", "--data", &test_dir.text("data"), "--log", "json"]);

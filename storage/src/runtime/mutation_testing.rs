@@ -25,7 +25,8 @@ pub fn ignore_planted_bug() {
     PLANTED.set(None).expect("a program decides this before it runs other code");
 }
 
-/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`.
+/// Runs `test`, the full name of a test of the current executable, with the planted bug `id`. The caller's full name
+/// must contain `planted_bug`, by which `make planted` selects it.
 ///
 /// # Panics
 /// Unless that test exists and fails. Without debug assertions no bug can be planted, so callers are ignored there.

@@ -5,7 +5,6 @@ mod schema_changes;
 mod storage;
 
 use crate::auth::fixture::{Host, ask, mutate};
-use crate::fixtures::planted_bugs::killed_by;
 use serde_json::{Value, json};
 use vivarium_storage::Space;
 use vivarium_storage::cipher::{MasterKeys, Sealed};
@@ -16,11 +15,13 @@ const CLINIC: &str = r#"
     }
     type Ward @collection { id: ID! name: String! }"#;
 
-killed_by! {
-    in "encryption::";
-    confidential_cell_not_sealed: "storage::no_encrypted_value_is_stored_in_clear",
-    import_sources_are_not_keyed: "storage::an_import_finds_its_rows_across_encryption_and_rotation",
-    unsealing_keeps_dropped_values: "schema_changes::a_dropped_value_is_never_decrypted",
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "encryption::";
+        confidential_cell_not_sealed: "storage::no_encrypted_value_is_stored_in_clear",
+        import_sources_are_not_keyed: "storage::an_import_finds_its_rows_across_encryption_and_rotation",
+        unsealing_keeps_dropped_values: "schema_changes::a_dropped_value_is_never_decrypted",
+    }
 }
 
 pub fn keys(numbers: &[u8]) -> MasterKeys {

@@ -3,14 +3,15 @@
 mod horizon;
 mod sweeper;
 
-use crate::fixtures::planted_bugs::killed_by;
 use crate::live::fixture::*;
 
-killed_by! {
-    in "expiry::";
-    expiry_uses_local_clock: "horizon::old_versions_keep_the_horizon_of_their_time",
-    sweeper_deletes_prolonged_record: "sweeper::a_record_that_is_prolonged_during_a_round_survives",
-    index_count_includes_expired: "horizon::reads_are_the_same_before_and_after_the_deletion",
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "expiry::";
+        expiry_uses_local_clock: "horizon::old_versions_keep_the_horizon_of_their_time",
+        sweeper_deletes_prolonged_record: "sweeper::a_record_that_is_prolonged_during_a_round_survives",
+        index_count_includes_expired: "horizon::reads_are_the_same_before_and_after_the_deletion",
+    }
 }
 
 const HOUR: i64 = 3_600_000_000;

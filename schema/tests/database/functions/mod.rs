@@ -8,22 +8,24 @@ mod limits;
 mod schema_changes;
 mod triggers;
 
-crate::fixtures::planted_bugs::killed_by! {
-    in "functions::";
-    function_reads_not_recorded: "calls::concurrent_calls_are_serializable",
-    engine_kept_for_next_call: "calls::no_global_outlives_a_call",
-    caught_failure_keeps_writes: "calls::a_caught_failure_undoes_only_its_operation",
-    function_catches_node_error: "limits::no_limit_can_be_caught",
-    function_result_read_as_admin: "calls::a_result_is_read_under_the_callers_rules",
-    admin_error_reaches_client: "calls::a_client_sees_only_the_errors_that_are_meant_for_it",
-    live_function_shared_across_users: "calls::a_live_function_follows_its_reads_for_each_user",
-    random_is_the_engines: "calls::time_and_chance_come_from_the_runtime",
-    triggers_miss_sql: "triggers::an_interactive_transaction_fires_them_but_its_migration_does_not",
-    triggers_miss_cascades: "triggers::a_trigger_gets_the_net_change_once",
-    trigger_before_is_current: "triggers::a_trigger_gets_the_net_change_once",
-    request_leaves_before_commit: "jobs::a_request_leaves_after_its_commit_and_then_runs_once",
-    delivery_deleted_before_answer: "jobs::a_request_is_repeated_until_it_is_answered",
-    job_deleted_in_second_commit: "jobs::a_job_commits_with_the_deletion_of_its_row",
-    restored_copy_sends: "jobs::a_restored_copy_waits_until_it_is_resumed",
-    hook_commits_unverified: "hooks::nothing_happens_before_a_signature_is_verified",
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "functions::";
+        function_reads_not_recorded: "calls::concurrent_calls_are_serializable",
+        engine_kept_for_next_call: "calls::no_global_outlives_a_call",
+        caught_failure_keeps_writes: "calls::a_caught_failure_undoes_only_its_operation",
+        function_catches_node_error: "limits::no_limit_can_be_caught",
+        function_result_read_as_admin: "calls::a_result_is_read_under_the_callers_rules",
+        admin_error_reaches_client: "calls::a_client_sees_only_the_errors_that_are_meant_for_it",
+        live_function_shared_across_users: "calls::a_live_function_follows_its_reads_for_each_user",
+        random_is_the_engines: "calls::time_and_chance_come_from_the_runtime",
+        triggers_miss_sql: "triggers::an_interactive_transaction_fires_them_but_its_migration_does_not",
+        triggers_miss_cascades: "triggers::a_trigger_gets_the_net_change_once",
+        trigger_before_is_current: "triggers::a_trigger_gets_the_net_change_once",
+        request_leaves_before_commit: "jobs::a_request_leaves_after_its_commit_and_then_runs_once",
+        delivery_deleted_before_answer: "jobs::a_request_is_repeated_until_it_is_answered",
+        job_deleted_in_second_commit: "jobs::a_job_commits_with_the_deletion_of_its_row",
+        restored_copy_sends: "jobs::a_restored_copy_waits_until_it_is_resumed",
+        hook_commits_unverified: "hooks::nothing_happens_before_a_signature_is_verified",
+    }
 }

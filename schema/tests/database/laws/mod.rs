@@ -1,4 +1,4 @@
-//! Laws: seeded property tests, each with a planted bug. `make laws` runs them for long.
+//! Laws: seeded property tests, each with a planted bug. `make explore` gives them fresh seeds.
 
 mod caches;
 mod changing_schema;

@@ -1,7 +1,6 @@
 //! Places: bad input, and the features that they meet.
 
 use super::{assert_refused, explain, read};
-use crate::fixtures::planted_bugs::killed_by;
 use crate::fixtures::server::run;
 use crate::live::fixture::*;
 use serde_json::json;
@@ -25,8 +24,11 @@ fn nearest(point: &str) -> String {
     format!("shops(orderBy: {{ distance: {{ at: {point} }} }}, first: 1) {{ nodes {{ name }} }}")
 }
 
-killed_by! { in "search::places::";
-    circle_ends_at_the_antimeridian: "a_circle_crosses_the_antimeridian",
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "search::places::";
+        circle_ends_at_the_antimeridian: "a_circle_crosses_the_antimeridian",
+    }
 }
 
 #[test]

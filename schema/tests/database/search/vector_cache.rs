@@ -2,7 +2,6 @@
 
 use super::read;
 use super::vectors::{docs, nearest};
-use crate::fixtures::planted_bugs::killed_by;
 use crate::fixtures::server::run;
 use crate::live::fixture::*;
 use crate::schema_change::cluster::soon;
@@ -13,12 +12,14 @@ use vivarium_schema::interactive::{Interactive, Mode, Nearest, Query};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::search::distance::Origin;
 
-killed_by! {
-    in "search::vector_cache::";
-    vector_cache_skips_a_change: "changes_since_the_fill_are_seen",
-    vector_cache_ignores_own_writes: "a_transaction_finds_what_it_wrote",
-    vector_cache_is_newer_than_the_reader: "the_past_is_read_without_newer_codes",
-    vector_bound_omits_the_error: "rounding_hides_no_record",
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "search::vector_cache::";
+        vector_cache_skips_a_change: "changes_since_the_fill_are_seen",
+        vector_cache_ignores_own_writes: "a_transaction_finds_what_it_wrote",
+        vector_cache_is_newer_than_the_reader: "the_past_is_read_without_newer_codes",
+        vector_bound_omits_the_error: "rounding_hides_no_record",
+    }
 }
 
 const FIELD: &str = "Vector @vector(dimensions: 2, metric: EUCLIDEAN)";

@@ -53,8 +53,8 @@ fn a_new_password_and_a_sign_out_end_sessions() {
 }
 
 #[test]
-#[ignore = "waits 30 seconds of real time; the schema crate tests the same with its own clock"]
-fn a_swapped_token_that_is_used_after_its_grace_ends_the_session() {
+#[ignore = "make long: it waits 30 seconds of real time; the schema crate tests the same with its own clock"]
+fn long_a_swapped_token_that_is_used_after_its_grace_ends_the_session() {
     let app = App::start(UNLIMITED);
     let old = sign_up(&app, ADA);
     let new = token(&app.post("/auth/refresh", Some(&old), &json!({})));

@@ -103,7 +103,7 @@ fn long_writes_that_the_log_lacks_arrive_or_stop_the_follower() {
 #[test]
 #[cfg(debug_assertions)]
 #[ignore = "needs PostgreSQL"]
-fn long_a_follower_that_trusts_the_log_is_detected() {
+fn long_the_planted_bugs_of_a_follower_that_trusts_the_log_are_detected() {
     assert_killed("follower-trusts-positions", "long_a_source_that_went_back_in_time_is_noticed");
     assert_killed("follower-never-recounts", "long_writes_that_the_log_lacks_arrive_or_stop_the_follower");
 }
