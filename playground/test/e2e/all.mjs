@@ -1,16 +1,11 @@
 //! The files of tests in one process, which loads Playwright and starts the browser once. Each file also runs alone.
 //!
-//! `BROWSER_THIRD=0`, `1` or `2` runs every third file, and those that visit all pages.
+//! Files named `long-…` run only with `LONG_TESTS`. With `--list` it prints the files, and runs none.
 
 import { readdirSync } from 'node:fs';
-import { IS_LONG } from './stage.mjs';
 
-const ALWAYS = /^(app|newcomer)\./;
-const LONG = /^(large-|layout\.)/;
-
-const third = process.env.BROWSER_THIRD;
 const files = readdirSync(new URL('.', import.meta.url))
-  .filter(name => name.endsWith('.test.mjs') && (IS_LONG || !LONG.test(name)))
+  .filter(name => name.endsWith('.test.mjs') && (process.env.LONG_TESTS || !name.startsWith('long-')))
   .sort();
-for (const [at, name] of files.entries())
-  if (!third || ALWAYS.test(name) || at % 3 === Number(third)) await import(`./${name}`);
+if (process.argv.includes('--list')) console.log(files.join('\n'));
+else for (const name of files) await import(`./${name}`);

@@ -251,7 +251,7 @@ for (const { scheme, width } of LOOKS) {
     });
 
     if (IS_LONG) {
-      test('the SQL console completes names, cuts a long result, saves it, and cancels', async () => {
+      test('long: the SQL console completes names, cuts a long result, saves it, and cancels', async () => {
         await page.goto(`${server.url}/#/sql`);
         await pane('Tables');
         await button('order_lines').click();
@@ -279,7 +279,7 @@ for (const { scheme, width } of LOOKS) {
           .waitFor();
       });
 
-      test('Docs and SQL lead on in an empty database', async () => {
+      test('long: Docs and SQL lead on in an empty database', async () => {
         await server.send('/db', { name: 'empty' });
         await page.goto(`${server.url}/?db=empty`);
         await pane('Schema');
@@ -299,7 +299,7 @@ for (const { scheme, width } of LOOKS) {
         await watched.clean();
       });
 
-      test('a key that is no admin reads a bucket under its rule, and is in no snippet', async () => {
+      test('long: a key that is no admin reads a bucket under its rule, and is in no snippet', async () => {
         await server.createKey('root', 'admin');
         const { sdl } = (await server.admin('{ schema { sdl } }')).schema;
         await server.apply(`${sdl}\nextend schema @bucket(name: "flags", to: [READ], role: "reader")`);

@@ -217,7 +217,7 @@ describe('overview, databases and palette', () => {
   });
 
   if (IS_LONG) {
-    test("a database's admin and a monitor see what their keys open", async () => {
+    test("long: a database's admin and a monitor see what their keys open", async () => {
       const signIn = async (roles, cluster) => {
         const made = `createKey(name: "${roles}-key", roles: ["${roles}"], cluster: ${cluster}) { token }`;
         await page.goto(`${server.url}${PREFIX}/#key=${(await server.admin(`mutation { ${made} }`)).createKey.token}`);
@@ -235,7 +235,7 @@ describe('overview, databases and palette', () => {
       await watched.clean('status of 404');
     });
 
-    test('the pages fit every width in both themes', async () => {
+    test('long: the pages fit every width in both themes', async () => {
       await page.goto(`${server.url}${PREFIX}/#key=${server.key}`);
       await button(page, 'Signed in as root').waitFor();
       for (const [name, ready] of [

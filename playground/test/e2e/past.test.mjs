@@ -272,7 +272,7 @@ describe('commits', () => {
 
   if (!IS_LONG) return;
 
-  test('later changes of links, and targets that are gone, stand in the way', async () => {
+  test('long: later changes of links, and targets that are gone, stand in the way', async () => {
     await commit('createNote(data: { title: "Yew", tags: { create: [{ name: "dark" }, { name: "toxic" }] } })');
     const unlinked = await update('Yew', '{ tags: { disconnect: [{ name: "dark" }] } }');
     await commit('deleteTag(by: { name: "dark" })');
@@ -287,7 +287,7 @@ describe('commits', () => {
     await refused('was unlinked from Tag poisonous later.');
   });
 
-  test('a change of 300 records is undone in one commit', async () => {
+  test('long: a change of 300 records is undone in one commit', async () => {
     const data = Array.from({ length: 300 }, (_, at) => `{ title: "bulk ${at}", stock: ${at} }`);
     await commit(`createNotes(data: [${data}])`);
     const sum = async () => (await server.data('{ notes { aggregate { stock { sum } } } }')).notes.aggregate;
@@ -297,7 +297,7 @@ describe('commits', () => {
     assert.deepEqual(await sum(), earlier);
   });
 
-  test('of many commits the slider lists the newest, leads to earlier ones, and stalls no task', async () => {
+  test('long: of many commits the slider lists the newest, leads to earlier ones, and stalls no task', async () => {
     const versions = [];
     for (let stock = 0; stock < 500; stock += 1) versions.push(await update('Fern', `{ stock: ${stock} }`));
     await button(page, 'Time travel').click();

@@ -158,7 +158,7 @@ describe('simulation', () => {
 });
 
 if (IS_LONG) {
-  describe('simulation with the simulator', () => {
+  describe('long: simulation with the simulator', () => {
     let server;
     before(async () => {
       assert.ok(existsSync(SIMULATOR), `${SIMULATOR} is missing: run make build-sim, or name it in VIVARIUM_SIM`);

@@ -141,7 +141,7 @@ describe('GraphQL snippets', () => {
   test('run with curl', () => check('curl', kind => ['sh', '-c', codeOf('curl', kind)]));
 
   if (IS_LONG) {
-    test('compile and run with the TypeScript client, urql and Apollo', async () => {
+    test('long: compile and run with the TypeScript client, urql and Apollo', async () => {
       const languages = ['typescript', 'urql', 'apollo'];
       const programs = languages.flatMap(one =>
         Object.keys(OPERATIONS).map(kind => [`${one}-${kind}`, codeOf(one, kind)]),
@@ -150,7 +150,7 @@ describe('GraphQL snippets', () => {
       for (const language of languages) await check(language, kind => commandOf(`${language}-${kind}`));
     });
 
-    test('run with Python', async () => {
+    test('long: run with Python', async () => {
       const commandOf = python(server.folder);
       await check('python', kind => commandOf(codeOf('python', kind)));
     });

@@ -16,7 +16,7 @@ const DIST = process.env.PLAYGROUND_DIST;
 const CHROMIUM = process.env.CHROMIUM ?? '/usr/bin/chromium';
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
-/** `make long` also runs the tests of sizes and layouts, and repeats others in the second colour scheme. */
+/** `make long` also runs the files and tests named `long…`, and repeats others in more widths and colour schemes. */
 export const IS_LONG = Boolean(process.env.LONG_TESTS);
 export const SCHEMES = IS_LONG ? ['dark', 'light'] : ['dark'];
 
