@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# examples.sh [SCALE]: `vivarium sim` as a user meets it. Each application of examples/sim fails as its README says, and
-# its mend passes 2 * SCALE seeds that the commit decides: `examples.sh 500` runs 1,000 of each.
+# examples.sh: `vivarium sim` as a user meets it. Each application of examples/sim fails as its README says, and its
+# mend passes. `examples.sh mends FIRST-SEED SEEDS` runs only the mends, each on those seeds.
 # VIVARIUM_SIM names a simulator that is already built. What a failing check printed and saved stays in sim-failures/.
 set -euo pipefail
+readonly FIRST_SEED=1001 SEEDS_PER_MEND=2
+only=${1:-}
+[[ $only =~ ^(mends)?$ ]] || { echo "usage: $0 [mends FIRST-SEED SEEDS]" >&2; exit 2; }
 cd "$(dirname "$0")/.."
 [ -n "${VIVARIUM_SIM:-}" ] || simtests/sim --help > /dev/null
 sim=$(realpath -e "${VIVARIUM_SIM:-${SIM_TARGET_DIR:-target-sim}/sim/vivarium-sim}")
-from=$((16#$(git rev-parse --short=7 HEAD 2> /dev/null || echo 1)))
-seeds=$((2 * ${1:-1}))
+from=${2:-$FIRST_SEED} seeds=${3:-$SEEDS_PER_MEND}
 work=$PWD/sim-failures/examples
 rm -rf "$work" && mkdir -p "$work" && cp -r examples/sim/* "$work" && cd "$work"
 
@@ -29,16 +31,18 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
   local next=() fixed_next=()
   [ ! -d "$1/next" ] || { next=(--migrate "$1/next/schema.graphql"); fixed_next=(--migrate "$1/fixed/next/schema.graphql"); }
   [ ! -f "$1/app.js" ] || { next+=(--functions "$1/app.js"); fixed_next+=(--functions "$1/fixed/app.js"); }
-  exits 1 run "$1"/*.graphql "${next[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
-  cat out
-  says 'minimised to [0-2] flows? and (no fault|1 kind of fault)' "${@:4}"
-  junit "$3"
-  grep -q '"story":{' "$1"/failures/*.html || fail "the page has no story"
-  exits 1 replay "$1"/failures/*.toml
-  says "${@:4}"
-  exits 0 replay "$1"/failures/*.toml "$1"/fixed/*.graphql "${fixed_next[@]}"
+  if [ "$only" != mends ]; then
+    exits 1 run "$1"/*.graphql "${next[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
+    cat out
+    says 'minimised to [0-2] flows? and (no fault|1 kind of fault)' "${@:4}"
+    junit "$3"
+    grep -q '"story":{' "$1"/failures/*.html || fail "the page has no story"
+    exits 1 replay "$1"/failures/*.toml
+    says "${@:4}"
+    exits 0 replay "$1"/failures/*.toml "$1"/fixed/*.graphql "${fixed_next[@]}"
+  fi
   # So few seeds may all switch a flow off, which is no fault of the mend.
-  exits 0 run "$1"/fixed/*.graphql "${fixed_next[@]}" --from $from --seeds $seeds "${excuses[@]}" --junit sim.xml
+  exits 0 run "$1"/fixed/*.graphql "${fixed_next[@]}" --from "$from" --seeds "$seeds" "${excuses[@]}" --junit sim.xml
   tail -n 1 out
   junit ""
 }
@@ -51,6 +55,7 @@ example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
 example phone 3 migration '^FAIL migration:'
+if [ "$only" = mends ]; then rm -rf "$work" && exit; fi
 
 short=(--seeds 1 --time 1s --nodes 1)
 echo 'mutation Never { updateProduct(by: { sku: "<none>" }, data: { stock: 1 }) { commit { version } } }' > never.graphql
