@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
-# Lints, packages and tests the client libraries against real servers. Needs Node 20, npm, git, and Python 3.11 with venv.
-# Builds the server unless VIVARIUM_BINARY names one. The optional argument is `typescript` or `python`.
+# check.sh [--laws | --planted] [typescript | python]: lints, packages and tests the client libraries against real servers.
+# --laws runs only the laws, and --planted only their planted bugs, which are otherwise left out.
+# Needs Node 20 and npm, or Python 3.11 with venv. Builds the server unless VIVARIUM_BINARY names one.
 # VIVARIUM_LAW_CASES sets the number of cases of each law, and VIVARIUM_LAW_SEED its first seed.
 set -euo pipefail
+tests=all
+case ${1:-} in --laws | --planted) tests=${1#--} && shift ;; esac
+case ${1:-} in "" | typescript | python) ;; *) echo "usage: $0 [--laws | --planted] [typescript | python]" >&2 && exit 2 ;; esac
 binary="${VIVARIUM_BINARY:+$(realpath "$VIVARIUM_BINARY")}"
 cd "$(dirname "$0")"
 
@@ -22,28 +26,41 @@ check_typescript() (
     cd typescript
     npm ci --silent --no-audit --no-fund --ignore-scripts
     npm run --silent check
-    SERVER_BINARY="$binary" npm test --silent
+    export SERVER_BINARY=$binary
+    run() { node --enable-source-maps --test --test-reporter spec "build/clients/typescript/test/$1"; }
+    case $tests in
+        all) npm test --silent ;;
+        laws) run laws.test.js ;;
+        planted) run planted-bugs.js ;;
+    esac
 )
 
 check_python() (
     cd python
-    python3 -m venv .venv
+    [ -x .venv/bin/python ] || python3 -m venv .venv
     PATH="$PWD/.venv/bin:$PATH"
     pip() { python -m pip --quiet --disable-pip-version-check "$@"; }
     pip install --no-compile --requirement requirements-dev.txt
-    ruff format --check --quiet
-    ruff check --quiet
-    python generate_sync.py --check
-    mypy
-
-    pip install --force-reinstall --no-deps --no-build-isolation \
-        "git+file://$(git rev-parse --show-toplevel)@$(git rev-parse HEAD)#subdirectory=clients/python"
+    # As a user installs it from a checkout.
+    pip install --force-reinstall --no-deps --no-build-isolation .
     python -c 'import vivarium_db'
-    # The wheel is built from the sdist, and the tests import the installed wheel.
-    rm -rf dist
-    python -m build --no-isolation > /dev/null
-    pip install --force-reinstall --no-deps dist/*.whl
-    VIVARIUM_BINARY="$binary" pytest --quiet
+    if [ "$tests" = all ]; then
+        ruff format --check --quiet
+        ruff check --quiet
+        python generate_sync.py --check
+        mypy
+        # The wheel is built from the sdist, and the tests import the installed wheel.
+        rm -rf dist
+        python -m build --no-isolation > /dev/null
+        pip install --force-reinstall --no-deps dist/*.whl
+    fi
+    # Otherwise the order of a set of strings differs between runs, and with it what a seed draws.
+    export PYTHONHASHSEED=0 VIVARIUM_BINARY=$binary
+    case $tests in
+        all) pytest --quiet -k 'not planted_bug' ;;
+        laws) pytest --quiet -k 'not planted_bug' tests/test_law_*.py ;;
+        planted) pytest --quiet -k planted_bug ;;
+    esac
 )
 
 for language in ${1:-typescript python}; do

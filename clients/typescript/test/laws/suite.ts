@@ -1,0 +1,24 @@
+// The laws, and the server and the proxy that they run on.
+
+import { after } from 'node:test';
+import { vivarium } from '../../../../server/tests/clients/src/server.js';
+import { startServer } from '../notes.js';
+import type { Setting } from './law.js';
+import { live } from './live.js';
+import { outcome } from './outcome.js';
+import { ScriptedProxy } from './scripted-proxy.js';
+import { writeBack } from './write-back.js';
+
+export const LAWS = [outcome, writeBack, live];
+
+/** Starts a server and a proxy, which stop after the tests of the calling file. */
+export async function startSetting(): Promise<Setting> {
+  const server = await startServer();
+  const rootKey = vivarium('key', 'create', 'root', '--role', 'admin', '--url', server.origin);
+  const setting = { origin: server.origin, rootKey, proxy: await ScriptedProxy.start(server.origin) };
+  after(() => {
+    setting.proxy.stop();
+    return server.stop();
+  });
+  return setting;
+}

@@ -1,0 +1,8 @@
+// `make planted` runs this file, and `npm test` does not.
+
+import { test } from 'node:test';
+import { checkKilled } from './laws/law.js';
+import { LAWS, startSetting } from './laws/suite.js';
+
+const setting = await startSetting();
+for (const law of LAWS) test(`the planted bug is killed: ${law.name}`, () => checkKilled(law, setting));
