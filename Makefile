@@ -16,10 +16,30 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 	@$(MAKE) --no-print-directory clippy nextest
 	$(NEXTEST) --workspace --filterset 'not ($(SLOW))'
 
-check: ## Everything that CI runs
+check: ## Everything that CI runs: the four parts below, side by side. LIST=1 prints their steps, filters and seeds
 	@./.ci/check
 
-long: test-long test-planted test-tools drawn-ddl tpch test-simulated sim-long sim-kills worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
+check-rust: ## Format, clippy, licences and the Rust tests. Needs only Rust and a C compiler
+	@./.ci/check rust
+
+check-sim: ## The simulation on fixed seeds, and its examples. Also needs strace and Python
+	@./.ci/check sim
+
+check-web: ## The playground, the TypeScript client, the audits and the example apps. Needs Node and Chromium
+	@./.ci/check web
+
+check-outside: ## As root: the manual, earlier releases, the Python client, PostgreSQL, instructions, real disks and networks
+	@./.ci/check outside
+
+planted: ## Plant every bug, in the simulator, in Rust tests and in the clients: each must be detected
+	@./.ci/long planted
+
+MINUTES ?= 30
+explore: ## For MINUTES=30, search with fresh seeds; prints the command that repeats a failure. SEARCH=laws selects
+	@./.ci/explore '$(MINUTES)' '$(SEARCH)' '$(SEED)'
+
+long: ## Before a release, for hours, in parts of at most 45 minutes. PARTS='rust web' selects some; LIST=1 prints them
+	@./.ci/long $(PARTS)
 
 # Lints
 
@@ -40,14 +60,15 @@ clippy-sim:
 		-p vivarium-storage -- -D warnings
 
 deny: ## Licences, bans and sources of all dependencies
-	@./.ci/install cargo-deny 0.19 0.20.2
+	@./.ci/install deny 0.19.0
 	cargo fetch --quiet --locked
 	cargo deny --offline check bans licenses sources
 
 # Tests
 
 NEXTEST = cargo nextest run --locked
-PLANTED = test(/planted_bug/)
+# The simulator's crate plants no bug in its own tests.
+PLANTED = (test(/planted_bug/) & not package(=vivarium-simtests))
 SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | $(PLANTED) | \
 	binary(=database) & test(/^(laws|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
 	package(=vivarium-consensus) & test(/state_transfer::/)
@@ -58,7 +79,7 @@ SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--worksp
 VIVARIUM_BINARY ?= $(or $(CARGO_TARGET_DIR),target)/debug/vivarium
 
 nextest:
-	@./.ci/install cargo-nextest 0.9.100 0.9.143
+	@./.ci/install nextest 0.9.143
 
 build-tests:
 	cargo test --workspace --locked --no-run
@@ -69,15 +90,14 @@ binary:
 test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=database builds only that executable
 	$(NEXTEST) $(SELECTION) $(T)
 
-test-slow: nextest
-	$(NEXTEST) --workspace --filterset '($(SLOW)) & not $(PLANTED)'
+test-product: nextest
+	$(NEXTEST) --workspace --filterset 'not $(PLANTED)'
 
-test-planted: nextest ## The tests that run others with a planted bug. QUARTER=1 to 4 selects a part
-	$(NEXTEST) --workspace --filterset '$(PLANTED)' $(if $(QUARTER),--partition count:$(QUARTER)/4)
+test-planted: nextest
+	$(NEXTEST) --workspace --run-ignored all --filterset '$(PLANTED)'
 
-test-long: nextest build-sim ## The Rust tests named long_..., and all browser tests
-	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG)'
-	LONG_TESTS=1 playground/check.sh
+test-long: nextest ## The Rust tests named long_...
+	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG) & not $(PLANTED)'
 
 test-privileged: nextest ## As root: the tests that fill real disks and cut real networks
 	$(NEXTEST) --workspace --run-ignored only privileged_
@@ -109,61 +129,40 @@ build-sim:
 test-simulated: ## The tests of the transport, under madsim
 	$(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes -- transport:: simulated::
 
-sim: ## The simulation's quick set: each profile and workload, the examples, a quarter of the planted bugs
+sim: ## The simulation's quick set: saved plans, each profile and workload, marks, the examples
 	simtests/quick.sh
+	simtests/examples.sh
 
 # Long runs
-
-SEEDS ?= 1000
-sim-long: ## SEEDS=1000: all planted bugs, the swarm at full length, every mark, and the mends of the examples
-	simtests/quick.sh 4
-	simtests/long.sh $(SEEDS)
-	simtests/examples.sh $$(($(SEEDS) / 2))
-
-sim-kills: ## Which planted bugs the plain swarm kills and how soon, and whether a kill rate has fallen
-	simtests/sim mutants --swarm --max-seeds 50 --images 10
-	simtests/sim mutants --rates --max-seeds 30
 
 REALITY_SECONDS ?= 600
 reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, under kills, partitions, failing disks and replacement
 	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
 
 FIRST_RELEASE = d8eba8a
-LAST_RELEASE ?= 31a4b1a
+LATER_RELEASES = 31a4b1a a5ad00c6
 release = target/releases/$(1)/bin/vivarium
 UPGRADE_TESTS = $(NEXTEST) --workspace --test reality --run-ignored only --test-threads 1 upgrade::
 
-upgrade: nextest $(call release,$(LAST_RELEASE)) $(call release,$(FIRST_RELEASE)) ## Earlier releases beside this one in a cluster under load: up and back
-	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(LAST_RELEASE))" $(UPGRADE_TESTS) -- --skip first_release::
-	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$(FIRST_RELEASE))" $(UPGRADE_TESTS)
+upgrade: $(addprefix upgrade-from-,$(LATER_RELEASES) $(FIRST_RELEASE)) ## Earlier releases beside this one in a cluster under load: up and back
+
+# The tests in first_release ask for features that later releases have.
+upgrade-from-%: nextest $(call release,%)
+	VIVARIUM_OLDER_RELEASE="$(CURDIR)/$(call release,$*)" $(UPGRADE_TESTS) $(if $(filter $(FIRST_RELEASE),$*),,-- --skip first_release::)
+
+# Make would delete them after the tests, as intermediate files.
+.PRECIOUS: $(call release,%)
 
 # Debug builds, like the binary beside them: optimised ones take about an hour of CPU time.
 $(call release,%):
 	CARGO_BUILD_BUILD_DIR="$(CURDIR)/target/releases/build" CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \
 		cargo install --quiet --locked --debug --git "file://$(CURDIR)" --rev $* --root target/releases/$* vivarium-server
 
-ROUNDS ?= 500
-worlds: ## ROUNDS=500: over 100,000 random operations, without and with access rules, against a model and a twin database
-	VIVARIUM_DIFFERENTIAL_ROUNDS=$(ROUNDS) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture answers_are
-	VIVARIUM_DIFFERENTIAL_ROUNDS=$$((($(ROUNDS) + 2) / 3)) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture access::
-
-CASES ?= 100000
-laws: ## CASES=100000: each law of the server and of the clients over that many drawn cases
-	VIVARIUM_LAW_CASES=$(CASES) cargo test --release --locked --workspace --test database --test it -- laws::
-	VIVARIUM_LAW_CASES=$(CASES) VIVARIUM_BINARY=$(or $(CARGO_TARGET_DIR),target)/release/vivarium clients/check.sh
-
-drawn-ddl: binary ## 150 seeds of drawn DDL, transactions and writes, with the catalogs compared with PostgreSQL's
-	SEEDS=150 sql/tests/clients/run.sh $(VIVARIUM_BINARY) test_differential.py
-
 tpch: ## TPC-H's queries beside PostgreSQL: equal answers, CPU time, and growth
 	cargo build --release --locked
 	server/benches/tpch.py $(or $(CARGO_TARGET_DIR),target)/release/vivarium
 
-MINUTES ?= 10
-fuzz: nextest ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
-	@./.ci/fuzz $(MINUTES)
-
-budgets: ## In a new clone: the time from an edit to its test, and the CPU time of a release build
+budgets: ## In a new clone: the time of make quick, that from an edit to its test, and the CPU time of a release build
 	@./.ci/budgets
 
 # Benchmarks: docs/internals/performance.md has their options

@@ -1,7 +1,8 @@
 # Installs missing programs from Debian's packages, for check and the benchmark.
 # shellcheck shell=bash
 
-has() { if [[ $1 == /* ]]; then [ -e "$1" ]; else command -v "$1" > /dev/null; fi; }
+# Not `command -v`, which also finds the shell's own `kill`.
+has() { if [[ $1 == /* ]]; then [ -e "$1" ]; else type -P "$1" > /dev/null; fi; }
 
 obtain() { # obtain COMMAND-OR-PATH PACKAGE: as root, installs the Debian package of what is missing
     has "$1" && return
@@ -15,4 +16,10 @@ obtain() { # obtain COMMAND-OR-PATH PACKAGE: as root, installs the Debian packag
 
 need() { # need COMMAND-OR-PATH PACKAGE
     obtain "$@" || { echo "$1 is missing: install $2" >&2; exit 1; }
+}
+
+missing() { # missing COMMAND-OR-PATH:PACKAGE...: prints those that are not there
+    local pair found=""
+    for pair; do has "${pair%:*}" || found+=", ${pair%:*} (package ${pair##*:})"; done
+    echo "${found#, }"
 }

@@ -1,53 +1,143 @@
-# Timed steps and their budgets, for check and budgets. The budgets are for two quiet cores and a clean clone.
+# Timed steps, and the verdict of each part that they belong to; for check, long and budgets.
+# The caller sets `parts`. A part has passed only if all its steps have run and passed.
 # shellcheck shell=bash
 
+# Seconds on two quiet cores, from a clean clone.
 declare -A BUDGET_S=(
     ["first command"]=300
     ["edit and test a library"]=20
     ["edit and test the binary"]=60
     ["make quick"]=180
     ["make check"]=2700
+    ["make check-rust"]=1500
+    ["a part of make long"]=2700
 )
-summary="" failed=""
+parts=()
+declare -A cannot_run=() running=()
+scratch=$(mktemp -d)
+# A line for each step, with tabs between: parts, verdict, name, start, wall and CPU seconds. Background jobs append too.
+results=$scratch/results
+: > "$results"
+exec 8>&1
 
-record() { # record NAME SECONDS: prints a time, and keeps it for the summary
-    local line budget=${BUDGET_S[$1]:-}
-    line=$(printf '%-34s %5d s' "$1" "$2")
-    [ -z "$budget" ] || line+=" of $budget"
-    [ -z "$budget" ] || [ "$2" -le "$budget" ] || line+="   WARNING: over budget"
-    printf '<== %s\n' "$line"
-    summary+="$line"$'\n'
+clean_up() {
+    for job in "${running[@]}"; do kill -- "-$job" 2> /dev/null || true; done
+    rm -rf "$scratch"
+}
+trap clean_up EXIT
+
+is_listing() { [ -n "${LIST:-}" ]; }
+
+runs() { # runs 'PART...': whether one of them was asked for, and can run
+    local part
+    for part in $1; do
+        if [[ " ${parts[*]} " == *" $part "* && -z ${cannot_run[$part]:-} ]]; then return 0; fi
+    done
+    return 1
 }
 
-step() { # step NAME COMMAND...: a failure is kept for `finish`, so that one run shows all failures
-    local name=$1 began=$SECONDS
-    shift
-    printf '\n==> %s\n' "$name"
-    if ! "$@"; then
-        echo "FAILED: $name"
-        failed+="FAILED: $name"$'\n'
+record() { # record 'PART...' VERDICT NAME START WALL CPU
+    local IFS=$'\t'
+    echo "$*" >> "$results"
+}
+
+not_run() { # not_run PART REASON
+    echo "NOT RUN in $1: $2"
+    record "$1" "NOT RUN" "$2" - - -
+}
+
+refuse() { # refuse PART REASON: none of its steps will run
+    not_run "$1" "$2"
+    cannot_run[$1]=1
+}
+
+require() { # require PART COMMAND-OR-PATH:PACKAGE...
+    local absent
+    if is_listing || ! runs "$1"; then return; fi
+    absent=$(missing "${@:2}")
+    [ -z "$absent" ] || refuse "$1" "it needs $absent"
+}
+
+step() { # step 'PART...' NAME COMMAND...: a failure is kept for `finish`, so that one run shows all failures
+    runs "$1" || return 0
+    if is_listing; then
+        echo "[$1] $2: ${*:3}"
+        describe "${@:3}" | sed 's/^/    /'
+        return
     fi
-    record "$name" $((SECONDS - began))
+    local began=$SECONDS verdict=passed times=$scratch/times.$BASHPID wall user system
+    printf '\n==> %s\n' "$2"
+    # In a subshell, whose only children are those of this step: a job that ends meanwhile would count too.
+    (
+        TIMEFORMAT='%0R %0U %0S'
+        { time "${@:3}" 2>&9 8>&- 9>&-; } 9>&2 2> "$times"
+    ) || verdict=FAILED
+    read -r wall user system < <(tail -n 1 "$times")
+    record "$1" $verdict "$2" $began "$wall" $((user + system))
+    echo "<== $2: $verdict, $wall s, $((user + system)) s of CPU" >&8
 }
 
-finish() { # Prints all times. Exits with 1 if a step has failed.
-    printf '\n%s%s' "$summary" "$failed"
-    [ -z "$failed" ] || exit 1
+describe() { # describe COMMAND...: prints the filters, seeds and files behind it
+    case $1 in
+        nice) describe "${@:4}" ;;
+        make) make --dry-run "${@:2}" ;;
+        simtests/quick.sh | simtests/long.sh) VIVARIUM_SIM="echo" "$@" ;;
+        simtests/examples.sh) [ $# != 1 ] || sed -n 's/^readonly //p' "$1" ;;
+        playground/check.sh) node playground/test/e2e/all.mjs --list ;;
+    esac
 }
 
-first_command() ( # Runs the README's first command until the demo answers a query.
-    work=$(mktemp -d)
-    mkfifo "$work/stdout"
-    # A plain build must ignore the variable: with this bug, the query below would find nothing.
-    PLANTED_BUG=filter-applied-after-page-limit \
-        cargo run --locked -- demo --data "$work/data" --listen 127.0.0.1:0 > "$work/stdout" &
-    server=$!
-    trap 'kill "$server"; wait "$server" || true; rm -rf "$work"' EXIT
-    exec 3< "$work/stdout"
-    read -r line <&3
-    curl --silent --fail "${line##* }/graphql" \
-        --json '{"query":"{ products(first: 1, where: {stock: {eq: 0}}) { nodes { stock } } }"}' | grep '"stock":0'
-)
+background() { # background FUNCTION: runs its steps in a process group that ends with this script
+    if is_listing; then "$1" && return; fi
+    set -m
+    "$1" < /dev/null &> "$scratch/$1.log" &
+    running[$1]=$!
+    set +m
+}
+
+await() { # await FUNCTION: waits for it, and prints what its steps have printed
+    local status=0
+    if is_listing; then return; fi
+    wait "${running[$1]}" || status=$?
+    unset "running[$1]"
+    cat "$scratch/$1.log"
+    # Failed steps leave the status 0, so the job was killed, and has left steps out.
+    [ $status = 0 ] || record "${parts[*]}" FAILED "the job $1 ended with $status" - - -
+}
+
+has_failed() { grep -q $'\tFAILED\t' "$results"; }
+
+print_row() { # print_row PART NAME START WALL CPU NOTE [BUDGET-NAME]
+    local note=$6 budget=${BUDGET_S[${7:-$2}]:-}
+    [ -z "$budget" ] || note+="${note:+, }budget $budget s"
+    [ -z "$budget" ] || [ "$4" -le "$budget" ] || note+=", WARNING: over budget"
+    printf '%-14s %-32s %6s %6s %6s  %s\n' "${@:1:5}" "$note"
+}
+
+finish() { # finish BUDGET-NAME LABEL: prints all times and the verdict of each part. Exits with 1 unless all have passed.
+    local owners verdict name began wall cpu part cpu_sum=0 status=0
+    local -A verdicts=()
+    if is_listing; then return; fi
+    echo
+    print_row part step start wall CPU "in seconds"
+    while IFS=$'\t' read -r owners verdict name began wall cpu; do
+        for part in $owners; do
+            [[ $verdict == passed || ${verdicts[$part]:-} == FAILED ]] || verdicts[$part]=$verdict
+        done
+        [[ $owners != *" "* ]] || owners=shared
+        [ "$cpu" = - ] || cpu_sum=$((cpu_sum + cpu))
+        print_row "$owners" "$name" "$began" "$wall" "$cpu" "${verdict#passed}"
+    done < <(sort --stable --field-separator=$'\t' --key=4,4n "$results")
+    print_row "" total "" $SECONDS $cpu_sum "" "$1"
+    echo
+    for part in "${parts[@]}"; do
+        verdict=${verdicts[$part]:-passed}
+        [ "$verdict" = passed ] || status=1
+        [[ $verdict != "NOT RUN" || -n ${cannot_run[$part]:-} ]] || verdict="INCOMPLETE, a step has NOT RUN"
+        echo "$2$part: $verdict"
+    done
+    [ $status = 0 ] || exit 1
+}
 
 text_size() { # text_size BINARY
     size -A "$1" | awk -v binary="$1" '$1 == ".text" { printf ".text of %s: %.1f MB\n", binary, $2 / 1e6 }'
