@@ -65,16 +65,18 @@ step() { # step 'PART...' NAME COMMAND...: a failure is kept for `finish`, so th
         describe "${@:3}" | sed 's/^/    /'
         return
     fi
-    local began=$SECONDS verdict=passed times=$scratch/times.$BASHPID wall user system
+    local began=$SECONDS verdict=passed times=$scratch/times.$BASHPID wall user system cpu
     printf '\n==> %s\n' "$2"
     # In a subshell, whose only children are those of this step: a job that ends meanwhile would count too.
     (
-        TIMEFORMAT='%0R %0U %0S'
+        TIMEFORMAT='%1R %1U %1S'
         { time "${@:3}" 2>&9 8>&- 9>&-; } 9>&2 2> "$times"
     ) || verdict=FAILED
-    read -r wall user system < <(tail -n 1 "$times")
-    record "$1" $verdict "$2" $began "$wall" $((user + system))
-    echo "<== $2: $verdict, $wall s, $((user + system)) s of CPU" >&8
+    # In tenths, whatever the locale's decimal mark is.
+    read -r wall user system < <(tail -n 1 "$times" | tr -cd '0-9 \n')
+    wall=$(((10#$wall + 5) / 10)) cpu=$(((10#$user + 10#$system + 5) / 10))
+    record "$1" $verdict "$2" $began $wall $cpu
+    echo "<== $2: $verdict, $wall s, $cpu s of CPU" >&8
 }
 
 describe() { # describe COMMAND...: prints the filters, seeds and files behind it
