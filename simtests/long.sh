@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # long.sh STAGE: one stage of the simulation's long set, on fixed seeds; `--stages` lists them. A long stage is cut into
-# numbered shares of about half an hour on two cores. `marks` requires that `swarm` and `profiles` together reach every mark.
+# numbered shares of under half an hour on two cores. `marks` requires that `swarm` and `profiles` together reach every mark.
 # VIVARIUM_SIM names a simulator that is already built.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 readonly FIRST_SEED=100001 SWARM_SEEDS=1000 PROFILE_SEEDS=200 MEND_SEEDS=1000
-declare -rA SHARES=([swarm]=2 [profiles]=4 [mends]=4 [rates]=4 [kills]=4)
+declare -rA SHARES=([swarm]=2 [profiles]=2 [mends]=2 [rates]=3 [kills]=4)
 
 shares() { for name; do seq --format "$name-%g" "${SHARES[$name]}"; done; }
 stages() { shares swarm profiles && echo marks && shares mends rates kills; }
