@@ -9,6 +9,7 @@ need python3 python3
 need "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/initdb" postgresql-15
 need etcd etcd-server
 need wrk wrk
+need ss iproute2
 need npm npm
 (
     cd "$benches/postgraphile"

@@ -1,8 +1,14 @@
 """The benchmark beside PostgreSQL, PostGraphile and etcd, and the instruction counts. Linux only.
 
-parts, each a table of the performance page: reads, writes, scans, clusters, large
-data and queries: chinook, shop
-servers, all on 127.0.0.1: vivarium, postgres, peers
-measuring: run, load, process, answers
+parts, which __main__ lists: reads, writes, scans, large, clusters, leader, shards, search, access, encryption,
+    functions, rest, large_node, dead_rows, live, soak, tpch
+data and queries: chinook, shop, corpus, searches, relevance
+servers, all on 127.0.0.1: peers, and tools/harness
+measuring: run, load, wire, answers
 output: page, plot
 """
+
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "tools"))

@@ -1,4 +1,7 @@
-"""Measures Vivarium beside its peers and writes the performance page. Exits with 1 if a part fails; a missed target does not."""
+"""Measures Vivarium beside its peers. Exits with 1 if a part fails or exceeds a limit; a missed target does not.
+
+The performance page shows the plain release build, so only a binary in a folder named `release` writes it.
+"""
 
 import argparse
 import os
@@ -10,47 +13,103 @@ import time
 import traceback
 from pathlib import Path
 
-from . import clusters, large, page, peers, reads, scans, search, writes
-from .process import CORES, idle_seconds, output
+from harness.process import CORES, idle_seconds, output
+
+from . import (
+    access,
+    clusters,
+    dead_rows,
+    encryption,
+    functions,
+    large,
+    large_node,
+    leader,
+    live,
+    page,
+    peers,
+    reads,
+    rest,
+    scans,
+    search,
+    shards,
+    soak,
+    tpch,
+    writes,
+)
 from .run import FULL, NEW, OLD, SMOKE, Run
 
+FEATURES = {
+    "access": access.measure,
+    "encryption": encryption.measure,
+    "functions": functions.measure,
+    "rest": rest.measure,
+}
+
+
+def _features(run: Run) -> None:
+    for measure in FEATURES.values():
+        with run.cleanup:
+            measure(run)
+
+
+# Those with a table on the page.
 DEFAULT_PARTS = {
     "reads": reads.measure,
     "writes": writes.measure,
     "scans": scans.measure,
+    "cache": large.beyond_the_cache,
     "cluster": clusters.beside_etcd,
     "scale": clusters.scale,
+    "leader": leader.measure,
     "search": search.measure,
+    "features": _features,
 }
-PARTS = {**DEFAULT_PARTS, "growth": large.growth, "cache": large.beyond_the_cache, "search_growth": search.growth}
+PARTS = {
+    **DEFAULT_PARTS,
+    **FEATURES,
+    "growth": large.growth,
+    "search_growth": search.growth,
+    "large_node": large_node.measure,
+    "elections": large_node.elections,
+    "dead_rows": dead_rows.measure,
+    "live": live.measure,
+    "shards": shards.measure,
+    "move": shards.move,
+    "soak": soak.measure,
+    "tpch": tpch.measure,
+}
 
 
 def main() -> None:
     arguments = _parse_arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    builds = {NEW: arguments.binary, **({OLD: arguments.old} if arguments.old else {})}
-    version, peer_versions = output(arguments.binary, "--version"), peers.versions()
-    failed = []
-    for part in arguments.parts:
-        print(f"==> {part}", flush=True)
-        began, machine = time.monotonic(), _describe_machine()
-        run = Run(builds, SMOKE if arguments.smoke else FULL, arguments.chinook, arguments.search_data)
-        try:
-            with run.cleanup:
-                PARTS[part](run)
-        except Exception:  # noqa: BLE001 - no failure of one part may cost the results of the others
-            traceback.print_exc()
-            failed.append(part)
-            run.notes.insert(0, "**This part failed, and its later cases are missing.**")
-        against = {row.against for row in run.rows}
-        programs = [version, *(f"{name} {number}" for name, number in peer_versions.items() if name in against)]
-        run.notes.append(f"Measured on {time.strftime('%Y-%m-%d')} with {' and '.join(programs)}. {machine}")
-        text = page.table(run, arguments.old_label)
-        print(f"\n{text}\n<== {part}: {time.monotonic() - began:.0f} s\n", flush=True)
-        if run.rows and not arguments.smoke:
-            page.write(page.DOCS, part, text)
-    if failed:
+    if failed := [part for part in arguments.parts if not _passes(part, arguments)]:
         sys.exit(f"FAILED: {' '.join(failed)}")
+
+
+def _passes(part: str, arguments: argparse.Namespace) -> bool:
+    print(f"==> {part}", flush=True)
+    began, machine = time.monotonic(), _describe_machine()
+    builds = {NEW: arguments.binary, **({OLD: arguments.old} if arguments.old else {})}
+    run = Run(builds, SMOKE if arguments.smoke else FULL, arguments.chinook, arguments.search_data)
+    try:
+        with run.cleanup:
+            PARTS[part](run)
+    except Exception:  # noqa: BLE001 - no failure of one part may cost the results of the others
+        traceback.print_exc()
+        has_ended = False
+    else:
+        has_ended = True
+    against = sorted({row.against for row in run.rows})
+    versions = [f"{name} {number}" for name in against if (number := peers.version(name))]
+    run.notes.append(f"Measured {' and '.join([output(arguments.binary, '--version'), *versions])} on {machine}")
+    print(f"\n{page.terminal_table(run, arguments.old_label)}")
+    for line in run.exceeded_limits:
+        print(f"EXCEEDED: {line}")
+    print(f"<== {part}: {time.monotonic() - began:.0f} s\n", flush=True)
+    if has_ended and not arguments.smoke and arguments.binary.parent.name == "release":
+        page.write(page.DOCS, part, run)
+    return has_ended and not run.exceeded_limits
 
 
 def _parse_arguments() -> argparse.Namespace:
@@ -62,8 +121,8 @@ def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="server/benches/run.sh", description=__doc__)
     parser.add_argument("binary", type=existing)
     parser.add_argument("--parts", nargs="+", choices=PARTS, default=list(DEFAULT_PARTS))
-    parser.add_argument("--old", type=existing, help="an earlier build, for a further column")
-    parser.add_argument("--old-label", default=OLD, help="its name on the page")
+    parser.add_argument("--old", type=existing, help="an earlier build, for a further column in the terminal")
+    parser.add_argument("--old-label", default=OLD, help="its name there")
     parser.add_argument("--chinook", type=existing, help="a folder with import/*.jsonl, in place of generated data")
     parser.add_argument("--search-data", type=existing, help="a folder with texts, vectors and cities, likewise")
     parser.add_argument("--smoke", action="store_true", help="little data and one short round; does not write the page")
@@ -76,7 +135,7 @@ def _describe_machine() -> str:
     before, seconds = idle_seconds(), 0.5
     time.sleep(seconds)
     idle = min(1, (idle_seconds() - before) / seconds)
-    return f"Machine: {len(CORES)} cores ({models[0]}), {gibibytes:.0f} GiB, {idle:.0%} idle beforehand."
+    return f"{len(CORES)} cores ({models[0]}), {gibibytes:.0f} GiB, {idle:.0%} idle beforehand."
 
 
 if __name__ == "__main__":

@@ -1,34 +1,9 @@
-"""Sends single HTTP requests, and brings the answers of different servers into one form to compare them."""
+"""Brings the answers of different servers into one form, to compare them."""
 
-import json
-from contextlib import closing
-from http.client import HTTPConnection
 from itertools import zip_longest
-from typing import Any
 
-from .process import WAIT_SECONDS_MAX, Failure, Server
-
-
-def body(query: str, **variables: object) -> str:
-    return json.dumps({"query": query, "variables": variables}, separators=(",", ":"))
-
-
-def connect(server: Server) -> closing[HTTPConnection]:
-    return closing(HTTPConnection("127.0.0.1", server.port, timeout=WAIT_SECONDS_MAX))
-
-
-def exchange(connection: HTTPConnection, request: str, path: str = "/graphql") -> Any:
-    connection.request("POST", path, request.encode(), {"content-type": "application/json"})
-    response = connection.getresponse()
-    answer = response.read()
-    if response.status != 200 or b'"errors"' in answer:
-        raise Failure(f"{request[:200]} got {response.status} {answer[:500]!r}")
-    return json.loads(answer)
-
-
-def post(server: Server, request: str, path: str = "/graphql") -> Any:
-    with connect(server) as connection:
-        return exchange(connection, request, path)
+from harness.graphql import post
+from harness.process import Failure, Server
 
 
 def rows(server: Server, request: str) -> list[str]:

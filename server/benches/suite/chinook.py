@@ -6,11 +6,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from .answers import body
+from harness.graphql import body
+from harness.postgres import Postgres, sql
+from harness.vivarium import Node
+
 from .load import NUMBER
-from .postgres import Postgres, sql
+from .peers import start_postgres
 from .run import Run
-from .vivarium import Node
 
 ARTISTS, ALBUMS, TRACKS, GENRES, MEDIA_TYPES = 275, 347, 3503, 25, 5
 # The tracks of Chinook's largest genres. The others have about 40 each.
@@ -142,13 +144,17 @@ def create_track(seed: int, key: int | str = NUMBER) -> str:
 
 def start(run: Run) -> tuple[dict[str, Node], Postgres]:
     """Starts each build and PostgreSQL, with the same data."""
-    files = [run.chinook / "import" / f"{name}.jsonl" for name in TABLES] if run.chinook else generate(run.folder())
-    run.notes.append("The data is Chinook." if run.chinook else "The data is generated.")
-    nodes, postgres = run.nodes(SCHEMA), Postgres(run.cleanup, run.folder())
+    data = files(run)
+    nodes, postgres = run.nodes(SCHEMA), start_postgres(run.cleanup, run.folder())
     for node in nodes.values():
-        node.fill(files)
-    sql(postgres.url, ";".join([DDL, *map(_insert, files), "vacuum analyze"]))
+        node.fill(data)
+    sql(postgres.url, ";".join([DDL, *map(_insert, data), "vacuum analyze"]))
     return nodes, postgres
+
+
+def files(run: Run) -> list[Path]:
+    run.notes.append("The data is Chinook." if run.chinook else "The data is generated.")
+    return [run.chinook / "import" / f"{name}.jsonl" for name in TABLES] if run.chinook else generate(run.folder())
 
 
 def generate(folder: Path, scale: int = 1) -> list[Path]:

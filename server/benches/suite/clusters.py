@@ -6,13 +6,15 @@ from base64 import b64decode, b64encode
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from .answers import body, post, require_equal, rows
+from harness.graphql import body, post
+from harness.process import Server, idle_seconds, rationed
+from harness.vivarium import Node, start_cluster
+
+from .answers import require_equal, rows
 from .chinook import bodies
 from .load import NUMBER, Http, Slice
 from .peers import start_etcd
-from .process import Server, idle_seconds, rationed
 from .run import NEW, OLD, Run, Unit
-from .vivarium import Node, start_cluster
 
 ETCD, THREE_NODES = "etcd", "3 nodes"
 PAIR_SCHEMA = "type Pair @collection { id: ID! number: Int! @unique value: String! }"
@@ -69,7 +71,7 @@ def scale(run: Run) -> None:
         nodes[0].command("cluster", "shards", "--replicas=3", "--wait")
     clusters[THREE_NODES] = start_cluster(run.cleanup, run.builds[NEW], run.folder(), POST_SCHEMA, 3)
     for nodes in clusters.values():
-        _fill(nodes[0], authors)
+        fill(nodes[0], authors, POSTS_EACH)
     idle_shares: list[float] = []
 
     def measure(requests: list[str], used: Mapping[str, list[Node]] = clusters) -> dict[str, list[Slice]]:
@@ -88,14 +90,26 @@ def scale(run: Run) -> None:
         slices = measure(requests)
         _compare_answers(clusters, requests[:20])
         run.report(f"6 nodes: {case}", Unit.RATE, slices, {THREE_NODES: 1.8})
-    create = "mutation($post:PostCreate!){createPost(data:$post){post{id}}}"
-    creates = [body(create, post=_post(NUMBER, author)) for author in range(authors)]
-    run.report("6 nodes: creates", Unit.RATE, measure(creates), {THREE_NODES: 1.7})
+    writes = creates(authors)
+    run.report("6 nodes: creates", Unit.RATE, measure(writes), {THREE_NODES: 1.7})
     spared = {side: nodes if side == THREE_NODES else _followers(nodes) for side, nodes in clusters.items()}
-    run.report("6 nodes: creates, no client at the leader", Unit.RATE, measure(creates, spared), {THREE_NODES: 1.7})
+    run.report("6 nodes: creates, no client at the leader", Unit.RATE, measure(writes, spared), {THREE_NODES: 1.7})
     run.notes.append(
         f"Each node had {CORE_SHARE:.0%} of a core; the busiest slice left the machine {min(idle_shares):.0%} idle."
     )
+
+
+def fill(node: Node, authors: int, posts_each: int) -> None:
+    records = [{"number": number} for number in range(authors)]
+    node.query("mutation($all:[AuthorCreate!]!){createAuthors(data:$all){__typename}}", all=records)
+    for nth in range(posts_each):
+        posts = [_post(nth * authors + author, author) for author in range(authors)]
+        node.query("mutation($all:[PostCreate!]!){createPosts(data:$all){__typename}}", all=posts)
+
+
+def creates(authors: int) -> list[str]:
+    create = "mutation($post:PostCreate!){createPost(data:$post){post{id}}}"
+    return [body(create, post=_post(NUMBER, author)) for author in range(authors)]
 
 
 @dataclass(frozen=True)
@@ -134,24 +148,12 @@ def _etcd_follower(members: Sequence[Server]) -> Server:
 
 
 def _followers(nodes: Sequence[Node]) -> list[Node]:
-    def leads(node: Node) -> bool:
-        status = post(node, body("{cluster{node leader}}"), "/admin/graphql")["data"]["cluster"]
-        return bool(status["node"] == status["leader"])
-
-    return [node for node in nodes if not leads(node)]
+    return [node for node in nodes if not node.leads()]
 
 
 def _post(number: int | str, author: int) -> dict[str, object]:
     text = f"post {number}".ljust(200, "x")
     return {"number": number, "kind": author % KINDS, "text": text, "author": {"connect": {"number": author}}}
-
-
-def _fill(node: Node, authors: int) -> None:
-    records = [{"number": number} for number in range(authors)]
-    post(node, body("mutation($all:[AuthorCreate!]!){createAuthors(data:$all){__typename}}", all=records))
-    for nth in range(POSTS_EACH):
-        posts = [_post(nth * authors + author, author) for author in range(authors)]
-        post(node, body("mutation($all:[PostCreate!]!){createPosts(data:$all){__typename}}", all=posts))
 
 
 def _compare_answers(clusters: Mapping[str, list[Node]], requests: list[str]) -> None:

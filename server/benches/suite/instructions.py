@@ -9,15 +9,15 @@ import json
 import re
 import signal
 import sys
-import tempfile
 from contextlib import ExitStack
 from itertools import count
 from pathlib import Path
 
+from harness.graphql import body, connect, exchange
+from harness.process import CORES, Failure, output, temporary_folder
+from harness.vivarium import Node
+
 from . import chinook
-from .answers import body, connect, exchange
-from .process import CORES, Failure, output
-from .vivarium import Node
 
 RECORD = Path(__file__).with_suffix(".json")
 TOLERANCE = 0.05
@@ -65,7 +65,7 @@ def _cases() -> dict[str, list[list[str]]]:
 
 def _start(cleanup: ExitStack, binary: Path) -> Node:
     """Imports at full speed, and restarts under callgrind."""
-    folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="vivarium-instructions-")))
+    folder = temporary_folder(cleanup)
     node = Node(cleanup, binary, folder, chinook.SCHEMA)
     node.command("import", *chinook.generate(folder))
     node.shut_down()

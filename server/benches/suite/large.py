@@ -1,24 +1,25 @@
-"""The parts of `make bench-large`: `growth` up to ten million records, and `cache`, with ten times more data than fits."""
+"""The parts `growth`, up to ten million records, and `cache`, with ten times more data than fits."""
 
 import random
 from collections.abc import Mapping
+
+from harness.process import Failure, on_one_core
+from harness.vivarium import Node
 
 from . import chinook, scans
 from .answers import rows
 from .chinook import QUERIES, bodies
 from .load import NUMBER, Http
-from .process import Failure, on_one_core
 from .reads import CONNECTIONS
-from .run import NEW, SMOKE, Run, Unit
+from .run import NEW, Run, Unit
 from .shop import SCANS, Shop
-from .vivarium import Node
 
 # In multiples of Chinook: about 10^4 tracks, and 10^5 to 10^7.
 BASE_SCALE, SCALES, SMOKE_SCALES = 3, [29, 286, 2855], [1]
 BASE = f"{BASE_SCALE * chinook.TRACKS:,} tracks"
 GROWTH_MAX = 1.3
 HOT_KEYS = 800
-SALES = 3_000_000
+SALES = 1_000_000
 # A tenth of a smoke run's data would not hold the pages that PostgreSQL pins.
 CACHE_MEGABYTES_MIN = 2
 
@@ -27,7 +28,7 @@ def growth(run: Run) -> None:
     hot_keys = HOT_KEYS // run.size.divisor
     base = Node(run.cleanup, run.builds[NEW], run.folder(), chinook.SCHEMA)
     base.fill(chinook.generate(run.folder(), BASE_SCALE))
-    for scale in SMOKE_SCALES if run.size == SMOKE else SCALES:
+    for scale in SMOKE_SCALES if run.is_smoke() else SCALES:
         nodes, files = run.nodes(chinook.SCHEMA), chinook.generate(run.folder(), scale)
         for node in nodes.values():
             node.fill(files)
@@ -42,7 +43,7 @@ def growth(run: Run) -> None:
 
 
 def beyond_the_cache(run: Run) -> None:
-    shop = Shop(run, 10_000 if run.size == SMOKE else SALES)
+    shop = Shop(run, 10_000 if run.is_smoke() else SALES)
     megabytes = shop.shut_down()
     shop.report_size("on disk: tables and indexes", megabytes)
     cache = max(min(megabytes.values()) / 10, CACHE_MEGABYTES_MIN)

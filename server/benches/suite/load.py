@@ -1,6 +1,7 @@
 """Closed-loop load over persistent connections: wrk for HTTP, pgbench for SQL. A failed request raises."""
 
 import re
+import statistics
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -9,9 +10,9 @@ from itertools import count
 from pathlib import Path
 from typing import Protocol
 
-from .postgres import PROGRAMS, Postgres
-from .process import WAIT_SECONDS_MAX, Server, cpu_seconds, output
-from .vivarium import Node
+from harness.postgres import PROGRAMS, Postgres
+from harness.process import WAIT_SECONDS_MAX, Server, cpu_seconds, output
+from harness.vivarium import Node
 
 # In a body, load.lua replaces it with a number. A JSON string that holds nothing else loses its quotes.
 NUMBER = "#########"
@@ -106,3 +107,14 @@ def once(server: Server, action: Callable[[], object]) -> Slice:
     before, began = cpu_seconds([server]), time.perf_counter()
     action()
     return Slice(1, time.perf_counter() - began, cpu_seconds([server]) - before)
+
+
+def milliseconds(action: Callable[[], object]) -> float:
+    began = time.perf_counter()
+    action()
+    return (time.perf_counter() - began) * 1000
+
+
+def summary(millis: Sequence[float]) -> str:
+    p99 = sorted(millis)[len(millis) * 99 // 100]
+    return f"median {statistics.median(millis):.2f} ms, p99 {p99:.2f} ms, at most {max(millis):.2f} ms"

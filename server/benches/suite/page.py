@@ -1,4 +1,4 @@
-"""Writes a part's table between its markers in the performance page.
+"""A part's table: for the terminal, and between its markers in the performance page.
 
 The page is the only record of results: the plot is drawn from its tables, so it also shows the parts of earlier runs.
 """
@@ -8,40 +8,59 @@ import re
 import textwrap
 from pathlib import Path
 
+from harness.process import Failure
+
 from .plot import Bar, draw
-from .process import Failure
 from .run import NEW, OLD, Row, Run
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 PAGE, PLOT = "internals/performance.md", "pictures/bench.svg"
+# The page has the ratio to a peer. Targets and the earlier build are for the terminal.
+HEADER = ["case", "unit", NEW, "against", "its figure", "ratio", "by round"]
 
 
-def table(run: Run, old_label: str) -> str:
-    labels = {NEW: NEW, OLD: old_label}
-    header = ["case", "unit", *(labels[side] for side in run.builds), "against", "its figure"]
-    header += ["ratio", "by round", "target", "result"]
-    lines = [header, ["---"] * len(header)]
+def terminal_table(run: Run, old_label: str) -> str:
+    lines = [[*HEADER, "target", "result", old_label if OLD in run.builds else ""]]
     for row in run.rows:
-        builds = [_number(row.median(side)) for side in run.builds]
-        other = [labels.get(row.against, row.against), _number(row.median(row.against))]
-        lines.append([row.case, row.unit.value, *builds, *other, *_verdict(row)])
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + "\n" + textwrap.fill(" ".join(run.notes), 120)
+        cells = [old_label if cell == OLD else cell for cell in _cells(row)]
+        lines.append([*cells, *_verdict(row), _number(row.median(OLD)) if OLD in row.figures else ""])
+    widths = [max(map(len, column)) for column in zip(*lines)]
+    text = "".join("  ".join(map(str.ljust, line, widths)).rstrip() + "\n" for line in lines)
+    return (text if run.rows else "") + " ".join(run.notes)
 
 
-def write(docs: Path, part: str, text: str) -> None:
-    page = _replace((docs / PAGE).read_text(), part, text)
-    page = _replace(page, "plot", f"![The ratios of the tables below, and their targets](../{PLOT})")
+def write(docs: Path, part: str, run: Run) -> None:
+    """A part for which the page has no markers writes only its pictures."""
+    for name, picture in run.pictures.items():
+        (docs / "pictures" / name).write_text(picture)
+    before, opening, rest = (docs / PAGE).read_text().partition(f"<!-- bench:{part} -->")
+    if not opening:
+        return
+    _, closing, after = rest.partition(f"<!-- /bench:{part} -->")
+    if not closing:
+        raise Failure(f"{PAGE} has no closing marker for {part}")
+    page = f"{before}{opening}\n{_table(run)} {closing}{after}"
     (docs / PAGE).write_text(page)
     blocks = re.findall(r"<!-- bench:(\w+) -->(.*?)<!-- /bench:\1 -->", page, re.DOTALL)
     (docs / PLOT).write_text(draw({name: bars for name, block in blocks if (bars := _bars(block))}))
 
 
-def _verdict(row: Row) -> list[str]:
+def _table(run: Run) -> str:
+    lines = [HEADER, ["---"] * len(HEADER), *(_cells(row) for row in run.rows if row.against != OLD)]
+    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + "\n" + textwrap.fill(" ".join(run.notes), 140)
+
+
+def _cells(row: Row) -> list[str]:
     rounds = row.ratios_of_rounds()
-    ratios = [_number(row.ratio()), f"{_number(min(rounds))} to {_number(max(rounds))}" if len(rounds) > 1 else ""]
+    spread = f"{_number(min(rounds))} to {_number(max(rounds))}" if len(rounds) > 1 else ""
+    figures = [_number(row.median(NEW)), row.against, _number(row.median(row.against))]
+    return [row.case, row.unit.value, *figures, _number(row.ratio()), spread]
+
+
+def _verdict(row: Row) -> list[str]:
     if row.target is None:
-        return [*ratios, "", ""]
-    return [*ratios, f"{row.target:.3g}", "met" if row.ratio() >= row.target else "**missed**"]
+        return ["", ""]
+    return [f"{row.target:.3g}", "met" if row.ratio() >= row.target else "MISSED"]
 
 
 def _number(value: float) -> str:
@@ -50,23 +69,9 @@ def _number(value: float) -> str:
     return f"{round(value, decimals):,.{max(decimals, 0)}f}"
 
 
-def _replace(page: str, name: str, text: str) -> str:
-    before, opening, rest = page.partition(f"<!-- bench:{name} -->")
-    _, closing, after = rest.partition(f"<!-- /bench:{name} -->")
-    if not closing:
-        raise Failure(f"{PAGE} has no markers for {name}")
-    return f"{before}{opening}\n\n{text}\n\n{closing}{after}"
-
-
 def _bars(block: str) -> list[Bar]:
     lines = [[cell.strip() for cell in line.split("|")] for line in block.splitlines() if line.startswith("|")]
     return [
-        Bar(
-            case=cells["case"],
-            against=cells["against"],
-            ratio=float(cells["ratio"].replace(",", "")),
-            target=float(cells["target"]) if cells["target"] else None,
-            result=cells["result"].strip("*") or "no target",
-        )
+        Bar(cells["case"], cells["against"], float(cells["ratio"].replace(",", "")))
         for cells in (dict(zip(lines[0], line)) for line in lines[2:])
     ]

@@ -1,16 +1,46 @@
-"""PostGraphile and etcd, and the versions of all peers."""
+"""PostgreSQL as the comparisons set it up, PostGraphile and etcd, and their versions."""
 
 import json
+import os
+import shutil
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
-from .answers import body, post
-from .postgres import PROGRAMS, Postgres
-from .process import Server, free_port, output
+from harness.graphql import body, post
+from harness.postgres import PROGRAMS, Postgres, Setup
+from harness.process import Failure, Server, free_port, output
 
 POSTGRAPHILE = Path(__file__).resolve().parent.parent / "postgraphile"
 MODULES = POSTGRAPHILE / "node_modules"
+EXTENDED = Path(
+    os.environ.get("POSTGRES_SEARCH_BIN", Path(__file__).resolve().parents[3] / "target/tools/postgres/bin")
+)
+POSTGRES_SETTINGS = {
+    "shared_buffers": "256MB",  # As large as Vivarium's cache.
+    "work_mem": "32MB",
+    "max_wal_size": "4GB",
+    # These two would add to its CPU time.
+    "max_parallel_workers_per_gather": "0",
+    "jit": "off",
+}
+# Appended to a URL, it restores the default.
+PARALLEL = "?options=-cmax_parallel_workers_per_gather%3D2"
+
+
+def start_postgres(cleanup: ExitStack, folder: Path, programs: Path = PROGRAMS, **settings: str) -> Postgres:
+    """With fsync on."""
+    return Postgres(cleanup, folder, POSTGRES_SETTINGS | settings, Setup(programs, locale=["--locale=C.UTF-8"]))
+
+
+def programs_with_extensions() -> Path:
+    """A PostgreSQL with pgvector and PostGIS, which is installed from conda-forge if it is missing."""
+    if not (EXTENDED / "postgres").exists():
+        if not shutil.which("micromamba"):
+            raise Failure("install micromamba, or name a PostgreSQL with pgvector and PostGIS in POSTGRES_SEARCH_BIN")
+        packages = ["--channel=conda-forge", "postgresql", "pgvector", "postgis"]
+        output("micromamba", "create", "--yes", "--quiet", "--prefix", EXTENDED.parent, *packages, seconds_max=1200)
+    return EXTENDED
 
 
 def start_postgraphile(cleanup: ExitStack, folder: Path, postgres: Postgres) -> Server:
@@ -48,9 +78,13 @@ def start_etcd(cleanup: ExitStack, folder: Path) -> list[Server]:
     return list(members)
 
 
-def versions() -> dict[str, str]:
-    return {
-        "PostgreSQL": output(PROGRAMS / "postgres", "--version").split()[2],
-        "PostGraphile": json.loads((MODULES / "postgraphile/package.json").read_text())["version"],
-        "etcd": output("etcd", "--version").split()[2],
-    }
+def version(name: str) -> str | None:
+    """None if the name is not that of a peer."""
+    match name:
+        case "PostgreSQL":
+            return output(PROGRAMS / "postgres", "--version").split()[2]
+        case "PostGraphile":
+            return str(json.loads((MODULES / "postgraphile/package.json").read_text())["version"])
+        case "etcd":
+            return output("etcd", "--version").split()[2]
+    return None

@@ -1,4 +1,4 @@
-"""Draws ratios as an SVG: bars that start at 1 on a logarithmic axis, with a mark at each target."""
+"""Draws ratios as an SVG: bars that start at 1 on a logarithmic axis."""
 
 import math
 from collections.abc import Callable, Mapping
@@ -7,7 +7,7 @@ from html import escape
 
 WIDTH, LINE, TOP = 900, 17, 66
 AGAINST_X, RATIO_X, AXIS_LEFT, AXIS_RIGHT = 290, 430, 450, 880
-COLOURS = {"met": "#0072b2", "missed": "#d55e00", "no target": "#a5adb5"}
+BETTER, WORSE = "#0072b2", "#d55e00"
 TICKS = (0.001, 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30, 100, 1000)
 
 
@@ -16,12 +16,10 @@ class Bar:
     case: str
     against: str
     ratio: float
-    target: float | None
-    result: str
 
 
 def draw(parts: Mapping[str, list[Bar]]) -> str:
-    values = [value for bars in parts.values() for bar in bars for value in (1, bar.ratio, bar.target or 1)]
+    values = [value for bars in parts.values() for bar in bars for value in (1, bar.ratio)]
     low, high = min(values) / 1.3, max(values) * 1.3
     height = TOP + LINE * sum(len(bars) + 1.5 for bars in parts.values())
 
@@ -44,27 +42,21 @@ def draw(parts: Mapping[str, list[Bar]]) -> str:
 
 
 def _legend() -> list[str]:
-    shapes = [
+    return [
         _text(12, 22, "Above 1, Vivarium is better", 'font-weight="bold" font-size="14"'),
         _text(AGAINST_X, TOP - 16, "against"),
         _text(RATIO_X, TOP - 16, "ratio", 'text-anchor="end"'),
     ]
-    x = AXIS_LEFT
-    for label, colour in COLOURS.items():
-        shapes += [_box(x, 12, 11, 11, colour), _text(x + 16, 22, label)]
-        x += 100
-    return [*shapes, _box(x, 10, 2, 15, "black"), _text(x + 8, 22, "target")]
 
 
 def _bar(bar: Bar, y: float, position: Callable[[float], float]) -> list[str]:
     left, right = sorted([position(1), position(bar.ratio)])
-    shapes = [
+    return [
         _text(22, y, bar.case),
         _text(AGAINST_X, y, bar.against, 'fill="#555"'),
         _text(RATIO_X, y, f"{bar.ratio:g}", 'text-anchor="end"'),
-        _box(left, y - 10, right - left, 11, COLOURS[bar.result]),
+        _box(left, y - 10, right - left, 11, BETTER if bar.ratio >= 1 else WORSE),
     ]
-    return [*shapes, _box(position(bar.target) - 1, y - 12, 2, 15, "black")] if bar.target else shapes
 
 
 def _box(x: float, y: float, width: float, height: float, colour: str) -> str:

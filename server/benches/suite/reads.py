@@ -3,12 +3,13 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
+from harness.process import Server, on_one_core
+
 from . import chinook
 from .answers import require_equal, rows
 from .chinook import QUERIES, bodies
 from .load import Http
 from .peers import start_postgraphile
-from .process import Server, on_one_core
 from .run import OLD, Run, Unit
 
 PEER = "PostGraphile"

@@ -7,12 +7,13 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from .answers import body, connect, exchange
+from harness.graphql import body, connect, exchange
+from harness.postgres import Postgres, literal, session
+from harness.vivarium import Node
+
 from .corpus import lines
-from .postgres import Postgres, literal, session
 from .run import NEW, Row, Run, Unit
 from .searches import GIN
-from .vivarium import Node
 
 # Each code with its name, which is also PostgreSQL's configuration if there is a stemmer.
 STEMMED, UNSTEMMED = {"en": "English", "de": "German", "ru": "Russian"}, {"zh": "Chinese", "th": "Thai"}

@@ -1,18 +1,21 @@
 """The run of one part: its builds and sizes, measuring in turns, and the rows that result."""
 
 import statistics
-import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from enum import Enum
 from pathlib import Path
+from typing import TypeVar
+
+from harness.process import temporary_folder
+from harness.vivarium import Node
 
 from .load import Load, Slice
-from .vivarium import Node
 
-# The names of sides. The page shows the label of the earlier build in place of OLD.
+# The names of sides. The terminal shows the label of the earlier build in place of OLD.
 NEW, OLD, POSTGRES = "Vivarium", "earlier build", "PostgreSQL"
+Figure = TypeVar("Figure")
 
 
 class Unit(Enum):
@@ -21,6 +24,7 @@ class Unit(Enum):
     LATENCY_MS = "ms"
     RATE = "per second"
     MEGABYTES = "MB"
+    BYTES = "bytes"
     NDCG = "nDCG@10"
 
     def of(self, spent: Slice) -> float:
@@ -75,20 +79,37 @@ class Run:
     cleanup: ExitStack = field(default_factory=ExitStack)
     rows: list[Row] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    # The text of each SVG file, by its name.
+    pictures: dict[str, str] = field(default_factory=dict)
+    exceeded_limits: list[str] = field(default_factory=list)
+
+    def is_smoke(self) -> bool:
+        return self.size == SMOKE
+
+    def scaled(self, full_size: int) -> int:
+        return max(1, full_size // self.size.divisor)
 
     def folder(self) -> Path:
-        return Path(self.cleanup.enter_context(tempfile.TemporaryDirectory(prefix="vivarium-bench-")))
+        return temporary_folder(self.cleanup)
+
+    def node(self, schema: str, *options: str, config: str = "") -> Node:
+        """Starts a node of the current build. `config` is the text of its configuration file."""
+        folder = self.folder()
+        (folder / "config.toml").write_text(config)
+        return Node(self.cleanup, self.builds[NEW], folder, schema, "--config=config.toml", *options)
 
     def nodes(self, schema: str) -> dict[str, Node]:
         """Starts one node of each build."""
         return {side: Node(self.cleanup, binary, self.folder(), schema) for side, binary in self.builds.items()}
 
-    def measure(self, loads: Mapping[str, Load], stretch: float = 1) -> dict[str, list[Slice]]:
+    def measure(
+        self, loads: Mapping[str, Load], stretch: float = 1, rounds: int | None = None
+    ) -> dict[str, list[Slice]]:
         """Warms up, then sends in turns, in slices of `stretch` times the usual length."""
         seconds = stretch * self.size.slice_seconds
         for load in loads.values():
             load.warm_up()
-        return in_turns(list(loads), lambda side: loads[side].send(seconds), self.size.rounds)
+        return in_turns(list(loads), lambda side: loads[side].send(seconds), rounds or self.size.rounds)
 
     def report(
         self, case: str, unit: Unit, slices: Mapping[str, list[Slice]], targets: Mapping[str, float | None]
@@ -103,11 +124,18 @@ class Run:
         print(f"  {row.case}: {row.ratio():.2f} against {row.against}", flush=True)
         self.rows.append(row)
 
+    def limit(self, what: str, value: float, value_max: float) -> None:
+        """Unlike a missed target, an exceeded limit fails the part when it ends. Limits hold for the full size only."""
+        line = f"{what}: {value:.3g}, limit {value_max:.3g}"
+        print(f"  {line}", flush=True)
+        if value > value_max and not self.is_smoke():
+            self.exceeded_limits.append(line)
 
-def in_turns(sides: list[str], measure: Callable[[str], Slice], rounds: int) -> dict[str, list[Slice]]:
+
+def in_turns(sides: list[str], measure: Callable[[str], Figure], rounds: int) -> dict[str, list[Figure]]:
     """Every other round goes backwards, so that a drift of the machine favours no side."""
-    slices: dict[str, list[Slice]] = {side: [] for side in sides}
+    figures: dict[str, list[Figure]] = {side: [] for side in sides}
     for nth in range(rounds):
         for side in reversed(sides) if nth % 2 else sides:
-            slices[side].append(measure(side))
-    return slices
+            figures[side].append(measure(side))
+    return figures

@@ -4,10 +4,12 @@ from contextlib import nullcontext
 from functools import partial
 from itertools import count
 
+from harness.postgres import session, sql
+from harness.process import disk_megabytes, on_one_core, peak_megabytes
+
 from .answers import require_equal, rows
 from .load import Http, Load, Slice, Sql, once
-from .postgres import PARALLEL, session, sql
-from .process import disk_megabytes, on_one_core, peak_megabytes
+from .peers import PARALLEL
 from .run import OLD, POSTGRES, Run, Unit, in_turns
 from .shop import BY_KEY, INSERT, JOIN, SCANS, Scan, Shop
 

@@ -3,21 +3,23 @@
 import csv
 import json
 import random
-import re
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 
+from harness.graphql import body, connect, exchange
+from harness.postgres import Postgres, literal, session, sql
+from harness.process import Failure, Server, on_one_core, output
+from harness.vivarium import Node
+
 from . import corpus, relevance, searches
-from .answers import body, connect, exchange, rows
+from .answers import rows
 from .load import Slice, once
-from .postgres import Postgres, literal, programs_with_extensions, session, sql
-from .process import Failure, Server, on_one_core, output
+from .peers import programs_with_extensions, start_postgres
 from .run import NEW, Run, Unit, in_turns
 from .searches import Case, Values, Workload
-from .vivarium import Node
 
 RECORDS, GROWTH, GROWTH_MAX = 100_000, 10, 1.3
 WRITERS, COMPARED = 16, 20
@@ -32,7 +34,7 @@ class Side:
 
 def measure(run: Run) -> None:
     programs, records = programs_with_extensions(), RECORDS // run.size.divisor
-    postgres = Postgres(run.cleanup, run.folder(), programs, shared_buffers="2GB", maintenance_work_mem="1GB")
+    postgres = start_postgres(run.cleanup, run.folder(), programs, shared_buffers="2GB", maintenance_work_mem="1GB")
     for workload in searches.all_of(_corpus(run), records):
         with ExitStack() as cleanup:
             node = _filled_node(run, cleanup, workload, records)
@@ -141,11 +143,8 @@ def _write_at_once(run: Run, node: Node, case: Case) -> None:
     count = max(3, case.requests // run.size.divisor // WRITERS)
     with ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(write, range(100, 100 + WRITERS)))
-    with connect(node) as connection:
-        connection.request("GET", "/metrics")
-        metrics = connection.getresponse().read().decode()
-    [conflicts] = re.findall(r'^vivarium_database_conflicts_total{database="main"} (\d+)', metrics, re.MULTILINE)
-    run.notes.append(f"{WRITERS} writers of {count} texts each met {conflicts} conflicts.")
+    conflicts = node.metric('vivarium_database_conflicts_total{database="main"}')
+    run.notes.append(f"{WRITERS} writers of {count} texts each met {conflicts:.0f} conflicts.")
 
 
 def _questions(case: Case, count: int, seed: int) -> Sequence[Values]:

@@ -5,11 +5,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from .answers import body, require_equal, rows
-from .postgres import Postgres, sql
-from .process import disk_megabytes, peak_megabytes
+from harness.graphql import body
+from harness.postgres import Postgres, sql
+from harness.process import disk_megabytes, peak_megabytes
+from harness.vivarium import Node
+
+from .answers import require_equal, rows
+from .peers import start_postgres
 from .run import POSTGRES, Row, Run, Unit
-from .vivarium import Node
 
 SCHEMA = """
 type Buyer @collection @table(name: "buyer", key: "number") {
@@ -81,7 +84,7 @@ class Shop:
 
     def __init__(self, run: Run, sales: int) -> None:
         self.run, self.sales, self.buyers = run, sales, 10_000 // run.size.divisor
-        self.nodes, self.postgres = run.nodes(SCHEMA), Postgres(run.cleanup, run.folder())
+        self.nodes, self.postgres = run.nodes(SCHEMA), start_postgres(run.cleanup, run.folder())
         self.servers: dict[str, Node | Postgres] = {**self.nodes, POSTGRES: self.postgres}
         script = f"{TABLES};{INSERT};{INDEXES}".format(buyers=self.buyers, first=1, last=sales)
         peaks = {POSTGRES: peak_megabytes(self.postgres, partial(sql, self.postgres.url, script))}

@@ -6,13 +6,13 @@ A process writes its profile when it exits, so every node is shut down. Code tha
 import sys
 from pathlib import Path
 
-from . import chinook, clusters, scans, shop
-from .answers import body
+from harness.graphql import body
+from harness.postgres import sql
+from harness.vivarium import Node, start_cluster
+
+from . import access, chinook, clusters, scans, shop
 from .load import NUMBER, Http, Sql
-from .postgres import sql
-from .process import output
 from .run import FULL, NEW, Run
-from .vivarium import Node, start_cluster
 
 SALES, BUYERS, STATEMENT_ROWS = 40_000, 2_000, 5_000
 # Counts and not times, so that the profile does not depend on the machine's speed.
@@ -62,12 +62,9 @@ def _graphql(run: Run) -> list[Node]:
 
 
 def _rules(run: Run) -> list[Node]:
-    folder = run.folder()
-    (folder / "schema.graphql").write_text(chinook.SCHEMA)
-    (folder / "import").mkdir()
-    chinook.generate(folder / "import")
-    output(sys.executable, Path(__file__).parents[1] / "access.py", run.builds[NEW], folder, seconds_max=600)
-    return []
+    node = access.start(run)
+    access.compare(run, node)
+    return [node]
 
 
 def _sql(run: Run) -> list[Node]:

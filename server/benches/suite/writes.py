@@ -19,5 +19,5 @@ def measure(run: Run) -> None:
 
     alone = insert(1)
     run.report("inserts, 1 connection", Unit.RATE, alone, {POSTGRES: 0.8})
-    run.report("a lone commit", Unit.LATENCY_MS, alone, {POSTGRES: None, OLD: 1})
+    run.report("a lone commit", Unit.LATENCY_MS, alone, {OLD: 1})
     run.report("inserts, 64 connections", Unit.RATE, insert(64), {POSTGRES: 2})

@@ -1,4 +1,4 @@
-"""Starts server processes, confines them, and reads their CPU time and memory. Figures include descendants."""
+"""Starts processes, confines them, and reads their CPU time and memory. Figures include descendants."""
 
 import os
 import random
@@ -6,11 +6,12 @@ import re
 import signal
 import socket
 import subprocess
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 CORES = sorted(os.sched_getaffinity(0))
@@ -20,46 +21,55 @@ PORTS = iter(random.sample(range(20_000, 32_000), 1000))
 
 
 class Failure(Exception):
-    """A server or an answer is not as the benchmark needs it."""
+    """A process or an answer is not as the script needs it."""
 
 
-class Server:
-    """A process that runs in a folder and logs there."""
+class Process:
+    """A program that runs in a folder. Its standard output goes to `printed` there, and its errors to `log`."""
 
     process: subprocess.Popen[bytes] | None = None
 
     def __init__(self, folder: Path) -> None:
-        self.folder, self.port = folder, free_port()
+        self.folder = folder
+        self.printed = folder / "printed"
+        self.log = folder / "log"
         folder.mkdir(parents=True, exist_ok=True)
 
     @property
     def pid(self) -> int:
-        assert self.process, "the server has been started"
+        assert self.process, "the process has been started"
         return self.process.pid
 
-    def spawn(self, command: Sequence[object], environment: Mapping[str, str], user: str | None = None) -> None:
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("VIVARIUM_", "ETCD_"))}
-        with (self.folder / "log").open("a") as log:
+    def spawn(self, command: Sequence[object], environment: Mapping[str, str]) -> None:
+        with self.printed.open("a") as printed, self.log.open("a") as log:
             self.process = subprocess.Popen(
                 list(map(str, command)),
                 cwd=self.folder,
-                env={**inherited, **environment},
-                user=user,
-                stdout=log,
+                env={**_inherited(), **environment},
+                stdin=subprocess.DEVNULL,
+                stdout=printed,
                 stderr=log,
             )
 
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def transcript(self) -> str:
+        return self.printed.read_text() + self.log.read_text()
+
     def wait_until(self, condition: Callable[[], object], seconds_max: float = WAIT_SECONDS_MAX) -> None:
-        deadline = time.monotonic() + seconds_max
+        """Fails at once if the process ends. A condition that cannot reach the process does not hold yet."""
+        began = time.monotonic()
         reason = "the condition does not hold"
-        while self.process and self.process.poll() is None and time.monotonic() < deadline:
+        while self.is_running() and time.monotonic() < began + seconds_max:
             try:
                 if condition():
                     return
             except (OSError, Failure) as error:
                 reason = str(error)
-            time.sleep(0.05)
-        raise Failure(f"{self.folder.name} is not ready: {reason}\n{(self.folder / 'log').read_text()[-2000:]}")
+            # Short at first, since the time of a start is measured through this.
+            time.sleep(min(0.005 + (time.monotonic() - began) / 20, 0.1))
+        raise Failure(f"{self.folder.name} is not ready: {reason}\n{self.transcript()[-2000:]}")
 
     def wait_until_idle(self, seconds_max: float = WAIT_SECONDS_MAX) -> None:
         """Keeps the work that follows a start or an import out of the next measurement."""
@@ -71,10 +81,32 @@ class Server:
 
         self.wait_until(is_idle, seconds_max)
 
-    def stop(self, how: signal.Signals = signal.SIGKILL) -> None:
-        if self.process:
-            self.process.send_signal(how)
-            self.process.wait(WAIT_SECONDS_MAX)
+    def stop(self, how: signal.Signals = signal.SIGKILL) -> int | None:
+        """Returns the exit code, if it has been started."""
+        if not self.process:
+            return None
+        self.process.send_signal(how)
+        return self.process.wait(WAIT_SECONDS_MAX)
+
+
+class Server(Process):
+    """A process with a port."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        self.port = free_port()
+
+
+def start_process(cleanup: ExitStack, *command: object) -> Process:
+    """Runs a command in a temporary folder, until `cleanup` kills it."""
+    process = Process(temporary_folder(cleanup))
+    cleanup.callback(process.stop)
+    process.spawn(command, {})
+    return process
+
+
+def temporary_folder(cleanup: ExitStack) -> Path:
+    return Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="vivarium-")))
 
 
 def free_port() -> int:
@@ -86,20 +118,28 @@ def free_port() -> int:
 
 def output(*command: object, stdin: str = "", seconds_max: float = WAIT_SECONDS_MAX) -> str:
     words = list(map(str, command))
-    result = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=seconds_max, check=False)
+    result = subprocess.run(
+        words, input=stdin, env=_inherited(), capture_output=True, text=True, timeout=seconds_max, check=False
+    )
     if result.returncode:
         raise Failure(f"{' '.join(words[:2])}: {(result.stdout + result.stderr)[-2000:]}")
     return result.stdout.strip()
 
 
-def cpu_seconds(servers: Sequence[Server]) -> float:
+def cpu_seconds(servers: Sequence[Process]) -> float:
     """Includes threads and children that have ended."""
     total = 0.0
     for pid in _processes(servers):
         with suppress(OSError):  # It has just ended.
             children_ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]
-            total += _cpu_clock(pid) + sum(map(int, children_ticks)) / os.sysconf("SC_CLK_TCK")
+            total += cpu_clock(pid) + sum(map(int, children_ticks)) / os.sysconf("SC_CLK_TCK")
     return total
+
+
+def cpu_clock(pid: int) -> float:
+    """The CPU seconds of one process, without its children."""
+    # The id that clock_getcpuclockid(3) returns; Python does not offer that call.
+    return time.clock_gettime((~pid << 3) | 2)
 
 
 def idle_seconds() -> float:
@@ -109,7 +149,7 @@ def idle_seconds() -> float:
     return ticks / os.sysconf("SC_CLK_TCK") / len(CORES)
 
 
-def peak_megabytes(server: Server, action: Callable[[], object]) -> float:
+def peak_megabytes(server: Process, action: Callable[[], object]) -> float:
     """Samples the proportional set size, which counts PostgreSQL's shared buffers once."""
     samples = []
 
@@ -126,13 +166,23 @@ def peak_megabytes(server: Server, action: Callable[[], object]) -> float:
     return max(samples)
 
 
+def resident_megabytes(server: Process) -> float:
+    pages = int(Path(f"/proc/{server.pid}/statm").read_text().split()[1])
+    return pages * os.sysconf("SC_PAGE_SIZE") / 1e6
+
+
 def disk_megabytes(folder: Path) -> float:
     """Allocated blocks: the holes of sparse files do not count."""
-    return sum(file.stat().st_blocks for file in folder.rglob("*")) * 512 / 1e6
+    blocks = 0
+    for parent, folders, files in os.walk(folder):
+        for name in folders + files:
+            with suppress(FileNotFoundError):  # A compaction has just deleted it.
+                blocks += Path(parent, name).stat().st_blocks
+    return blocks * 512 / 1e6
 
 
 @contextmanager
-def on_one_core(servers: Sequence[Server]) -> Iterator[None]:
+def on_one_core(servers: Sequence[Process]) -> Iterator[None]:
     """Gives the servers the last core, and the clients that start meanwhile the first."""
 
     def pin(server_cores: list[int], client_cores: list[int]) -> None:
@@ -149,10 +199,10 @@ def on_one_core(servers: Sequence[Server]) -> Iterator[None]:
 
 
 @contextmanager
-def rationed(servers: Sequence[Server], share: float) -> Iterator[None]:
+def rationed(servers: Sequence[Process], share: float) -> Iterator[None]:
     """Stops each server while it has used more than its share of a core, as if it had a slow machine of its own."""
     saved_seconds_max = 0.02
-    allowed = {server.pid: _cpu_clock(server.pid) for server in servers}
+    allowed = {server.pid: cpu_clock(server.pid) for server in servers}
     stopped = dict.fromkeys(allowed, False)
     last = time.monotonic()
 
@@ -161,7 +211,7 @@ def rationed(servers: Sequence[Server], share: float) -> Iterator[None]:
         passed = time.monotonic() - last
         last += passed
         for pid, earlier in allowed.items():
-            used = _cpu_clock(pid)
+            used = cpu_clock(pid)
             allowed[pid] = min(earlier + share * passed, used + saved_seconds_max)
             if stopped[pid] != (used > allowed[pid]):
                 stopped[pid] = not stopped[pid]
@@ -192,9 +242,9 @@ def _every(seconds: float, action: Callable[[], None]) -> Iterator[None]:
             repeating.result()
 
 
-def _cpu_clock(pid: int) -> float:
-    # The id that clock_getcpuclockid(3) returns; Python does not offer that call.
-    return time.clock_gettime((~pid << 3) | 2)
+def _inherited() -> dict[str, str]:
+    """A script must not reach a developer's own servers, or take their settings."""
+    return {name: value for name, value in os.environ.items() if not name.startswith(("VIVARIUM_", "ETCD_", "PG"))}
 
 
 def _threads(pid: int) -> list[int]:
@@ -203,7 +253,7 @@ def _threads(pid: int) -> list[int]:
     return []
 
 
-def _processes(servers: Sequence[Server]) -> Iterator[int]:
+def _processes(servers: Sequence[Process]) -> Iterator[int]:
     pending = [server.pid for server in servers]
     while pending:
         yield (pid := pending.pop())

@@ -1,31 +1,26 @@
-#!/usr/bin/env python3
-"""Keeps one node under a fixed load of updates, expiring records and subscriptions that come and go. Linux only.
+"""The part `soak`: an hour of updates, expiring records and subscriptions that come and go, on one node.
 
-Plots memory, disk, p99 and CPU, and exits with 1 unless they are flat. History lasts 15 to 17 minutes, so a node reaches
-its steady state only after that: the first 30 % of the run are not judged, and a run much under an hour is not flat.
+It plots memory, disk, p99 and CPU, which must be flat. History lasts 15 to 17 minutes, so a node reaches its steady
+state only after that: the first 30 % of the run are not judged.
 """
 
-import argparse
 import math
-import os
 import random
-import signal
 import socket
 import statistics
-import sys
-import tempfile
 import time
 from collections import deque
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from itertools import count
-from pathlib import Path
 
-from dead_rows import disk_mb
-from growth import Client, Node
-from live import Connection, Server, graphql
+from harness.process import cpu_seconds, disk_megabytes, resident_megabytes
+
+from .live import fill
+from .run import Run
+from .wire import Client, Connection, graphql
 
 SCHEMA = """
 type Item @collection { id: ID! number: Int! @unique value: Int! @index text: String }
@@ -46,7 +41,7 @@ SUBSCRIPTIONS = [
     "subscription { items(first: 5, where: { number: { gte: NUMBER } }, orderBy: { number: ASC }) { nodes { value } } }",
 ]
 REQUESTS_PER_SECOND, ITEMS, SESSIONS_PER_CREATE, SESSION_SECONDS, SUBSCRIBERS = 100, 2000, 5, 10, 10
-SAMPLES, WARM_UP_SAMPLES = 120, 36
+MINUTES, SAMPLES, WARM_UP_SAMPLES = 60, 120, 36
 # Mid-tones, which can be read on white and on black.
 INK, LINE = "#7d8590", "#2f81f7"
 
@@ -71,6 +66,16 @@ MEASURES = [
 ]
 
 
+def measure(run: Run) -> None:
+    client, minutes = Client(run.cleanup, run.node(SCHEMA, config=CONFIG)), MINUTES / run.size.divisor
+    fill(client, "Item", ITEMS)
+    series, rate = soak(client, minutes)
+    run.pictures["soak.svg"] = plot(series, minutes)
+    for each, values in zip(MEASURES, series):
+        judge(run, each, values)
+    run.limit("share of the requests that were not sent in time", 1 - rate / REQUESTS_PER_SECOND, 0.05)
+
+
 def requests() -> Iterator[bytes]:
     """Of ten, six update a record of 1 kB, one creates sessions, two list the oldest sessions and one reads by key."""
     while True:
@@ -86,8 +91,8 @@ def requests() -> Iterator[bytes]:
 class Subscribers:
     """A fixed number of WebSockets, of which the oldest is replaced again and again."""
 
-    def __init__(self, server: Server) -> None:
-        self.server, self.connections, self.numbers = server, deque[Connection](), count()
+    def __init__(self, client: Client) -> None:
+        self.client, self.connections, self.numbers = client, deque[Connection](), count()
         self.bytes_received = 0
 
     def replace_oldest(self) -> None:
@@ -98,7 +103,7 @@ class Subscribers:
                 self.bytes_received += len(messages)
         number = next(self.numbers)
         query = SUBSCRIPTIONS[number % len(SUBSCRIPTIONS)].replace("NUMBER", str(random.randrange(ITEMS)))
-        self.connections.append(Connection(self.server).upgrade())
+        self.connections.append(self.client.web_socket())
         self.connections[-1].subscribe(1, query)
         if len(self.connections) > SUBSCRIBERS:
             oldest = self.connections.popleft()
@@ -109,36 +114,36 @@ class Subscribers:
             oldest.socket.close()
 
 
-def cpu_seconds(pid: int) -> float:
-    """Also that of threads that have ended."""
-    user, system = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
-
-
-def soak(node: Node, server: Server, minutes: float) -> tuple[list[list[float]], float]:
+def soak(client: Client, minutes: float) -> tuple[list[list[float]], float]:
     """The samples of each of `MEASURES`, and the requests a second."""
-    load, subscribers, samples = requests(), Subscribers(server), list[list[float]]()
-    began, sent, own_cpu, first_cpu = time.monotonic(), 0, time.process_time(), cpu_seconds(server.pid)
+    node = client.node
+    load, subscribers, samples = requests(), Subscribers(client), list[list[float]]()
+    began, sent, own_cpu, first_cpu = time.monotonic(), 0, time.process_time(), cpu_seconds([node])
     print("minute; " + "; ".join(measure.name for measure in MEASURES))
     for nth in range(1, SAMPLES + 1):
-        times, cpu = list[float](), cpu_seconds(server.pid)
+        times, cpu = list[float](), cpu_seconds([node])
         while not times or time.monotonic() < began + minutes * 60 * nth / SAMPLES:
             time.sleep(max(0, began + sent / REQUESTS_PER_SECOND - time.monotonic()))
             if sent % (REQUESTS_PER_SECOND // 2) == 0:
                 subscribers.replace_oldest()
             request, start = next(load), time.perf_counter()
-            server.call(request)
+            client.call(request)
             times.append((time.perf_counter() - start) * 1000)
             sent += 1
-        micros = (cpu_seconds(server.pid) - cpu) / len(times) * 1e6
+        micros = (cpu_seconds([node]) - cpu) / len(times) * 1e6
         samples.append(
-            [server.resident_mb(), disk_mb(node.folder / "data"), sorted(times)[len(times) * 99 // 100], micros]
+            [
+                resident_megabytes(node),
+                disk_megabytes(node.folder / "data"),
+                sorted(times)[len(times) * 99 // 100],
+                micros,
+            ]
         )
         print(f"{minutes * nth / SAMPLES:6.2f}" + "".join(f"{value:9.1f}" for value in samples[-1]), flush=True)
     seconds = time.monotonic() - began
-    cores = [(cpu_seconds(server.pid) - first_cpu) / seconds, (time.process_time() - own_cpu) / seconds]
+    cores = [(cpu_seconds([node]) - first_cpu) / seconds, (time.process_time() - own_cpu) / seconds]
     print(f"{sent:,} requests, {sent / seconds:.0f} a second; cores: server {cores[0]:.3f}, client {cores[1]:.3f}")
-    left = Client(node.address).query("{ sessions { totalCount } }")["data"]["sessions"]["totalCount"]
+    left = node.query("{ sessions { totalCount } }")["sessions"]["totalCount"]
     assert left <= 2 * SESSION_SECONDS * SESSIONS_PER_CREATE * REQUESTS_PER_SECOND / 10, (
         f"{left} sessions have not expired"
     )
@@ -177,41 +182,11 @@ def plot(series: list[list[float]], minutes: float) -> str:
     )
 
 
-def is_flat(measure: Measure, values: list[float]) -> bool:
-    """Prints the verdict too."""
+def judge(run: Run, measure: Measure, values: list[float]) -> None:
     steady = values[WARM_UP_SAMPLES:]
     quarter = len(steady) // 4
-    first, last = measure.figure(steady[:quarter]), measure.figure(steady[-quarter:])
-    base = measure.figure(steady[: 2 * quarter]) if measure.is_sawtooth else first
-    kind, half = ("peak", f", first half {base:.1f}") if measure.is_sawtooth else ("median", "")
-    holds = last <= base * measure.growth_max
-    verdict = f"{'flat' if holds else 'NOT FLAT'} (limit {base * measure.growth_max:.1f})"
-    print(f"{measure.name}, {kind}: first quarter {first:.1f}{half}, last quarter {last:.1f}: {verdict}")
-    return holds
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("binary", type=Path, help="a release build of vivarium")
-    parser.add_argument("--minutes", type=float, default=60, help="the length of the run")
-    parser.add_argument("--plot", type=Path, default=Path("soak.svg"), help="the SVG file to write")
-    arguments = parser.parse_args()
-    # A wrong path should not cost the run.
-    arguments.plot.touch()
-    with ExitStack() as cleanup:
-        folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
-        (folder / "config.toml").write_text(CONFIG)
-        node = Node(str(arguments.binary.resolve()), folder, 0, "--config", "config.toml", schema=SCHEMA)
-        cleanup.callback(node.stop, signal.SIGTERM)
-        server = Server(node.process.pid, int(node.address.rpartition(":")[2]), cleanup)
-        server.fill("Item", ITEMS)
-        series, rate = soak(node, server, arguments.minutes)
-    arguments.plot.write_text(plot(series, arguments.minutes), encoding="utf-8")
-    verdicts = [is_flat(measure, values) for measure, values in zip(MEASURES, series)]
-    if rate < 0.95 * REQUESTS_PER_SECOND:
-        sys.exit(f"the run does not count: it fell behind {REQUESTS_PER_SECOND} requests a second")
-    sys.exit(0 if all(verdicts) else 1)
-
-
-if __name__ == "__main__":
-    main()
+    base = measure.figure(steady[: 2 * quarter] if measure.is_sawtooth else steady[:quarter])
+    kind = "peak" if measure.is_sawtooth else "median"
+    run.limit(
+        f"{measure.name}, {kind} of the last quarter", measure.figure(steady[-quarter:]), base * measure.growth_max
+    )
