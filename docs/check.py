@@ -27,9 +27,9 @@ A response may omit `locations`, `path`, and `extensions` or any of its members.
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -37,6 +37,10 @@ from functools import partial
 from pathlib import Path
 from shlex import quote
 from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tools"))
+
+from harness.process import Failure, Process, start_process, temporary_folder
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
@@ -101,14 +105,14 @@ class Reader:
 
     def __init__(self, binary: Path, cleanup: ExitStack) -> None:
         self.cleanup = cleanup
-        self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
+        self.folder = temporary_folder(cleanup)
         programs = self.folder / "target/debug"
         programs.mkdir(parents=True)
         (programs / "vivarium").symlink_to(binary)
         (self.folder / "examples").symlink_to(ROOT / "examples")
         self.environment = {"PATH": f"{programs}:{os.environ['PATH']}", "TMPDIR": str(self.folder)}
         self.url = ""
-        self.server: subprocess.Popen[str] | None = None
+        self.server: Process | None = None
         self.sdl = ""
         self.values: dict[str, str] = {}
         self.stream: Iterator[str] = iter(())
@@ -124,8 +128,7 @@ class Reader:
                     file.write(text)
             case "sh" if text.startswith("cargo run -- "):
                 if self.server:
-                    self.server.terminate()
-                    self.server.communicate()
+                    self.server.stop(signal.SIGTERM)
                 self.compare(block.response, self.serve(text.replace("cargo run --", "vivarium")))
             case "graphql" if SCHEMA.search(text):
                 self.declare(text, f"data-{block.line}")
@@ -148,8 +151,11 @@ class Reader:
                 raise CheckError(f"unknown kind of block: {block.kind!r}")
 
     def serve(self, command: str) -> str:
-        self.server = self.start(f"VIVARIUM_LISTEN=127.0.0.1:0 {command}", stderr=subprocess.DEVNULL)
-        line = next(lines(self.server), "")
+        self.server = server = start_process(self.cleanup, *self.shell(f"VIVARIUM_LISTEN=127.0.0.1:0 {command}"))
+        # `timeout` cannot pass a SIGKILL on.
+        self.cleanup.callback(server.stop, signal.SIGTERM)
+        server.wait_until(lambda: "\n" in server.printed.read_text().lstrip())
+        line = server.printed.read_text().lstrip().splitlines()[0]
         if "listening on" not in line:
             raise CheckError(f"the server did not start: {command}")
         self.url = line.split()[-1]
@@ -168,26 +174,27 @@ class Reader:
         return f"curl -sSN localhost:4000/graphql -H 'content-type: application/json' -d {quote(body)}"
 
     def subscribe(self, command: str, first_message: Block | None) -> None:
-        self.stream = lines(self.start(command, stderr=subprocess.STDOUT))
+        self.stream = lines(self.start(command))
         self.compare(first_message, next(self.stream, ""))
 
     def run(self, command: str) -> str:
-        process = self.start(command, stderr=subprocess.STDOUT)
+        process = self.start(command)
         output, _ = process.communicate()
         if process.returncode:
             raise CheckError(f"exit code {process.returncode}:\n{output}")
         return output
 
-    def start(self, command: str, stderr: int) -> "subprocess.Popen[str]":
+    def shell(self, command: str) -> list[str]:
+        """Runs in the page's folder, with no variables but those of the page."""
         command = re.sub(r"(http://)?(localhost|127\.0\.0\.1):4000", self.url, command)
+        environment = self.environment | ({"VIVARIUM_URL": self.url} if self.url else {})
+        variables = [f"{name}={value}" for name, value in environment.items()]
+        bash = ["timeout", str(PROCESS_SECONDS_MAX), "bash", "-euo", "pipefail", "-c", command]
+        return ["env", "-i", f"--chdir={self.folder}", *variables, *bash]
+
+    def start(self, command: str) -> "subprocess.Popen[str]":
         process = subprocess.Popen(
-            ["timeout", str(PROCESS_SECONDS_MAX), "bash", "-euo", "pipefail", "-c", command],
-            cwd=self.folder,
-            env=self.environment | ({"VIVARIUM_URL": self.url} if self.url else {}),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=stderr,
-            text=True,
+            self.shell(command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         )
         self.cleanup.enter_context(process)
         self.cleanup.callback(process.terminate)
@@ -317,7 +324,7 @@ def main() -> int:
         try:
             check()
             passed += 1
-        except CheckError as error:
+        except (CheckError, Failure) as error:
             print(f"FAILED {name}: {error}\n", flush=True)
             failed += 1
     print(f"{passed} passed, {failed} failed")
