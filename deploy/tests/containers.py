@@ -8,19 +8,26 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import count
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
+
+from harness.postgres import PROGRAMS, Postgres, Setup
+from harness.process import Process, start_process
+
 DEPLOY = Path(__file__).resolve().parent.parent
 BINARY = Path(os.environ["VIVARIUM_BINARY"])
 SIMULATOR = Path(os.environ["VIVARIUM_SIMULATOR"])
 # Stands in for the PostgreSQL of the Dockerfile.
-POSTGRES_BIN = Path(os.environ["POSTGRES_BIN"])
+POSTGRES_BIN = PROGRAMS
 # Nothing here takes this long unless it hangs.
 TIMEOUT_S = 90
 # The libraries of the base image that our programs can need.
@@ -34,6 +41,16 @@ def run(*command: str | Path, **environment: str) -> str:
     )
     assert done.returncode == 0, f"{command} ended with {done.returncode}: {done.stdout}{done.stderr}"
     return done.stdout
+
+
+def succeeds(command: list[str | Path]) -> bool:
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def start_server(cleanup: ExitStack, serve: list[str | Path], is_ready: list[str | Path]) -> Process:
+    server = start_process(cleanup, *serve)
+    server.wait_until(lambda: succeeds(is_ready), TIMEOUT_S)
+    return server
 
 
 def until(what: str, condition: Callable[[], bool]) -> None:
@@ -192,15 +209,19 @@ class Host:
     def command(self, *command: str | Path) -> list[str | Path]:
         return [shutil.which("ip") or "ip", "netns", "exec", self.namespace, *command]
 
+    def start_postgres(self, cleanup: ExitStack, user: str) -> Postgres:
+        """On its default port, and open to the network."""
+        return Postgres(cleanup, folder(), {}, Setup(user=user, address=(self.address, 5432), wrapper=self.command()))
 
-class Container:
+
+class Container(Process):
     def __init__(
         self, image: Image, host: Host, environment: dict[str, str], mounts: dict[str, Path], user: int | None = None
     ) -> None:
+        super().__init__(folder())
         self.image, self.host, self.environment = image, host, image.environment | environment
         self.user = str(image.user if user is None else user)
-        self.root, self.log = folder(), folder() / "log"
-        self.process: subprocess.Popen[bytes] | None = None
+        self.root = folder()
         run("cp", "--archive", "--link", f"{image.root}/.", self.root)
         for name in ["etc", "proc"]:
             (self.root / name).mkdir()
@@ -225,13 +246,11 @@ class Container:
         return run(*self.line([*self.image.entrypoint, *arguments]))
 
     def start(self, arguments: list[str] | None) -> None:
-        with self.log.open("a") as log:
-            line = self.line(self.image.entrypoint + (arguments or self.image.command))
-            self.process = subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.spawn(self.line(self.image.entrypoint + (arguments or self.image.command)), {})
 
     def is_healthy(self) -> bool:
-        assert self.process and self.process.poll() is None, self.log.read_text()
-        return subprocess.run(self.line(self.image.health_check), capture_output=True, check=False).returncode == 0
+        assert self.is_running(), self.transcript()
+        return succeeds(self.line(self.image.health_check))
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> int:
         """Signals the container's first process, and returns its exit code."""

@@ -1,11 +1,11 @@
 """The systemd units of scheduled backups."""
 
 import re
-import subprocess
 import unittest
+from contextlib import ExitStack
 from pathlib import Path
 
-from containers import BINARY, DEPLOY, Network, folder, run, until
+from containers import BINARY, DEPLOY, Network, folder, run, start_server, succeeds
 
 SERVICE, TIMER = (DEPLOY / f"systemd/vivarium-backup.{kind}" for kind in ["service", "timer"])
 
@@ -49,14 +49,8 @@ class BackupTimerTest(unittest.TestCase):
             pairs = [f"{name}={value}" for name, value in variables.items()]
             return host.command("env", "-i", f"TMPDIR={root}", *pairs, BINARY, *arguments)
 
-        def succeeds(command: list[str | Path]) -> bool:
-            return subprocess.run(command, capture_output=True, check=False).returncode == 0
-
-        serve = vivarium("serve", "--data", root / "data")
-        server = subprocess.Popen(serve, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self.addCleanup(server.wait)
-        self.addCleanup(server.kill)
-        until("it is ready", lambda: succeeds(vivarium("status", "--ready")))
+        cleanup = self.enterContext(ExitStack())
+        start_server(cleanup, vivarium("serve", "--data", root / "data"), vivarium("status", "--ready"))
         admin = run(*vivarium("key", "create", "admin", "--role", "admin")).strip()
         create = "key create nightly --role @backup --expires never"
         key.write_text(run(*vivarium(*create.split(), VIVARIUM_KEY=admin)))

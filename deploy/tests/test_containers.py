@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import unittest
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,7 @@ from containers import (
     folder,
     new_volume,
     run,
+    succeeds,
     until,
     vivarium_image,
 )
@@ -107,8 +109,8 @@ class ImageTest(ContainerTest):
         container.start(["run", "schema.graphql", "workload.graphql", "--minimise-s", "0"])
         self.addCleanup(container.stop, signal.SIGKILL)
         assert container.process
-        self.assertEqual(container.process.wait(TIMEOUT_S), 1, container.log.read_text())
-        self.assertIn("FAIL StockAddsUp", container.log.read_text())
+        self.assertEqual(container.process.wait(TIMEOUT_S), 1, container.transcript())
+        self.assertIn("FAIL StockAddsUp", container.transcript())
         self.assertEqual(len([*work.glob("sim-failures/*.html")]), 1)
         check_notices(image.root / "usr")
 
@@ -125,8 +127,8 @@ class ImageTest(ContainerTest):
 
         def serve() -> None:
             demo = self.start(Container(vivarium_image(), host, {}, mounts), ["demo"])
-            until("it prints its key", lambda: demo.is_healthy() and "#key=" in demo.log.read_text())
-            (key,) = re.findall(r"http://localhost:4000/#key=(\S+)", demo.log.read_text())
+            until("it prints its key", lambda: demo.is_healthy() and "#key=" in demo.transcript())
+            (key,) = re.findall(r"http://localhost:4000/#key=(\S+)", demo.transcript())
             keys.add(key)
             self.assertIn('"number"', get(key).stdout)
             self.assertIn("HTTP Error 401", get("").stderr)
@@ -137,20 +139,11 @@ class ImageTest(ContainerTest):
         self.assertEqual(len(keys), 1)
 
     def test_it_imports_from_postgresql(self) -> None:
-        network, nobody = Network(), 65534
-        source, host, data = network.add_host("source"), network.add_host(), folder(nobody) / "data"
-        user = ["setpriv", f"--reuid={nobody}", f"--regid={nobody}", "--clear-groups", "env", "--chdir=/"]
-        run(
-            *user, POSTGRES_BIN / "initdb", "--no-sync", "--auth=trust", "--username=app", "--no-locale", "-EUTF8", data
-        )
-        (data / "pg_hba.conf").write_text("host all all samenet trust\n")
-        command = source.command(*user, POSTGRES_BIN / "postgres", "-D", data, "-h", source.address, "-k", "")
-        postgres = subprocess.Popen(command, stderr=subprocess.DEVNULL)
-        self.addCleanup(postgres.wait)
-        self.addCleanup(postgres.send_signal, signal.SIGQUIT)
+        network = Network()
+        source, host = network.add_host("source"), network.add_host()
+        postgres = source.start_postgres(self.enterContext(ExitStack()), "app")
         table = "CREATE TABLE notes (number int PRIMARY KEY); INSERT INTO notes VALUES (7)"
-        create = source.command(POSTGRES_BIN / "psql", f"postgres://app@{source.address}/postgres", "-c", table)
-        until("it has the table", lambda: subprocess.run(create, capture_output=True, check=False).returncode == 0)
+        run(*source.command(POSTGRES_BIN / "psql", postgres.url, "-c", table))
 
         mounts = {"/data": new_volume(), "/tmp": folder(vivarium_image().user)}
         node = self.start(Container(vivarium_image(), host, {"VIVARIUM_LISTEN": "127.0.0.1:4000"}, mounts))
@@ -197,7 +190,7 @@ class ComposeTest(ContainerTest):
             return self.start(container, service.get("command"))
 
         waiting = start("node-1")
-        until("it waits", lambda: "does not answer" in waiting.log.read_text())
+        until("it waits", lambda: "does not answer" in waiting.transcript())
         self.assertFalse(waiting.is_healthy())
         self.assertEqual(waiting.stop(), 0)
 
@@ -265,8 +258,7 @@ class KubernetesTest(ContainerTest):
     def probe(self, host: Host, spec: Any, kind: str) -> bool:
         get = spec[kind]["httpGet"]
         port = next(port["containerPort"] for port in spec["ports"] if port["name"] == get["port"])
-        command = host.command(sys.executable, "-c", GET, host.url(port) + get["path"])
-        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+        return succeeds(host.command(sys.executable, "-c", GET, host.url(port) + get["path"]))
 
     def test_its_selectors_find_the_nodes_and_admit_the_backup(self) -> None:
         labels = self.objects["StatefulSet", "vivarium"]["template"]["metadata"]["labels"]

@@ -2,20 +2,20 @@
 
 import re
 import shlex
-import subprocess
+import signal
 import unittest
+from contextlib import ExitStack
 from pathlib import Path
 
 from containers import (
     BINARY,
     DEPLOY,
     SIMULATOR,
-    TIMEOUT_S,
     Network,
     check_notices,
     folder,
     run,
-    until,
+    start_server,
 )
 
 
@@ -77,17 +77,14 @@ class PackageTest(unittest.TestCase):
         )
 
     def serve(self, root: Path) -> Path:
-        """Runs the unit's command line until it is ready, and stops it as systemd would. Returns its data folder."""
+        """Runs the unit's command line start_server it is ready, and stops it as systemd would. Returns its data folder."""
         lines = (root / "usr/lib/systemd/system/vivarium.service").read_text().splitlines()
         unit = dict(line.split("=", 1) for line in lines if re.match(r"\w+=", line))
         self.assertEqual(unit["Environment"], f"VIVARIUM_DATA=/var/lib/{unit['StateDirectory']}")
         data, host = root / "var/lib" / unit["StateDirectory"], Network().add_host()
         environment = ["env", "-i", f"PATH={root}/usr/bin", f"VIVARIUM_DATA={data}", f"TMPDIR={folder()}"]
         command = host.command(*environment, *shlex.split(unit["ExecStart"]))
-        server = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self.addCleanup(server.kill)
         ready = host.command(*environment, "vivarium", "status", "--ready")
-        until("it is ready", lambda: subprocess.run(ready, capture_output=True, check=False).returncode == 0)
-        server.terminate()
-        self.assertEqual(server.wait(TIMEOUT_S), 0)
+        server = start_server(self.enterContext(ExitStack()), command, ready)
+        self.assertEqual(server.stop(signal.SIGTERM), 0)
         return data
