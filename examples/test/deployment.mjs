@@ -1,4 +1,4 @@
-//! An example on a real Vivarium process with a key, with its own vivarium.toml and the stand-ins of its services.
+//! Real Vivarium processes for the tests of all examples.
 
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -8,11 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { PORTS, startMail, startPayments } from '../services.mjs';
 import { Client, WAIT_MS_MAX } from './client.mjs';
 
-const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run examples/check.sh BINARY');
+const BINARY = process.env.VIVARIUM_BINARY ?? fileURLToPath(new URL('../../target/debug/vivarium', import.meta.url));
 /** All users of the tests come from one address. */
 const RATE_LIMITS = `
 [rate_limits]
@@ -24,6 +25,7 @@ user_requests_per_second = 0
 
 export const PASSWORD = 'correct horse';
 
+/** An example on a server with a key, with its own vivarium.toml and the stand-ins of its services. */
 export async function deploy(name) {
   const folder = mkdtempSync(join(tmpdir(), `vivarium-${name}-`));
   const source = file => new URL(`../${name}/${file}`, import.meta.url);
@@ -47,14 +49,10 @@ export async function deploy(name) {
   copy('app.js');
 
   const files = ['schema.graphql', '--functions', 'app.js'];
-  const options = ['--config', 'vivarium.toml', '--admin-key-file', 'admin.key', '--listen', '127.0.0.1:0'];
-  const server = spawn(BINARY, ['serve', ...options, '--schema', ...files], { cwd: folder });
-  const exited = once(server, 'close');
-  process.on('exit', () => {
-    server.kill('SIGKILL');
-    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
-  });
-  const url = await addressOf(server);
+  const options = ['--config', 'vivarium.toml', '--admin-key-file', 'admin.key'];
+  const server = serve(['serve', ...options, '--schema', ...files], { cwd: folder });
+  process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
+  const url = await server.url;
   const admin = new Client({ url, token: readFileSync(join(folder, 'admin.key'), 'utf8').trim() });
   const visitor = new Client({ url, admin });
   const env = { ...process.env, VIVARIUM_URL: url, VIVARIUM_KEY: admin.token };
@@ -90,10 +88,23 @@ export async function deploy(name) {
       await vivarium('schema', 'apply', ...files);
     },
     async stop() {
-      server.kill();
-      await exited;
+      await server.stop();
       mail.stop();
       payments.stop();
+    },
+  };
+}
+
+/** Starts a server, which does not outlive this process. `url` resolves once it listens. */
+export function serve(args, { cwd, host = '127.0.0.1:0' } = {}) {
+  const server = spawn(BINARY, [...args, '--listen', host], { cwd });
+  const exited = once(server, 'close');
+  process.on('exit', () => server.kill('SIGKILL'));
+  return {
+    url: addressOf(server, exited),
+    async stop() {
+      server.kill();
+      await exited;
     },
   };
 }
@@ -109,7 +120,7 @@ export async function until(what, probe) {
   assert.fail(`waited in vain for ${what}`);
 }
 
-async function addressOf(server) {
+async function addressOf(server, exited) {
   let log = '';
   server.stderr.on('data', chunk => {
     log += chunk;
@@ -118,6 +129,6 @@ async function addressOf(server) {
     const address = /http:\/\/127\.0\.0\.1:\d+/.exec(line)?.[0];
     if (address) return address;
   }
-  await once(server, 'close');
+  await exited;
   assert.fail(`the server did not start: ${log}`);
 }

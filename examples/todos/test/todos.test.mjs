@@ -1,16 +1,51 @@
 //! Two users in two browser contexts, against the demo and against a server that a key has closed.
 
 import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { chromium } from 'playwright-core';
-import { deploy } from './deployment.mjs';
+import { build, preview } from 'vite';
+import { serve } from '../../test/deployment.mjs';
 
 const PASSWORD = 'correct horse battery';
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const alert = (page, hasText) => page.getByRole('alert').filter({ hasText }).waitFor();
 const tokenOf = page => page.evaluate(() => localStorage.getItem('todos.token'));
+
+/** A server, and the built app on another origin. `command` returns the server's arguments; `path` selects the database. */
+async function deploy(t, { command, path = '' }) {
+  const folder = mkdtempSync(join(tmpdir(), 'vivarium-todos-'));
+  const config = { logLevel: 'warn', build: { outDir: join(folder, 'app'), emptyOutDir: false } };
+  mkdirSync(config.build.outDir);
+  const site = await preview({ ...config, preview: { host: '127.0.0.1', port: 0 } });
+  const origin = `http://localhost:${site.httpServer.address().port}`;
+
+  const args = [...command({ folder, origin }), '--data', join(folder, 'data')];
+  let server = serve(args);
+  t.after(async () => {
+    await Promise.allSettled([server.stop(), site.close()]);
+    rmSync(folder, { recursive: true });
+  });
+
+  const url = (await server.url) + path;
+  await build({ ...config, define: { 'import.meta.env.VITE_VIVARIUM_URL': JSON.stringify(url) } });
+  const post = (route, body, token) =>
+    fetch(url + route, {
+      method: 'POST',
+      headers: { origin, 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) },
+      body: JSON.stringify(body),
+    });
+  const restart = async whileStopped => {
+    await server.stop();
+    await whileStopped();
+    server = serve(args, { host: new URL(url).host });
+    await server.url;
+  };
+  return { origin, post, restart };
+}
 
 async function launch(t) {
   const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium' });
