@@ -160,21 +160,21 @@ $(call release,%):
 
 tpch: ## TPC-H's queries beside PostgreSQL: equal answers, CPU time, and growth
 	cargo build --release --locked
-	server/benches/tpch.py $(or $(CARGO_TARGET_DIR),target)/release/vivarium
+	PYTHONPATH=server/benches python3 -B -m suite $(or $(CARGO_TARGET_DIR),target)/release/vivarium --parts tpch
 
 budgets: ## In a new clone: the time of make quick, that from an edit to its test, and the CPU time of a release build
 	@./.ci/budgets
 
-# Benchmarks: docs/internals/performance.md has their options
+# Benchmarks: server/benches/README.md has their options
 
 bench: ## Beside PostgreSQL, PostGraphile and etcd; writes the performance page. SMOKE=1 only tries it
-	$(if $(BINARY),,deploy/dist.sh)
-	@server/benches/run.sh "$(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/dist/vivarium)" \
+	$(if $(BINARY),,cargo build --release --locked)
+	@server/benches/run.sh "$(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/release/vivarium)" \
 		$(if $(PARTS),--parts $(PARTS)) $(if $(CHINOOK),--chinook "$(CHINOOK)") $(if $(SMOKE),--smoke) \
 		$(if $(SEARCH_DATA),--search-data "$(SEARCH_DATA)") $(if $(OLD),--old "$(OLD)") $(if $(OLD_LABEL),--old-label "$(OLD_LABEL)")
 
-bench-large: ## The same for growth to ten million records, and for data ten times the cache
-	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth cache search_growth)"
+bench-large: ## The same for growth to ten million records, and for searches among a million
+	@$(MAKE) --no-print-directory bench PARTS="$(or $(PARTS),growth search_growth)"
 
 instructions: binary ## Count the instructions of six requests, and fail if they have risen. RECORD=1 accepts them
 	PYTHONPATH=server/benches python3 -B -m suite.instructions $(VIVARIUM_BINARY) $(if $(RECORD),--record)
