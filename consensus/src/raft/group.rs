@@ -7,6 +7,7 @@
 use super::coalesce::coalesce;
 use super::confirmation::Confirmation;
 use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
+use super::entry::Committed;
 use super::liveness::Liveness;
 use super::log::RaftStorage;
 use super::logger;
@@ -92,6 +93,13 @@ pub(super) struct UnsyncedReady {
     pub messages: Vec<Message>,
 }
 
+/// Committed entries that change the configuration, and wait until the log knows that they are committed.
+pub(super) struct Withheld {
+    /// The [`Ready`] that must be durable first.
+    pub number: u64,
+    pub entries: Vec<Committed>,
+}
+
 /// One Raft group on this node.
 pub(crate) struct Group {
     pub(super) options: GroupOptions,
@@ -104,6 +112,9 @@ pub(crate) struct Group {
     /// A hard state that differs from the logged one only in its commit index, for instance because the store was ahead
     /// of it. It is written with the next records, so it needs no fsync of its own.
     pub(super) unsaved: Option<HardState>,
+    /// No further entries are fetched for applying while these wait.
+    pub(super) withheld: Option<Withheld>,
+    is_apply_paused: bool,
     /// A snapshot notice from the leader that the driver has not yet taken.
     pub(super) required: Option<SnapshotRequired>,
     pub(super) liveness: Liveness,
@@ -169,6 +180,8 @@ impl Group {
             unsynced: VecDeque::new(),
             taken: None,
             unsaved,
+            withheld: None,
+            is_apply_paused: false,
             required: None,
             liveness: Liveness::default(),
             confirmation: Confirmation::default(),
@@ -255,7 +268,8 @@ impl Group {
         self.catch_panic(|group| {
             assert!(group.taken.is_none(), "only one Ready is taken at a time");
             group.confirm_reads();
-            if !group.raw.has_ready() {
+            group.raw.mut_store().apply_paused = group.is_apply_paused || group.withheld.is_some();
+            if !group.raw.has_ready() && !group.can_release() {
                 return None;
             }
             let ready = group.raw.ready();
@@ -265,7 +279,7 @@ impl Group {
 
     /// Pauses or resumes the delivery of committed entries, as backpressure from the applier.
     pub fn pause_apply(&mut self, paused: bool) {
-        self.raw.mut_store().apply_paused = paused;
+        self.is_apply_paused = paused;
     }
 
     /// Confirms that the records of the last [`Ready`] are queued in the log and can be read back.

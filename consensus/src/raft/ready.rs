@@ -2,7 +2,7 @@
 
 use super::coalesce::coalesce;
 use super::entry::{self, Committed, Payload};
-use super::group::{Group, TakenReady, UnsyncedReady};
+use super::group::{Group, TakenReady, UnsyncedReady, Withheld};
 use super::log;
 use super::message::Message;
 use protobuf::Message as _;
@@ -94,10 +94,25 @@ impl Group {
         } else {
             self.unsynced.push_back(UnsyncedReady { number: ready.number, writes, term, messages: requires_sync });
         }
+        // Once it is applied, a removed voter is sent away. After a crash that lost the commit index, this node would
+        // need that voter for its election.
+        if reconfigures && !durable {
+            assert!(self.withheld.is_none(), "no entries are fetched while others are withheld");
+            self.withheld = Some(Withheld { number: ready.number, entries: std::mem::take(&mut ready.committed) });
+        } else if self.can_release() && !ready.checkpoint {
+            assert!(ready.committed.is_empty(), "no entries are fetched while others are withheld");
+            ready.committed = self.withheld.take().map(|withheld| withheld.entries).unwrap_or_default();
+        }
         ready.messages = coalesce(ready.messages, self.raw.raft.max_msg_size);
         let last = raw.entries().last().map(|entry| (entry.index, entry.term));
         self.taken = Some(TakenReady { ready: raw, checkpoint, last, durable });
         ready
+    }
+
+    /// Whether entries are withheld, and their commit index has become durable.
+    pub(super) fn can_release(&self) -> bool {
+        let is_durable = |number| self.unsynced.front().is_none_or(|unsynced| unsynced.number > number);
+        self.withheld.as_ref().is_some_and(|withheld| is_durable(withheld.number))
     }
 
     /// Takes the hard state that has not been logged yet, as a record.

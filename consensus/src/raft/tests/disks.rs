@@ -171,3 +171,23 @@ fn the_planted_bug_is_detected() {
     let test = "raft::tests::disks::a_sole_voter_sends_nothing_to_its_learner_before_its_term_is_durable";
     vivarium_storage::runtime::mutation_testing::assert_killed("leader-sends-before-its-term-is-durable", test);
 }
+
+#[test]
+fn a_removal_is_applied_only_once_its_commit_would_survive_a_crash() {
+    let mut cluster = Cluster::new(2);
+    let leader = cluster.elect();
+    cluster.settle();
+    let node = cluster.node(leader);
+    let removal = node.group.propose_change(MembershipChange::Remove(3 - leader)).unwrap().unwrap();
+    let after = node.group.propose(vec![1, 10]).unwrap().unwrap();
+    let (appends, _) = node.perform().unwrap();
+    node.sync();
+    let stall = cluster.stall(leader);
+    cluster.messages.extend(appends);
+    cluster.settle();
+    let applied = |cluster: &mut Cluster| cluster.node(leader).committed.last().unwrap().index;
+    assert_eq!((cluster.node(leader).group.committed_index(), applied(&mut cluster)), (after.index, removal.index - 1));
+    cluster.resume(vec![stall]);
+    cluster.settle();
+    assert_eq!(applied(&mut cluster), after.index);
+}
