@@ -5,6 +5,7 @@ use super::entry::{self, Committed, Payload};
 use super::group::{Group, TakenReady, UnsyncedReady, Withheld};
 use super::log;
 use super::message::Message;
+use super::role::Role;
 use protobuf::Message as _;
 use raft::Ready as RawReady;
 use raft::eraftpb::{Entry, EntryType};
@@ -56,7 +57,8 @@ impl Group {
         }
         // A configuration in use must survive a crash: the leader that committed it may be gone.
         let reconfigures = raw.committed_entries().iter().any(|entry| entry.entry_type != EntryType::EntryNormal);
-        if raw.must_sync() || reconfigures {
+        let hides_commit = self.must_hide_commit();
+        if raw.must_sync() || reconfigures || hides_commit {
             ready.records.extend(self.take_unsaved_hard_state());
         }
         if let Some(index) = raw.entries().first().map(|entry| entry.index)
@@ -85,7 +87,7 @@ impl Group {
         // learners would take their entries of that term for the new ones.
         let term = self.term();
         let must_wait = term > self.durable_term && !mutant("leader-sends-before-its-term-is-durable");
-        let from_leader = if must_wait { &mut requires_sync } else { &mut ready.messages };
+        let from_leader = if must_wait || hides_commit { &mut requires_sync } else { &mut ready.messages };
         from_leader.extend(raw.take_messages().into_iter().map(Message));
         ready.messages.extend(immediate);
         let durable = !writes && self.unsynced.is_empty();
@@ -107,6 +109,14 @@ impl Group {
         let last = raw.entries().last().map(|entry| (entry.index, entry.term));
         self.taken = Some(TakenReady { ready: raw, checkpoint, last, durable });
         ready
+    }
+
+    /// Whether this node leads two voters, and has committed a change of them that it has not applied. The other one
+    /// may hear of that commit only when it is durable here: a voter that learns of its removal stops by itself.
+    fn must_hide_commit(&self) -> bool {
+        let raft = &self.raw.raft;
+        let is_committed = raft.has_pending_conf() && raft.pending_conf_index <= raft.raft_log.committed;
+        self.role() == Role::Leader && is_committed && self.voters().len() == 2
     }
 
     /// Whether entries are withheld, and their commit index has become durable.

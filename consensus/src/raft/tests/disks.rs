@@ -187,7 +187,9 @@ fn a_removal_is_applied_only_once_its_commit_would_survive_a_crash() {
     cluster.settle();
     let applied = |cluster: &mut Cluster| cluster.node(leader).committed.last().unwrap().index;
     assert_eq!((cluster.node(leader).group.committed_index(), applied(&mut cluster)), (after.index, removal.index - 1));
+    assert!(cluster.node(3 - leader).group.committed_index() < removal.index, "the removed voter must not know yet");
     cluster.resume(vec![stall]);
     cluster.settle();
     assert_eq!(applied(&mut cluster), after.index);
+    assert_eq!(cluster.node(3 - leader).group.committed_index(), after.index);
 }
