@@ -31,6 +31,11 @@ pub(crate) trait Work: Send + 'static {
 
     /// Called in place of a round while only the leader works, and another node leads.
     fn stand_by(&mut self, _: &Database) {}
+
+    /// False if a round that fails may still have done other work, which must not slow down.
+    fn backs_off(&self) -> bool {
+        true
+    }
 }
 
 /// When the rounds of a task run.
@@ -82,12 +87,6 @@ struct KindFailures {
     warned_at: Mutex<Option<Instant>>,
 }
 
-/// Counts and logs the failures of one task.
-pub(super) struct Outcomes {
-    kind: TaskKind,
-    failing_since: Mutex<Option<Instant>>,
-}
-
 impl Next {
     /// For a task that has nothing to do until a commit after `since` writes into `reads`.
     pub(crate) fn idle(reads: ReadSet, since: Version, delay: Duration) -> Next {
@@ -128,57 +127,48 @@ impl Database {
         let name = work.schedule().kind.name();
         runtime::spawn(name, repeat(Arc::downgrade(&self.inner), Box::new(work)))
     }
-}
 
-impl Outcomes {
-    pub(super) fn new(kind: TaskKind) -> Outcomes {
-        Outcomes { kind, failing_since: Mutex::default() }
-    }
-
-    pub(super) fn record_success(&self) {
-        *lock(&self.failing_since) = None;
-    }
-
-    /// Returns for how long the task has failed without a success in between.
-    pub(super) fn record_failure(&self, database: &Database, error: &TransactionError) -> Duration {
+    /// Counts and logs a failure of work that has not succeeded for the time `lasted`.
+    pub(super) fn report_failure(&self, kind: TaskKind, error: &TransactionError, lasted: Duration) {
         // A handle can outlive the drop of its database, which then refuses all work.
-        if database.inner.registration.is_dropped(database.node()) {
-            return Duration::MAX;
+        if self.inner.registration.is_dropped(self.node()) {
+            return;
         }
-        let now = runtime::now();
-        let lasted = now - *lock(&self.failing_since).get_or_insert(now);
-        let failures = &database.inner.shared.failures.0[self.kind as usize];
+        let failures = &self.inner.shared.failures.0[kind as usize];
         failures.count.fetch_add(1, Relaxed);
-        let (task, database) = (self.kind.name(), database.inner.name.as_str());
+        let (task, database) = (kind.name(), self.inner.name.as_str());
         let error = match error {
             TransactionError::Failed(failure) => failure.message.clone(),
             TransactionError::Consensus(error) => error.to_string(),
         };
         let mut warned_at = lock(&failures.warned_at);
-        if lasted >= WARNING_DELAY && warned_at.is_none_or(|at| now - at >= WARNING_INTERVAL) {
-            *warned_at = Some(now);
+        if lasted >= WARNING_DELAY && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            *warned_at = Some(runtime::now());
             tracing::warn!(task, database, seconds = lasted.as_secs(), error, "a background task keeps failing");
         } else {
             tracing::debug!(task, database, error, "a background task has failed");
         }
-        lasted
     }
 }
 
 async fn repeat(database: Weak<Inner>, mut work: Box<dyn Work>) {
-    let outcomes = Outcomes::new(work.schedule().kind);
+    let mut failing_since = None;
     let mut wait = pause(work.schedule().interval);
     loop {
         wait.await;
         let Some(database) = database.upgrade().map(|inner| Database { inner }) else { return };
-        let Some(next) = step(&database, &mut *work, &outcomes).await else { return };
+        let Some(next) = step(&database, &mut *work, &mut failing_since).await else { return };
         wait = next;
     }
 }
 
 /// Runs a round if this node may. Returns what to wait for, or `None` once the node has stopped.
-async fn step(database: &Database, work: &mut dyn Work, outcomes: &Outcomes) -> Option<BoxFuture<'static, ()>> {
-    let Schedule { is_leader_only, interval, .. } = work.schedule();
+async fn step(
+    database: &Database,
+    work: &mut dyn Work,
+    failing_since: &mut Option<Instant>,
+) -> Option<BoxFuture<'static, ()>> {
+    let Schedule { kind, is_leader_only, interval } = work.schedule();
     if is_leader_only {
         let election = match database.node().election() {
             Ok(election) => election,
@@ -186,7 +176,7 @@ async fn step(database: &Database, work: &mut dyn Work, outcomes: &Outcomes) -> 
             Err(_) => Some(pause(interval)),
         };
         if election.is_some() {
-            outcomes.record_success();
+            *failing_since = None;
             work.stand_by(database);
             return election;
         }
@@ -194,14 +184,18 @@ async fn step(database: &Database, work: &mut dyn Work, outcomes: &Outcomes) -> 
     let round = catch_panic(std::pin::pin!(work.round(database))).await;
     match round.unwrap_or_else(|panic| Err(panic.into())) {
         Ok(next) => {
-            outcomes.record_success();
+            *failing_since = None;
             Some(match next {
                 Next::After(time) => pause(time),
                 Next::Change(change) => watch(database, *change).unwrap_or_else(|_| pause(interval)),
             })
         }
         Err(TransactionError::Consensus(Error::Stopped(_))) => None,
-        Err(error) => Some(pause(backoff(interval, outcomes.record_failure(database, &error)))),
+        Err(error) => {
+            let lasted = failing_since.get_or_insert_with(runtime::now).elapsed();
+            database.report_failure(kind, &error, lasted);
+            Some(pause(if work.backs_off() { backoff(interval, lasted) } else { interval }))
+        }
     }
 }
 

@@ -146,4 +146,9 @@ impl Work for Deletion {
     fn stand_by(&mut self, database: &Database) {
         database.inner.expiry.lag.set(None);
     }
+
+    /// A round fails if one of its queues does.
+    fn backs_off(&self) -> bool {
+        false
+    }
 }

@@ -3,12 +3,12 @@
 use super::control::{Control, Pause};
 use super::row::{self, Place};
 use crate::database::Database;
-use crate::database::background::{Change, Next, Outcomes, Schedule, TaskKind, Work};
+use crate::database::background::{Change, Next, Schedule, TaskKind, Work};
 use crate::database::expiry::Clock;
 use crate::database::functions::lock;
 use crate::database::request::operation::catch_panic;
 use crate::{TransactionError, commit};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -42,8 +42,8 @@ pub(super) struct Lane {
     start_micros: i64,
     rescan_at: Instant,
     pruned_micros: i64,
-    /// Of the attempts, which run beside the rounds. An attempt that has recorded its job's failure has succeeded.
-    attempts: Arc<Outcomes>,
+    /// Since when the attempts of a job have ended without a commit, not even one that records its error.
+    failing_since: Arc<Mutex<BTreeMap<DocumentId, Instant>>>,
 }
 
 /// A job that this node is working on.
@@ -61,6 +61,10 @@ impl Work for Lane {
     fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
         Box::pin(self.start_due(database))
     }
+
+    fn stand_by(&mut self, _: &Database) {
+        lock(&self.failing_since).clear();
+    }
 }
 
 impl Lane {
@@ -73,7 +77,7 @@ impl Lane {
             start_micros: 0,
             rescan_at: runtime::now(),
             pruned_micros: 0,
-            attempts: Arc::new(Outcomes::new(TaskKind::Jobs)),
+            failing_since: Arc::default(),
         }
     }
 
@@ -91,6 +95,7 @@ impl Lane {
         let is_rescan = runtime::now() >= self.rescan_at;
         let mut due = self.scan(database, &mut snapshot, now).await?;
         let is_empty = is_rescan && due.is_empty() && self.later_rows(database, &mut snapshot, now).await?.is_empty();
+        lock(&self.failing_since).retain(|id, _| due.iter().any(|place| place.id == *id));
         let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
         let (since, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
@@ -145,7 +150,7 @@ impl Lane {
         }
         let (running, is_call) =
             (Running { all: self.running.clone(), id: place.id, _slot: slot }, self.name.is_empty());
-        let (attempts, reporter) = (self.attempts.clone(), database.clone());
+        let (failing_since, reporter) = (self.failing_since.clone(), database.clone());
         let work = Box::pin(async move {
             let attempt = async {
                 if is_call { database.attempt_call(&place).await } else { database.attempt_delivery(&place).await }
@@ -157,9 +162,10 @@ impl Lane {
         });
         let task = async move {
             match runtime::offload(Duration::ZERO, work).await {
-                Ok(()) => attempts.record_success(),
+                Ok(()) => drop(lock(&failing_since).remove(&running.id)),
                 Err(error) => {
-                    attempts.record_failure(&reporter, &error);
+                    let lasted = lock(&failing_since).entry(running.id).or_insert_with(runtime::now).elapsed();
+                    reporter.report_failure(TaskKind::Jobs, &error, lasted);
                     drop(reporter);
                     runtime::sleep(POLL_INTERVAL).await;
                 }
