@@ -77,7 +77,7 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     with_heavy_operations(&cluster, &prometheus);
     with_bad_disks(&cluster, &prometheus);
     with_missing_nodes(&cluster, &prometheus);
-    with_a_stopped_backup(&cluster, &prometheus);
+    let _follower = with_a_stopped_backup(&cluster, &prometheus);
     with_troubled_jobs(&cluster, &prometheus);
 
     assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(alerts()));
@@ -156,7 +156,8 @@ fn with_missing_nodes(cluster: &Cluster, prometheus: &Prometheus) {
     prometheus.expect("");
 }
 
-fn with_a_stopped_backup(cluster: &Cluster, prometheus: &Prometheus) {
+/// Returns the backup that runs again. Its alert is quiet only for as long as it does.
+fn with_a_stopped_backup(cluster: &Cluster, prometheus: &Prometheus) -> Process {
     let folder = cluster.deployment.test_dir.text("backups");
     let follow = || {
         let arguments = ["backup", "--follow", "--out", &folder, "--url", &cluster.url(1)];
@@ -167,8 +168,9 @@ fn with_a_stopped_backup(cluster: &Cluster, prometheus: &Prometheus) {
     prometheus.assert_stays_quiet();
     drop(follower);
     prometheus.expect("ContinuousBackupBehind");
-    let _follower = follow();
+    let follower = follow();
     prometheus.expect("");
+    follower
 }
 
 fn with_troubled_jobs(cluster: &Cluster, prometheus: &Prometheus) {

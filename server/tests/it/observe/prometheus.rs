@@ -45,9 +45,10 @@ impl Prometheus {
         let rules = Vec::from_iter(RULES.lines().map(|line| pending(line).unwrap_or_else(|| line.to_owned())));
         let rules = rules.join("\n").replace("[5m]", "[10s]").replace("[1d:1m]", "[10m:1s]").replace("> 300", "> 8");
         dir.write("alerts.yml", &rules);
-        // A database without keys ignores a bearer token that is not its own.
-        dir.write("monitor.key", "none");
-        let (head, _) = CONFIG.split_once("- targets:").unwrap();
+        // These clusters have no keys, and a schema with rules refuses a token that it does not know.
+        let (head, rest) = CONFIG.split_once("authorization:").unwrap();
+        assert!(rest.contains("credentials_file: monitor.key\n    static_configs:"));
+        let head = format!("{head}static_configs:\n      ");
         let targets = Vec::from_iter(urls.iter().map(|url| url.trim_start_matches("http://")));
         let config = dir.write("prometheus.yml", &format!("{}- targets: {targets:?}\n", head.replace("15s", "1s")));
         let mut command = Command::new("prometheus");
