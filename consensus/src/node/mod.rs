@@ -257,9 +257,10 @@ impl Node {
     /// and when the node reopens, stops or closes. A node that is cut off sees no commits; a strong read detects that.
     pub fn changed(&self, reads: ReadSet, since: Version) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let table = self.handle.lifecycle.wait_running().await.map(|running| running.watches.clone());
-            if let Some(watch) = table.ok().and_then(|table| table.watch(reads, since)) {
-                watch.fired().await;
+            if self.handle.lifecycle.wait_running().await.is_ok()
+                && let Ok(watch) = self.watch(reads, since)
+            {
+                watch.await;
             }
         })
     }
@@ -284,8 +285,11 @@ impl Node {
     /// `Reopened` while the node reopens, `Stopped`.
     pub fn election(&self) -> Result<Option<BoxFuture<'static, ()>>> {
         let running = self.running()?;
-        // Before the role is read, so that no election falls in between.
+        if running.role() == Role::Leader {
+            return Ok(None);
+        }
         let elected = running.progress.next_election()?;
+        // An election may have ended in between.
         if running.role() == Role::Leader {
             return Ok(None);
         }

@@ -1,6 +1,7 @@
 //! The one loop for background work. It waits, checks for leadership, backs off and reports failures.
 //!
-//! Invariant: between rounds the loop holds neither the database nor its node, so it keeps no folder open.
+//! Invariant: between rounds the loop holds neither the database nor its node. Only a task's own members can keep a
+//! folder open.
 
 use super::functions::lock;
 use super::request::operation::catch_panic;
@@ -22,7 +23,7 @@ const BACKOFF_DIVISOR: u32 = 10;
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
 /// Work that is done in rounds. A round may fail or be repeated at any point, and may run on a former leader.
-pub(crate) trait Work: Send + 'static {
+pub(crate) trait BackgroundTask: Send + 'static {
     /// When its rounds run.
     fn schedule(&self) -> Schedule;
 
@@ -31,11 +32,6 @@ pub(crate) trait Work: Send + 'static {
 
     /// Called in place of a round while only the leader works, and another node leads.
     fn stand_by(&mut self, _: &Database) {}
-
-    /// False if a round that fails may still have done other work, which must not slow down.
-    fn backs_off(&self) -> bool {
-        true
-    }
 }
 
 /// When the rounds of a task run.
@@ -45,16 +41,18 @@ pub(crate) struct Schedule {
     pub is_leader_only: bool,
     /// The pause before the first round, and the shortest after a failure.
     pub interval: Duration,
+    /// False if a round that fails may still have done other work, which must not slow down.
+    pub backs_off: bool,
 }
 
 /// What the next round waits for.
 pub(crate) enum Next {
     After(Duration),
-    Change(Box<Change>),
+    Watch(Box<Watch>),
 }
 
 /// A commit after `since` that writes into `reads`.
-pub(crate) struct Change {
+pub(crate) struct Watch {
     pub reads: ReadSet,
     pub since: Version,
     /// The pause after it. Commits that come closer together than this share a round.
@@ -87,10 +85,20 @@ struct KindFailures {
     warned_at: Mutex<Option<Instant>>,
 }
 
+impl Schedule {
+    pub(crate) const fn on_leader(kind: TaskKind, interval: Duration) -> Schedule {
+        Schedule { kind, is_leader_only: true, interval, backs_off: true }
+    }
+
+    pub(crate) const fn on_every_node(kind: TaskKind, interval: Duration) -> Schedule {
+        Schedule { kind, is_leader_only: false, interval, backs_off: true }
+    }
+}
+
 impl Next {
     /// For a task that has nothing to do until a commit after `since` writes into `reads`.
     pub(crate) fn idle(reads: ReadSet, since: Version, delay: Duration) -> Next {
-        Next::Change(Box::new(Change { reads, since, delay, timeout: None }))
+        Next::Watch(Box::new(Watch { reads, since, delay, timeout: None }))
     }
 }
 
@@ -123,7 +131,7 @@ impl Database {
     }
 
     /// Repeats `work` until the task or the database is dropped, or the node stops.
-    pub(crate) fn repeat(&self, work: impl Work) -> Task {
+    pub(crate) fn repeat(&self, work: impl BackgroundTask) -> Task {
         let name = work.schedule().kind.name();
         runtime::spawn(name, repeat(Arc::downgrade(&self.inner), Box::new(work)))
     }
@@ -151,7 +159,7 @@ impl Database {
     }
 }
 
-async fn repeat(database: Weak<Inner>, mut work: Box<dyn Work>) {
+async fn repeat(database: Weak<Inner>, mut work: Box<dyn BackgroundTask>) {
     let mut failing_since = None;
     let mut wait = pause(work.schedule().interval);
     loop {
@@ -165,10 +173,10 @@ async fn repeat(database: Weak<Inner>, mut work: Box<dyn Work>) {
 /// Runs a round if this node may. Returns what to wait for, or `None` once the node has stopped.
 async fn step(
     database: &Database,
-    work: &mut dyn Work,
+    work: &mut dyn BackgroundTask,
     failing_since: &mut Option<Instant>,
 ) -> Option<BoxFuture<'static, ()>> {
-    let Schedule { kind, is_leader_only, interval } = work.schedule();
+    let Schedule { kind, is_leader_only, interval, backs_off } = work.schedule();
     if is_leader_only {
         let election = match database.node().election() {
             Ok(election) => election,
@@ -187,20 +195,20 @@ async fn step(
             *failing_since = None;
             Some(match next {
                 Next::After(time) => pause(time),
-                Next::Change(change) => watch(database, *change).unwrap_or_else(|_| pause(interval)),
+                Next::Watch(commit) => watch(database, *commit).unwrap_or_else(|_| pause(interval)),
             })
         }
         Err(TransactionError::Consensus(Error::Stopped(_))) => None,
         Err(error) => {
             let lasted = failing_since.get_or_insert_with(runtime::now).elapsed();
             database.report_failure(kind, &error, lasted);
-            Some(pause(if work.backs_off() { backoff(interval, lasted) } else { interval }))
+            Some(pause(if backs_off { backoff(interval, lasted) } else { interval }))
         }
     }
 }
 
-fn watch(database: &Database, change: Change) -> Result<BoxFuture<'static, ()>, Error> {
-    let Change { reads, since, delay, timeout } = change;
+fn watch(database: &Database, commit: Watch) -> Result<BoxFuture<'static, ()>, Error> {
+    let Watch { reads, since, delay, timeout } = commit;
     let changed = database.node().watch(reads, since)?;
     let delayed = async move {
         changed.await;

@@ -3,7 +3,7 @@
 //! Dead links are already invisible, so a sweep may run on any node at any time, repeat, or crash.
 
 use super::Database;
-use super::background::{Next, Schedule, TaskKind, Work};
+use super::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::TransactionError;
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -28,9 +28,9 @@ const BATCH_TIME_MAX: Duration = Duration::from_secs(30);
 /// Sweeps on the leader, after each new tombstone.
 pub(super) struct Sweep;
 
-impl Work for Sweep {
+impl BackgroundTask for Sweep {
     fn schedule(&self) -> Schedule {
-        Schedule { kind: TaskKind::LinkSweep, is_leader_only: true, interval: DELAY }
+        Schedule::on_leader(TaskKind::LinkSweep, DELAY)
     }
 
     fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {

@@ -3,7 +3,7 @@
 use super::Hosted;
 use crate::auth::audit;
 use crate::auth::time::DAY;
-use crate::database::background::{Next, Schedule, TaskKind, Work};
+use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::meta::{CLUSTER, Marker};
 use crate::{Database, TransactionError};
 use std::sync::Arc;
@@ -42,14 +42,14 @@ pub(super) fn spawn(hosted: &Arc<Hosted>) -> Vec<Task> {
     jobs.map(|job| hosted.main.repeat(work(job))).into()
 }
 
-impl Work for Maintenance {
+impl BackgroundTask for Maintenance {
     fn schedule(&self) -> Schedule {
         match self.job {
-            Job::FlushActivity => Schedule { kind: TaskKind::TokenActivity, is_leader_only: false, interval: TICK },
-            Job::Measure => Schedule { kind: TaskKind::Quota, is_leader_only: false, interval: TICK },
-            Job::Purge => Schedule { kind: TaskKind::Purge, is_leader_only: true, interval: TICK },
-            Job::Expire => Schedule { kind: TaskKind::Cleanup, is_leader_only: true, interval: MINUTE },
-            Job::Report => Schedule { kind: TaskKind::Report, is_leader_only: false, interval: MINUTE },
+            Job::FlushActivity => Schedule::on_every_node(TaskKind::TokenActivity, TICK),
+            Job::Measure => Schedule::on_every_node(TaskKind::Quota, TICK),
+            Job::Purge => Schedule::on_leader(TaskKind::Purge, TICK),
+            Job::Expire => Schedule::on_leader(TaskKind::Cleanup, MINUTE),
+            Job::Report => Schedule::on_every_node(TaskKind::Report, MINUTE),
         }
     }
 

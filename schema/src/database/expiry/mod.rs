@@ -12,7 +12,7 @@ mod queue;
 mod sweeper;
 
 use super::Database;
-use super::background::{Next, Schedule, TaskKind, Work};
+use super::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::auth::Scope;
 use crate::commit::begin;
 use crate::view::{Horizons, View};
@@ -129,9 +129,10 @@ impl Database {
 /// Runs the sweeper on the leader.
 pub(super) struct Deletion;
 
-impl Work for Deletion {
+impl BackgroundTask for Deletion {
     fn schedule(&self) -> Schedule {
-        Schedule { kind: TaskKind::Expiry, is_leader_only: true, interval: POLL_INTERVAL }
+        // A round fails if one of its queues does.
+        Schedule { backs_off: false, ..Schedule::on_leader(TaskKind::Expiry, POLL_INTERVAL) }
     }
 
     fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
@@ -145,10 +146,5 @@ impl Work for Deletion {
 
     fn stand_by(&mut self, database: &Database) {
         database.inner.expiry.lag.set(None);
-    }
-
-    /// A round fails if one of its queues does.
-    fn backs_off(&self) -> bool {
-        false
     }
 }

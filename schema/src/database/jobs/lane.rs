@@ -3,7 +3,7 @@
 use super::control::{Control, Pause};
 use super::row::{self, Place};
 use crate::database::Database;
-use crate::database::background::{Change, Next, Schedule, TaskKind, Work};
+use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind, Watch};
 use crate::database::expiry::Clock;
 use crate::database::functions::lock;
 use crate::database::request::operation::catch_panic;
@@ -46,6 +46,13 @@ pub(super) struct Lane {
     failing_since: Arc<Mutex<BTreeMap<DocumentId, Instant>>>,
 }
 
+/// The first rows that are due before the next round.
+struct Scan {
+    due: Vec<Place>,
+    /// Whether it began at the start of the lane.
+    is_rescan: bool,
+}
+
 /// A job that this node is working on.
 struct Running {
     all: Arc<Mutex<BTreeSet<DocumentId>>>,
@@ -53,9 +60,9 @@ struct Running {
     _slot: OwnedSemaphorePermit,
 }
 
-impl Work for Lane {
+impl BackgroundTask for Lane {
     fn schedule(&self) -> Schedule {
-        Schedule { kind: TaskKind::Jobs, is_leader_only: true, interval: POLL_INTERVAL }
+        Schedule::on_leader(TaskKind::Jobs, POLL_INTERVAL)
     }
 
     fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
@@ -92,8 +99,7 @@ impl Lane {
         if pause(database, &mut snapshot, now)?.is_some() {
             return Ok(Next::After(POLL_INTERVAL));
         }
-        let is_rescan = runtime::now() >= self.rescan_at;
-        let mut due = self.scan(database, &mut snapshot, now).await?;
+        let Scan { mut due, is_rescan } = self.scan(database, &mut snapshot, now).await?;
         let is_empty = is_rescan && due.is_empty() && self.later_rows(database, &mut snapshot, now).await?.is_empty();
         lock(&self.failing_since).retain(|id, _| due.iter().any(|place| place.id == *id));
         let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
@@ -114,11 +120,10 @@ impl Lane {
             None if is_empty && is_pruned => Duration::from_micros(PRUNE_INTERVAL_MICROS),
             None => POLL_INTERVAL,
         };
-        Ok(Next::Change(Box::new(Change { reads, since, delay: PAUSE_MIN, timeout: Some(timeout) })))
+        Ok(Next::Watch(Box::new(Watch { reads, since, delay: PAUSE_MIN, timeout: Some(timeout) })))
     }
 
-    /// The first rows that are due before the next round.
-    async fn scan(&mut self, database: &Database, snapshot: &mut Transaction, now: i64) -> Result<Vec<Place>, Error> {
+    async fn scan(&mut self, database: &Database, snapshot: &mut Transaction, now: i64) -> Result<Scan, Error> {
         let began = runtime::now();
         let is_rescan = began >= self.rescan_at;
         let key = |time| self.key(database, time);
@@ -129,7 +134,7 @@ impl Lane {
             self.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
         }
         self.start_micros = places.first().map_or(i64::MAX, |first| first.time_micros).min(now - LOOK_BACK_MICROS);
-        Ok(places)
+        Ok(Scan { due: places, is_rescan })
     }
 
     /// The first row that is due from `now` on, if there is one.

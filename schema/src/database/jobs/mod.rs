@@ -11,7 +11,7 @@ mod lane;
 mod row;
 
 use super::Database;
-use super::background::{self, Next, Schedule, TaskKind};
+use super::background::{BackgroundTask, Next, Schedule, TaskKind};
 use super::request::execution::Execution;
 use crate::catalog::Logic;
 use crate::{TransactionError, commit};
@@ -37,9 +37,9 @@ pub(super) use row::Work;
 #[derive(Default)]
 pub(super) struct Lanes(BTreeMap<String, Task>);
 
-impl background::Work for Lanes {
+impl BackgroundTask for Lanes {
     fn schedule(&self) -> Schedule {
-        Schedule { kind: TaskKind::Jobs, is_leader_only: false, interval: POLL_INTERVAL }
+        Schedule::on_every_node(TaskKind::Jobs, POLL_INTERVAL)
     }
 
     fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, std::result::Result<Next, TransactionError>> {

@@ -7,7 +7,7 @@ use super::progress::ProgressReport;
 use super::{backfill, catalog_store, runner};
 use crate::catalog::{Catalog, PendingCatalog};
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
-use crate::database::background::{Next, Schedule, TaskKind, Work};
+use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind};
 use crate::database::{Database, Error, Inner};
 use crate::{ApiError, Code, TransactionError, commit};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -88,22 +88,31 @@ pub(in crate::database) struct Resumption {
     seen: Option<Observation>,
 }
 
-impl Work for Resumption {
+impl BackgroundTask for Resumption {
     fn schedule(&self) -> Schedule {
-        Schedule { kind: TaskKind::SchemaChange, is_leader_only: false, interval: POLL_INTERVAL }
+        Schedule::on_every_node(TaskKind::SchemaChange, POLL_INTERVAL)
     }
 
     fn round<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, Result<Next, TransactionError>> {
         Box::pin(async move {
             let mut snapshot = commit::begin(database.node(), Consistency::Stale, backfill::deadline()).await?;
             let pending = catalog_store::pending(&mut snapshot, database.id()).await?;
-            let since = snapshot.version();
-            let reads = snapshot.into_reads();
-            if pending.is_none() || mutant("orphaned-schema-change-not-resumed") {
+            let Some((work, version)) = pending.filter(|_| !mutant("orphaned-schema-change-not-resumed")) else {
                 self.seen = None;
-                return Ok(Next::idle(reads, since, POLL_INTERVAL));
+                let since = snapshot.version();
+                return Ok(Next::idle(snapshot.into_reads(), since, POLL_INTERVAL));
+            };
+            let resume_point = catalog_store::resume_point(&mut snapshot, database.id(), version).await?;
+            drop(snapshot);
+            // Deletes need room too.
+            let is_blocked = work.build.is_none() && runner::full_disk(database.node(), DiskSpace::Exhausted).is_some();
+            if is_blocked || !database.inner.active_changes.is_empty() {
+                self.seen = None;
+                return Ok(Next::After(POLL_INTERVAL));
             }
-            match poll(&database.inner, &mut self.seen).await {
+            let touched = resume_point.map_or(version, |(_, touched)| touched);
+            let pending = PendingStatus { work: version, touched, runner: work.runner };
+            match resume_if_abandoned(&database.inner, pending, &mut self.seen).await {
                 Ok(()) => Ok(Next::After(POLL_INTERVAL)),
                 Err(Error::Consensus(error)) => Err(error.into()),
                 Err(error) => Err(ApiError::new(Code::InternalServerError, error.to_string()).into()),
@@ -127,15 +136,18 @@ pub(crate) fn delete_dropped_later(Database { inner }: Database) {
     spawn("schema change", delete).detach();
 }
 
-async fn poll(inner: &Inner, seen: &mut Option<Observation>) -> Result<(), Error> {
+async fn resume_if_abandoned(
+    inner: &Inner,
+    pending: PendingStatus,
+    seen: &mut Option<Observation>,
+) -> Result<(), Error> {
     let node = &inner.node;
     let status = node.status();
-    let pending = if inner.active_changes.is_empty() { read_pending(node, inner.id).await? } else { None };
     let is_own = |runner| runner == Some(status.node);
-    let Some(pending) = pending.filter(|pending| is_own(pending.runner) || status.role == Role::Leader) else {
+    if !is_own(pending.runner) && status.role != Role::Leader {
         *seen = None;
         return Ok(());
-    };
+    }
     let PendingStatus { touched, runner, .. } = pending;
     let now = now();
     let seen = match seen {
@@ -173,19 +185,6 @@ struct PendingStatus {
     touched: Version,
     /// The node that began the change.
     runner: Option<u64>,
-}
-
-/// The pending change, by a stale local read. None while only deletes are left, and there is no room for them.
-async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<PendingStatus>, Error> {
-    let mut transaction = commit::begin(node, Consistency::Stale, backfill::deadline()).await?;
-    transaction.read_only();
-    let Some((work, version)) = catalog_store::pending(&mut transaction, database).await? else { return Ok(None) };
-    if work.build.is_none() && runner::full_disk(node, DiskSpace::Exhausted).is_some() {
-        return Ok(None);
-    }
-    let resume_point = catalog_store::resume_point(&mut transaction, database, version).await?;
-    let touched = resume_point.map_or(version, |(_, touched)| touched);
-    Ok(Some(PendingStatus { work: version, touched, runner: work.runner }))
 }
 
 /// Turns on dual writes for a pending change of the legacy protocol, which serves the target with its unfinished parts
