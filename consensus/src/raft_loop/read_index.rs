@@ -1,6 +1,6 @@
 //! Batches linearizable reads: one read index round serves all readers that arrived since the previous one.
 //!
-//! Invariant: no reader is answered by a round that began before it arrived.
+//! Invariant: no reader is answered by a round that began before it arrived, and an answer counts however late it is.
 
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::{Group, GroupFailed, GroupInput, Role};
@@ -14,7 +14,7 @@ type Reader = oneshot::Sender<Result<u64>>;
 /// The maximum number of waiting readers. More than any server admits at once.
 const READERS_MAX: usize = 1 << 16;
 
-/// Ticks after which an unanswered round is retried: messages get lost, and leaders change.
+/// Ticks after which another round follows an unanswered one: messages get lost, and leaders change.
 const ROUND_TICKS_MAX: u64 = 4;
 /// Ticks that a reader waits for a leader before it gets `Unavailable`: two elections.
 const LEADER_TICKS_MAX: u64 = 40;
@@ -23,8 +23,12 @@ const LEADER_TICKS_MAX: u64 = 40;
 #[derive(Default)]
 pub(crate) struct PendingReads {
     waiting: Vec<WaitingRead>,
-    rounds: BTreeMap<u64, Round>,
-    next_round: u64,
+    /// The readers of unanswered rounds, by the first round that began after they arrived.
+    rounds: BTreeMap<u64, Vec<WaitingRead>>,
+    /// The number of the newest round.
+    newest: u64,
+    /// The tick at which the newest round began, while it is unanswered.
+    in_flight_since: Option<u64>,
     ticks: u64,
 }
 
@@ -32,11 +36,6 @@ struct WaitingRead {
     reader: Reader,
     /// The tick of its arrival.
     since: u64,
-}
-
-struct Round {
-    readers: Vec<WaitingRead>,
-    began: u64,
 }
 
 impl PendingReads {
@@ -52,26 +51,20 @@ impl PendingReads {
 
     /// The number of pending readers.
     pub fn len(&self) -> usize {
-        self.waiting.len() + self.rounds.values().map(|round| round.readers.len()).sum::<usize>()
+        self.waiting.len() + self.rounds.values().map(Vec::len).sum::<usize>()
     }
 
     /// Advances the logical clock by one tick.
     pub fn tick(&mut self) {
         self.ticks += 1;
-        let late: Vec<u64> = self
-            .rounds
-            .iter()
-            .filter(|(_, round)| self.ticks - round.began > ROUND_TICKS_MAX)
-            .map(|(n, _)| *n)
-            .collect();
-        for number in late {
-            let round = self.rounds.remove(&number).expect("it was just listed");
-            self.waiting.extend(round.readers);
-        }
         self.waiting.retain(|waiting| !waiting.reader.is_closed());
+        self.rounds.retain(|_, readers| {
+            readers.retain(|waiting| !waiting.reader.is_closed());
+            !readers.is_empty()
+        });
     }
 
-    /// Starts a round for all waiting readers if a leader can serve it. True if one was started.
+    /// Starts a round if readers wait for one, or the last is overdue, and a leader can serve it. True if one was started.
     ///
     /// A follower first waits for the answer to its last round, but only until the next tick, since it may be lost. A
     /// leader does not: its group batches these rounds with those of the other nodes.
@@ -79,7 +72,7 @@ impl PendingReads {
     /// # Errors
     /// [`GroupFailed`].
     pub fn begin_round(&mut self, group: &mut Group) -> std::result::Result<bool, GroupFailed> {
-        if self.waiting.is_empty() {
+        if self.waiting.is_empty() && !self.is_overdue() {
             return Ok(false);
         }
         if !group.can_read_index() {
@@ -89,41 +82,53 @@ impl PendingReads {
             }
             return Ok(false);
         }
-        if group.role() != Role::Leader
-            && let Some(round) = self.rounds.values_mut().next_back().filter(|round| round.began == self.ticks)
-        {
+        if group.role() != Role::Leader && self.in_flight_since == Some(self.ticks) {
             sometimes("a reader waits for the round in flight");
             // A planted bug: readers join a round that began before them.
             if mutant("reader-joins-begun-round") {
-                round.readers.append(&mut self.waiting);
+                self.rounds.entry(self.newest).or_default().append(&mut self.waiting);
             }
             return Ok(false);
         }
-        self.next_round += 1;
-        let round = Round { readers: std::mem::take(&mut self.waiting), began: self.ticks };
-        self.rounds.insert(self.next_round, round);
+        // A planted bug: the answer to a round is discarded once another has followed it.
+        if mutant("late-read-index-discarded") {
+            self.waiting.extend(std::mem::take(&mut self.rounds).into_values().flatten());
+        }
+        self.newest += 1;
+        self.in_flight_since = Some(self.ticks);
+        self.rounds.insert(self.newest, std::mem::take(&mut self.waiting));
         // A planted bug: leadership is not confirmed with a quorum.
         if mutant("read-index-skips-quorum") {
-            self.answer(self.next_round, group.committed_index());
+            self.answer(self.newest, group.committed_index());
             return Ok(true);
         }
-        group.step(GroupInput::ReadIndex(self.next_round))?;
+        group.step(GroupInput::ReadIndex(self.newest))?;
         Ok(true)
     }
 
     /// Completes a round with its read index, and the earlier ones, whose readers arrived before it too.
     pub fn answer(&mut self, number: u64, index: u64) {
+        if number == self.newest {
+            self.in_flight_since = None;
+        }
         let later = self.rounds.split_off(&(number + 1));
-        for waiting in std::mem::replace(&mut self.rounds, later).into_values().flat_map(|round| round.readers) {
+        for waiting in std::mem::replace(&mut self.rounds, later).into_values().flatten() {
             // The receiver may be dropped.
             let _ = waiting.reader.send(Ok(index));
         }
     }
 
+    /// Whether readers have waited so long for the newest round that it may be lost.
+    fn is_overdue(&self) -> bool {
+        !self.rounds.is_empty() && self.in_flight_since.is_some_and(|began| self.ticks - began > ROUND_TICKS_MAX)
+    }
+
     fn reject_expired(&mut self) {
         let now = self.ticks;
-        for late in self.waiting.extract_if(.., |waiting| now - waiting.since > LEADER_TICKS_MAX) {
-            let _ = late.reader.send(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
+        for readers in self.rounds.values_mut().chain([&mut self.waiting]) {
+            for late in readers.extract_if(.., |waiting| now - waiting.since > LEADER_TICKS_MAX) {
+                let _ = late.reader.send(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
+            }
         }
     }
 }

@@ -100,12 +100,54 @@ fn a_followers_reader_waits_for_a_round_that_begins_after_it() {
     assert_eq!([first, second, third].map(|mut index| index.try_recv().unwrap().unwrap()), [10, 30, 30]);
 }
 
+/// The law: whatever the delay of the links is, and whichever messages they lose, every reader gets its answer.
+#[test]
+#[cfg(not(madsim))]
+fn a_slow_answer_is_still_an_answer() {
+    for seed in vivarium_storage::runtime::mutation_testing::law_seeds(12, 1) {
+        let random = Runtime::seeded(seed);
+        let (mut cluster, ..) = elected(3);
+        // Up to 200 ms each way. With more, or with more losses, the leader is deposed.
+        let delay_ticks = 1 + random.random() % 4;
+        let reading_node = 1 + random.random() % 3;
+        let mut links: BTreeMap<u64, Vec<Message>> = BTreeMap::new();
+        let mut reads = PendingReads::default();
+        let mut readers = Vec::new();
+        for tick in 0..120 {
+            if tick < 40 && random.random().is_multiple_of(8) {
+                let (reader, index) = oneshot::channel();
+                reads.add(reader);
+                readers.push(index);
+            }
+            for message in links.remove(&tick).unwrap_or_default() {
+                cluster.node(message.to()).group.step(GroupInput::Message(message)).unwrap();
+            }
+            reads.tick();
+            reads.begin_round(&mut cluster.node(reading_node).group).unwrap();
+            for node in cluster.nodes.values_mut() {
+                node.group.step(GroupInput::Tick).unwrap();
+                while let Some((mut messages, _)) = node.perform() {
+                    messages.extend(node.sync());
+                    messages.retain(|_| !random.random().is_multiple_of(50));
+                    links.entry(tick + delay_ticks).or_default().extend(messages);
+                }
+            }
+            for (number, index) in std::mem::take(&mut cluster.node(reading_node).reads) {
+                reads.answer(number, index);
+            }
+        }
+        let unanswered = readers.iter_mut().filter_map(|index| index.try_recv().err()).count();
+        assert_eq!(unanswered, 0, "seed {seed}: node {reading_node}, {delay_ticks} ticks each way");
+    }
+}
+
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
         ("leader-answers-from-older-round", "a_request_behind_a_round_in_flight_sees_the_commits_before_it"),
         ("reader-joins-begun-round", "a_followers_reader_waits_for_a_round_that_begins_after_it"),
+        ("late-read-index-discarded", "a_slow_answer_is_still_an_answer"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("raft::tests::rounds::{test}"));
     }
