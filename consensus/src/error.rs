@@ -15,7 +15,7 @@ pub enum Error {
     /// Something that the transaction read was written by a later commit: retry at a new snapshot.
     #[error("conflicts with a later commit")]
     Conflict,
-    /// No leader can be reached now.
+    /// No leader can be reached now, or this node cannot follow it for a while.
     #[error("no leader can be reached")]
     Unavailable {
         /// When a retry may succeed.

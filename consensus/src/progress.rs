@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{Instant, now, timeout};
+use vivarium_storage::runtime::{Instant, mutant, now, timeout};
 
 /// Requests that may wait for a position. More than any server admits at once.
 const WAITERS_MAX: usize = 1 << 16;
@@ -23,6 +23,8 @@ pub(crate) const RETRY_WHEN_FULL: Duration = Duration::from_millis(20);
 pub(crate) const RETRY_WITHOUT_LEADER: Duration = Duration::from_millis(500);
 /// The retry hint while a node reopens: enough to rename and open two folders.
 pub(crate) const RETRY_WHILE_REOPENING: Duration = Duration::from_millis(500);
+/// How long clients wait for a checkpoint. That of a small store arrives sooner.
+const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The applied position and run state of a node.
 pub(crate) struct Progress {
@@ -47,6 +49,8 @@ struct Waiters {
     state: NodeState,
     /// All commits acknowledged before this instant are readable locally.
     fresh: Option<Instant>,
+    /// The entry that a leader's checkpoint must bring, and since when this node has needed one.
+    checkpoint_needed: Option<(u64, Instant)>,
     next_waiter_id: u64,
     indexes: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     versions: BTreeMap<(u64, u64), oneshot::Sender<()>>,
@@ -74,7 +78,7 @@ pub(crate) enum Termination {
 
 /// The position that a waiter waits for.
 #[derive(Clone, Copy, Debug)]
-enum Target {
+pub(crate) enum Target {
     Index(u64),
     Version(Version),
 }
@@ -226,6 +230,53 @@ impl Progress {
         self.is_sole_leader() || self.waiting().fresh.is_some_and(|fresh| fresh.elapsed() <= age)
     }
 
+    /// Records that the leader's log no longer reaches back to this node, which lacks the entry at `index`.
+    pub fn need_checkpoint(&self, index: u64) {
+        let since = self.checkpoint_needed_since().unwrap_or_else(now);
+        self.waiting().checkpoint_needed = Some((index, since));
+    }
+
+    /// Since when this node has needed a checkpoint, if it does. The log of a new leader can also end the need.
+    pub fn checkpoint_needed_since(&self) -> Option<Instant> {
+        let (index, since) = self.waiting().checkpoint_needed?;
+        (self.applied() < index).then_some(since)
+    }
+
+    /// Sends a client to another node while this one fetches a checkpoint, which can take longer than any deadline.
+    ///
+    /// # Errors
+    /// `Unavailable`.
+    pub fn check_checkpoint(&self) -> Result<()> {
+        let is_long = self.checkpoint_needed_since().is_some_and(|since| since.elapsed() >= CHECKPOINT_WAIT_MAX);
+        if is_long && !mutant("clients-wait-for-checkpoint") {
+            return Err(Error::Unavailable { retry_after: RETRY_WHILE_REOPENING });
+        }
+        Ok(())
+    }
+
+    /// Waits until `target` is applied, for a client that could also turn to another node.
+    ///
+    /// # Errors
+    /// As [`Progress::wait_for_index`] and [`Progress::check_checkpoint`].
+    pub async fn wait_or_refuse(&self, target: Target, deadline: Instant) -> Result<()> {
+        while !self.has_reached(target) {
+            self.check_checkpoint()?;
+            let until = deadline.min(now() + CHECKPOINT_WAIT_MAX);
+            match self.wait_for(target, until).await {
+                Err(Error::DeadlineExceeded) if until < deadline => {}
+                waited => return waited,
+            }
+        }
+        self.check()
+    }
+
+    fn has_reached(&self, target: Target) -> bool {
+        match target {
+            Target::Index(index) => index <= self.applied(),
+            Target::Version(version) => version <= self.version(),
+        }
+    }
+
     /// Waits until the entry at `index` is applied.
     ///
     /// # Errors
@@ -254,10 +305,7 @@ impl Progress {
     fn register(&self, target: Target) -> Result<Option<(Waiter<'_>, oneshot::Receiver<()>)>> {
         let mut waiting = self.waiting();
         waiting.state.check()?;
-        if match target {
-            Target::Index(index) => index <= self.applied(),
-            Target::Version(version) => version <= self.version(),
-        } {
+        if self.has_reached(target) {
             return Ok(None);
         }
         if waiting.indexes.len() + waiting.versions.len() >= WAITERS_MAX {
@@ -487,6 +535,28 @@ mod tests {
         progress.advance(position(3, 20));
         assert_eq!(waiting.join_all().await, [(3, Version(20)); 2]);
         assert!(progress.waiting().indexes.is_empty() && progress.waiting().versions.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_client_is_refused_while_a_checkpoint_is_long_in_coming() {
+        let progress = Progress::new(position(1, 10));
+        progress.need_checkpoint(5);
+        progress.check_checkpoint().unwrap();
+        let waited = progress.wait_or_refuse(Target::Index(7), now() + 2 * CHECKPOINT_WAIT_MAX).await;
+        assert!(matches!(waited, Err(Error::Unavailable { .. })), "{waited:?}");
+        progress.wait_or_refuse(Target::Version(Version(10)), soon()).await.unwrap();
+        // The leader repeats its notice.
+        progress.need_checkpoint(6);
+        assert!(progress.check_checkpoint().is_err());
+        progress.advance(position(6, 60));
+        assert_eq!(progress.checkpoint_needed_since(), None);
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    fn planted_bugs_are_detected() {
+        let test = "progress::tests::a_client_is_refused_while_a_checkpoint_is_long_in_coming";
+        vivarium_storage::runtime::mutation_testing::assert_killed("clients-wait-for-checkpoint", test);
     }
 
     #[tokio::test]

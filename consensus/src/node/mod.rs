@@ -200,6 +200,11 @@ impl Node {
         runtime::timeout(left, running).await.unwrap_or(Err(Error::DeadlineExceeded))
     }
 
+    /// True while the leader's log no longer reaches back to this node, which must fetch a checkpoint.
+    pub fn needs_checkpoint(&self) -> bool {
+        self.running().is_ok_and(|running| running.progress.checkpoint_needed_since().is_some())
+    }
+
     /// True while the node reopens. It waits for its open transactions, which can no longer read or commit.
     pub fn is_reopening(&self) -> bool {
         matches!(self.running(), Err(Error::Reopened))

@@ -4,7 +4,7 @@ use super::message::{Request, Response};
 use crate::address_book::AddressBook;
 use crate::conflict_check::RetryQueues;
 use crate::disk_health::DiskHealth;
-use crate::progress::{Progress, RETRY_WITHOUT_LEADER, with_deadline};
+use crate::progress::{Progress, RETRY_WITHOUT_LEADER, Target, with_deadline};
 use crate::raft::Role;
 use crate::raft_loop::{DriverHandle, DriverMessage, RaftStatus};
 use crate::state_machine::FeatureLevel;
@@ -120,7 +120,7 @@ impl LeaderClient {
             if index > self.progress.applied() {
                 self.check_disk()?;
             }
-            self.progress.wait_for_index(index, deadline).await?;
+            self.progress.wait_or_refuse(Target::Index(index), deadline).await?;
             self.progress.caught_up(asked);
             Ok(())
         })
@@ -132,7 +132,7 @@ impl LeaderClient {
             self.progress.check()?;
             if version > self.progress.version() {
                 self.call_leader(&Request::CloseVersion(version), deadline).await?;
-                self.progress.wait_for_version(version, deadline).await?;
+                self.progress.wait_or_refuse(Target::Version(version), deadline).await?;
             }
             Ok(())
         })

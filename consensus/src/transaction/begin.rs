@@ -1,6 +1,7 @@
 //! Beginning a transaction: waits until the local store satisfies the requested consistency level.
 
 use super::Transaction;
+use crate::progress::Target;
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use std::sync::Arc;
@@ -43,7 +44,7 @@ impl Transaction {
             Consistency::Within(_) => node.leader.linearizable_barrier(deadline).await?,
             Consistency::At(version) => return Transaction::begin_at(node, version, deadline).await,
             Consistency::AtLeast(_) if mutant("read-does-not-wait-for-version") => node.progress.check()?,
-            Consistency::AtLeast(version) => node.progress.wait_for_version(version, deadline).await?,
+            Consistency::AtLeast(version) => node.progress.wait_or_refuse(Target::Version(version), deadline).await?,
         }
         Ok(Transaction::at_local_version(node, consistency == Consistency::Strong))
     }

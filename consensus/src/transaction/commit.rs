@@ -92,6 +92,7 @@ impl Transaction {
         self.check_not_stalled()?;
         self.check_not_exhausted()?;
         self.node.leader.check_disk()?;
+        self.node.progress.check_checkpoint()?;
         if !self.relinked.is_empty() {
             Box::pin(self.revive_links()).await?;
         }

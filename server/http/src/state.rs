@@ -5,9 +5,16 @@
 use crate::master_keys::KeyLoader;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
-use vivarium_consensus::Node;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Error, Node};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Databases};
+use vivarium_storage::runtime;
+
+/// How long a strong read shows that the node is up to date. Probes that come faster cost no further round trips.
+const FRESH_FOR: Duration = Duration::from_secs(2);
+/// How long a probe waits for the node to catch up: less than the timeout of the probe in `deploy/kubernetes/`.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// A node and its databases. Cheap to clone.
 #[derive(Clone)]
@@ -82,6 +89,21 @@ impl AppState {
         if status.leader.is_none() {
             return Some("no leader is known yet".to_owned());
         }
+        if self.node.needs_checkpoint() {
+            return Some("this node is far behind its cluster, and fetches a checkpoint".to_owned());
+        }
         self.database().is_none().then(|| "this node has not caught up with its cluster yet".to_owned())
+    }
+
+    /// Why the node could not answer a strong read now, as a sentence fragment. Asks the leader, unless a recent read
+    /// has.
+    pub async fn lag(&self) -> Option<String> {
+        match self.node.begin(Consistency::Within(FRESH_FOR), runtime::now() + CATCH_UP_TIME_MAX).await {
+            Ok(_) => None,
+            Err(Error::DeadlineExceeded) => {
+                Some(format!("this node is more than {} s behind its cluster", CATCH_UP_TIME_MAX.as_secs()))
+            }
+            Err(error) => Some(error.to_string()),
+        }
     }
 }

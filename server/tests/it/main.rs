@@ -27,6 +27,7 @@ mod machine;
 mod observe;
 mod peer_port;
 mod postgres;
+mod readiness;
 mod released;
 mod rest;
 mod sim;

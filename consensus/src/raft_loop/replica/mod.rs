@@ -185,10 +185,9 @@ impl Replica {
             return Err(divergence::stop_reason(divergence, self.group.node(), &self.context));
         }
         self.step(GroupInput::Message(message))?;
-        match self.group.take_snapshot_required() {
-            Some(required) => self.installer.on_required(required, &mut self.group).map_err(fatal),
-            None => Ok(()),
-        }
+        let Some(required) = self.group.take_snapshot_required() else { return Ok(()) };
+        self.context.progress.need_checkpoint(required.at_least);
+        self.installer.on_required(required, &mut self.group).map_err(fatal)
     }
 
     /// Handles the result of a snapshot fetch.

@@ -240,8 +240,11 @@ pub(crate) fn failure(abort: TransactionError) -> ApiError {
         }
         Error::Unavailable { retry_after } => {
             let millis = u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX);
-            ApiError::new(Code::Unavailable, "No leader can be reached now. Try again later.")
-                .with("retryAfterMs", millis)
+            ApiError::new(
+                Code::Unavailable,
+                "No leader can be reached now, or this node is catching up. Try again later.",
+            )
+            .with("retryAfterMs", millis)
         }
         Error::ShardsUnavailable(shards) => ApiError::new(
             Code::Unavailable,

@@ -9,7 +9,7 @@ use super::graphql::{body_refusal, require_json};
 use super::handlers::Upload;
 use super::response::{self, HttpError, respond};
 use super::service::HttpService;
-use super::{body, guard};
+use super::{body, export, guard};
 use crate::auth::Caller;
 use crate::import_preview::{self, ImportParams};
 use crate::schema_proposal::{self, ProposalParams};
@@ -59,13 +59,7 @@ pub async fn export(
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
     let read = Bulk::of(database).read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
-    let mut parts = Box::pin(stream::try_unfold(Some((read, database.clone(), session.clone())), |state| async move {
-        let Some((mut read, database, session)) = state else { return Ok(None) };
-        let mut part = Vec::new();
-        let more = read.next(&mut part).await?;
-        Bulk::of(&database).recheck_admin(&session).await?;
-        Ok::<_, ApiError>(Some((part, more.then_some((read, database, session)))))
-    }));
+    let mut parts = Box::pin(export::parts(read, database.clone(), session.clone()));
     // Once the response has begun, an error can only abort the connection. Most errors, such as a missing shard, occur
     // on the first page.
     let first = parts.try_next().await.map_err(refusal)?;

@@ -39,8 +39,8 @@ async fn dispatch(service: &HttpService, request: &mut Request) -> Response {
     // Health probes skip the host check: load balancers probe by address, and the result is not sensitive.
     match request.uri().path() {
         "/health/live" => return health::live(),
-        "/health/ready" => return health::ready(service),
-        "/health/preferred" => return health::preferred(service),
+        "/health/ready" => return Box::pin(health::ready(service)).await,
+        "/health/preferred" => return Box::pin(health::preferred(service)).await,
         _ => {}
     }
     let request_id =

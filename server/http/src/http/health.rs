@@ -13,21 +13,30 @@ pub fn live() -> Response {
 }
 
 /// The readiness probe.
-pub fn ready(service: &HttpService) -> Response {
-    let not_ready_reason =
-        if service.is_stopping() { Some("stopping".to_owned()) } else { service.state().not_ready_reason() };
-    match not_ready_reason.or_else(|| service.state().shortfall()) {
+pub async fn ready(service: &HttpService) -> Response {
+    match not_ready_reason(service).await {
         None => text(StatusCode::OK, "ready\n"),
         Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
     }
 }
 
+async fn not_ready_reason(service: &HttpService) -> Option<String> {
+    if service.is_stopping() {
+        return Some("stopping".to_owned());
+    }
+    let state = service.state();
+    match state.not_ready_reason().or_else(|| state.shortfall()) {
+        Some(reason) => Some(reason),
+        None => state.lag().await,
+    }
+}
+
 /// The probe for load balancers: as [`ready`], but it also fails on the leader of a large cluster.
-pub fn preferred(service: &HttpService) -> Response {
+pub async fn preferred(service: &HttpService) -> Response {
     if service.state().node().should_be_spared() {
         return text(StatusCode::SERVICE_UNAVAILABLE, "not preferred: this node leads a cluster of five or more\n");
     }
-    ready(service)
+    ready(service).await
 }
 
 /// Tells a client of the leader of a large cluster to use another node.

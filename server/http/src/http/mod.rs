@@ -18,6 +18,7 @@ mod dispatch;
 mod drain;
 mod encoding;
 mod execution;
+mod export;
 mod graphql;
 mod guard;
 pub mod handlers;
