@@ -171,9 +171,9 @@ impl<'f> Bulk<'f> {
             return Err(ApiError::new(Code::BadUserInput, message).into());
         }
         let mut first_numbers = Vec::new();
-        for field in
-            collection.fields.iter().filter(|field| field.auto_increment.is_some() && numbered.contains(&field.name))
-        {
+        // The numbers of a cycle are not consecutive, so its rows draw them as they are written.
+        let counting = collection.fields.iter().filter(|it| it.auto_increment.is_some() && it.cycle().is_none());
+        for field in counting.filter(|field| numbered.contains(&field.name)) {
             let (at, read) = (SequenceAt::of(catalog, collection.id, field), self.database.begin_read().await?);
             let first = self.database.sequences().draw_consecutive(&read.transaction, at, file.rows).await?;
             first_numbers.push((field.name.clone(), first));

@@ -1,7 +1,7 @@
 //! Numbers for `@autoIncrement`: unique and increasing, with gaps, taken from a reserved block so that creates do not
 //! conflict.
 //!
-//! A number is never issued twice, unless the sequence is set back: the block is durable before its first number is used.
+//! A number is never issued twice, unless the sequence cycles or is set back: the block is durable before its first number is used.
 
 mod reset;
 #[cfg(madsim)]

@@ -31,6 +31,8 @@ pub(crate) struct SequenceAt {
     collection: CollectionId,
     field: FieldId,
     start: i64,
+    /// The least and the last number, if it cycles. What is stored counts on beyond the last, so no node has to reset it.
+    cycle: Option<(i64, i64)>,
 }
 
 /// The last time that a sequence was set.
@@ -49,7 +51,15 @@ impl SequenceState {
 
 impl SequenceAt {
     pub(crate) fn of(catalog: &Catalog, collection: CollectionId, field: &Field) -> SequenceAt {
-        SequenceAt { schema_version: catalog.version, collection, field: field.id, start: field.first_number() }
+        let start = field.first_number();
+        SequenceAt { schema_version: catalog.version, collection, field: field.id, start, cycle: field.cycle() }
+    }
+
+    /// The number that a stored count stands for.
+    fn number(self, count: i64) -> i64 {
+        let Some((min, max)) = self.cycle.filter(|(min, max)| min <= max && count > *max) else { return count };
+        let offset = (i128::from(count) - i128::from(min)) % (i128::from(max) - i128::from(min) + 1);
+        i64::try_from(i128::from(min) + offset).expect("it is between two numbers of 64 bits")
     }
 
     /// No number is less. A sequence can be set below its start, but a new start counts again.
@@ -89,7 +99,7 @@ impl SequenceAt {
 }
 
 impl Sequences {
-    /// The next `count` numbers, in increasing order. There are fewer at the end of 64 bits.
+    /// The next `count` numbers, in the order of the sequence. There are fewer at the end of 64 bits.
     pub(crate) async fn draw(
         &self,
         transaction: &mut Transaction,
@@ -98,13 +108,15 @@ impl Sequences {
     ) -> Result<Vec<i64>, TransactionError> {
         let reset = self.follow(transaction, at).await?;
         let floor = at.floor(reset.as_ref());
-        if !is_own(reset.as_ref()) {
-            return self.take(at.schema_version, at.collection, at.field, floor, count).await;
-        }
-        let mut unused = at.peek_next(self.database, transaction)?.max(floor)..i64::MAX;
-        let numbers = unused.by_ref().take(count).collect();
-        at.put_next(self.database, transaction, unused.start);
-        Ok(numbers)
+        let counts: Vec<i64> = if is_own(reset.as_ref()) {
+            let mut unused = at.peek_next(self.database, transaction)?.max(floor)..i64::MAX;
+            let counts = unused.by_ref().take(count).collect();
+            at.put_next(self.database, transaction, unused.start);
+            counts
+        } else {
+            self.take(at.schema_version, at.collection, at.field, floor, count).await?
+        };
+        Ok(counts.into_iter().map(|count| at.number(count)).collect())
     }
 
     /// As [`Sequences::draw`], for numbers without a gap, and a transaction that only reads. Returns the first.
@@ -188,7 +200,7 @@ impl Sequences {
         Ok(match reset {
             Some(reset) if reset.state.next() == next => reset.state,
             _ if next <= at.floor(reset.as_ref()) => SequenceState { last: at.start, is_called: false },
-            _ => SequenceState { last: next - 1, is_called: true },
+            _ => SequenceState { last: at.number(next - 1), is_called: true },
         })
     }
 

@@ -77,6 +77,7 @@ impl Writer<'_> {
             row.set("identity_generation", if sequence.kind == SequenceKind::Always { "ALWAYS" } else { "BY DEFAULT" });
             row.set("identity_start", sequence.start.to_string()).set("identity_increment", "1");
             row.set("identity_minimum", sequence.min.to_string()).set("identity_maximum", sequence.max.to_string());
+            row.set("identity_cycle", if sequence.cycles { "YES" } else { "NO" });
         }
         let modifier = Some(attribute.sql.modifier - MODIFIER_OFFSET).filter(|modifier| *modifier >= 0);
         let (precision, radix, scale) = match ty {
@@ -111,7 +112,8 @@ impl Writer<'_> {
         row.set("numeric_precision", 8 * declared.ty.length())
             .set("numeric_precision_radix", 2)
             .set("numeric_scale", 0);
-        row.set("start_value", declared.start.to_string()).set("increment", "1").set("cycle_option", "NO");
+        row.set("start_value", declared.start.to_string()).set("increment", "1");
+        row.set("cycle_option", if declared.cycles { "YES" } else { "NO" });
         row.set("minimum_value", declared.min.to_string()).set("maximum_value", declared.max.to_string());
     }
 

@@ -208,6 +208,7 @@ fn listed(catalog: &SystemCatalog, list: &str, relation: &Relation, rows: &mut R
         ("pg_sequence", Kind::Sequence { declared, .. }) => {
             rows.add().set("seqrelid", relation.oid).set("seqtypid", declared.ty.oid()).set("seqstart", declared.start);
             rows.set("seqmin", declared.min).set("seqmax", declared.max).set("seqcache", declared.cache);
+            rows.set("seqcycle", declared.cycles);
         }
         _ => {}
     }

@@ -121,7 +121,7 @@ fn sequences(catalog: &SystemCatalog, state: &dyn SessionState, rows: &mut Rows)
         rows.add().set("schemaname", &*relation.schema).set("sequencename", &*relation.name);
         rows.set("sequenceowner", &*catalog.session_user.name).set("data_type", declared.ty.oid());
         rows.set("start_value", declared.start).set("min_value", declared.min).set("max_value", declared.max);
-        rows.set("cache_size", declared.cache).set("last_value", last_value);
+        rows.set("cycle", declared.cycles).set("cache_size", declared.cache).set("last_value", last_value);
     }
     Ok(())
 }

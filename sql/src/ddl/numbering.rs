@@ -21,6 +21,7 @@ pub(super) struct Numbering {
     min: Option<i64>,
     max: Option<i64>,
     cache: Option<i64>,
+    cycles: bool,
 }
 
 impl Numbering {
@@ -55,6 +56,7 @@ impl Numbering {
             min: number("sequence", "min").or(Some(start.min(1))),
             max: number("sequence", "max"),
             cache: number("sequence", "cache"),
+            cycles: item.argument("sequence", "cycle") == Some(&Input::Bool(true)),
         })
     }
 
@@ -77,8 +79,8 @@ impl Numbering {
                 return Err(Error::unsupported("an INCREMENT other than 1"));
             }
             // The parser's flag is set for `NO CYCLE`.
-            SequenceOptions::Cycle(false) => return Err(Error::unsupported("a sequence with CYCLE")),
-            SequenceOptions::IncrementBy(..) | SequenceOptions::Cycle(true) => {}
+            SequenceOptions::Cycle(stops) => self.cycles = !stops,
+            SequenceOptions::IncrementBy(..) => {}
         }
         Ok(())
     }
@@ -86,6 +88,11 @@ impl Numbering {
     pub(super) fn set_type(&mut self, data_type: &DataType) -> Result<()> {
         self.ty = Some(Type::from_ast(data_type)?.0).filter(|ty| ty.is_integer());
         self.ty.map(drop).ok_or_else(|| invalid("sequence type must be smallint, integer, or bigint"))
+    }
+
+    /// What decides the numbers after its last, if it cycles.
+    pub(super) fn cycle(&self) -> Option<(Option<Type>, Option<i64>, Option<i64>)> {
+        self.cycles.then_some((self.ty, self.min, self.max))
     }
 
     /// Its `@sequence`, with the start. `usual` is the type of its column.
@@ -108,6 +115,7 @@ impl Numbering {
         sequence.set("start", (start != 1).then_some(Input::Int(start)));
         sequence.set("min", (min != start.min(1)).then_some(Input::Int(min)));
         sequence.set("max", (max != integer_max(ty)).then_some(Input::Int(max)));
+        sequence.set("cycle", self.cycles.then_some(Input::Bool(true)));
         sequence.set("cache", self.cache.filter(|cache| *cache != 1).map(Input::Int));
         Ok(sequence)
     }

@@ -130,7 +130,8 @@ fn options(sequence: &Sequence) -> String {
     let all =
         [("MINVALUE", min, 1), ("MAXVALUE", max, integer_max(ty)), ("START WITH", start, min), ("CACHE", cache, 1)];
     let given = all.into_iter().filter(|(_, value, default)| value != default);
-    Vec::from_iter(given.map(|(word, value, _)| format!(" {word} {value}"))).concat()
+    let cycle = if sequence.cycles { " CYCLE" } else { "" };
+    Vec::from_iter(given.map(|(word, value, _)| format!(" {word} {value}"))).concat() + cycle
 }
 
 fn has_derived_name(table: &Table, column: &Column, sequence: &Sequence) -> bool {

@@ -107,6 +107,7 @@ impl Schema {
             return Ok(());
         }
         let ((holder, mut numbering), schema) = (self.sequence(key)?, names::split(key).0);
+        let cycle = numbering.cycle().filter(|_| matches!(holder, Holder::Column(..)));
         let mut is_changed = false;
         for change in changes {
             match change {
@@ -120,6 +121,12 @@ impl Schema {
                 _ => continue,
             }
             is_changed = true;
+        }
+        // Its stored position counts all rounds, and would stand for another number.
+        let is_restarted = changes.iter().any(|change| matches!(change, SequenceChange::Restart(_)));
+        if cycle.is_some() && cycle != numbering.cycle() && !is_restarted {
+            return Err(Error::unsupported("changing the cycle of a sequence without RESTART")
+                .with_hint("Add RESTART WITH and its next number to the statement."));
         }
         match holder {
             _ if !is_changed => {}

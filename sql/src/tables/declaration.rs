@@ -17,7 +17,7 @@ pub struct Sequence {
     pub kind: SequenceKind,
     /// An integer type.
     pub ty: Type,
-    /// Its first number. Each is one more than the last, and none comes twice.
+    /// Its first number. Each is one more than the last, and none comes twice unless it cycles.
     pub start: i64,
     /// `MINVALUE`.
     pub min: i64,
@@ -25,6 +25,8 @@ pub struct Sequence {
     pub max: i64,
     /// `CACHE`, as it was declared.
     pub cache: i64,
+    /// `CYCLE`.
+    pub cycles: bool,
 }
 
 impl Enum {
@@ -151,6 +153,7 @@ fn sequence(field: &Field, ty: Type, derived: impl FnOnce() -> String) -> Option
         min: declared.min.unwrap_or(start.min(1)),
         max: declared.max.unwrap_or(integer_max(ty)),
         cache: declared.cache.unwrap_or(1),
+        cycles: declared.cycles,
     })
 }
 

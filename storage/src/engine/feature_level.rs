@@ -37,8 +37,10 @@ impl FeatureLevel {
     pub const FUNCTIONS: FeatureLevel = FeatureLevel(7);
     /// Adds indexes of trigrams and words.
     pub const SEARCH: FeatureLevel = FeatureLevel(8);
+    /// Adds sequences that cycle, and the conversions of floats in computed fields.
+    pub const EXACT_RESULTS: FeatureLevel = FeatureLevel(9);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::SEARCH;
+    pub const CURRENT: FeatureLevel = FeatureLevel::EXACT_RESULTS;
 
     /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
     pub fn running() -> FeatureLevel {

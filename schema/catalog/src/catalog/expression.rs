@@ -52,6 +52,15 @@ impl Expression {
             | Expression::Text(_) => {}
         }
     }
+
+    /// Whether it calls `float`, `real`, `rint`, `decimal` or `text`.
+    pub(super) fn converts_floats(&self) -> bool {
+        let Expression::Apply(function, operands) = self else { return false };
+        matches!(
+            function,
+            Function::Float | Function::Real | Function::RoundToEven | Function::Decimal | Function::Text
+        ) || operands.iter().any(Expression::converts_floats)
+    }
 }
 
 /// An aggregate function over list elements. Nulls are ignored.
@@ -104,4 +113,14 @@ pub enum Function {
     Round,
     Floor,
     Ceiling,
+    /// The nearest double.
+    Float,
+    /// The nearest float of 32 bits.
+    Real,
+    /// The nearest whole Float, halves to even.
+    RoundToEven,
+    /// A Float as a Decimal with a number of significant digits.
+    Decimal,
+    /// A Float as PostgreSQL prints it.
+    Text,
 }

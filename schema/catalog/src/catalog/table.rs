@@ -3,7 +3,7 @@
 //! Names change no stored record, so they need no feature level. An older member that rewrites the catalog drops them,
 //! and [`crate::sdl::with_sql_names`] reads them from the SDL again.
 
-use super::{Collection, ColumnType, EnumValue, Field, Index};
+use super::{Collection, ColumnType, EnumValue, Field, FieldKind, Index, Scalar};
 use serde::{Deserialize, Serialize};
 use vivarium_storage::FieldId;
 
@@ -64,6 +64,9 @@ pub struct SequenceMapping {
     pub max: Option<i64>,
     /// `CACHE`, which is only shown: nodes choose how many numbers they reserve.
     pub cache: Option<i64>,
+    /// `CYCLE`: its least number follows its last.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cycles: bool,
 }
 
 /// How a column uses its sequence.
@@ -121,6 +124,18 @@ impl Field {
     /// The first number of its sequence.
     pub fn first_number(&self) -> i64 {
         self.auto_increment.or_else(|| self.sequence()?.start).unwrap_or(1)
+    }
+
+    /// The least and the last number of its sequence, if that cycles.
+    pub fn cycle(&self) -> Option<(i64, i64)> {
+        let sequence = self.sequence().filter(|sequence| sequence.cycles)?;
+        let bytes = sequence.bytes.unwrap_or(match self.column_type() {
+            Some((ColumnType::SmallInt, _)) => 2,
+            _ if self.kind == FieldKind::Scalar(Scalar::Int) => 4,
+            _ => 8,
+        });
+        let max = sequence.max.unwrap_or(i64::MAX >> (i64::BITS - 8 * u32::from(bytes)));
+        Some((sequence.min.unwrap_or(self.first_number().min(1)), max))
     }
 
     /// The names of `@column(name:)`.

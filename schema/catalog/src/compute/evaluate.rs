@@ -1,6 +1,6 @@
 //! Evaluates an expression for one document. Integer and Decimal arithmetic is exact; overflow is an error.
 
-use super::{Expression, Function, ListAggregate};
+use super::{Expression, Function, ListAggregate, float};
 use crate::catalog::{Field, FieldKind, Scalar};
 use crate::field_path::{collect, value_at};
 use crate::{Input, scalar};
@@ -130,6 +130,14 @@ fn strict(function: Function, values: Vec<Value>) -> Result<Value, String> {
         }
         (Function::Floor, [number]) => whole_of(decimal(number).floor()),
         (Function::Ceiling, [number]) => whole_of(decimal(number).ceil()),
+        (Function::Float, [number]) => float(number_as_float(number)),
+        (Function::Real, [number]) => float::real(number_as_float(number)).and_then(float),
+        (Function::RoundToEven, [number]) => float(number_as_float(number).round_ties_even()),
+        (Function::Decimal, [number, Value::Int(digits)]) => {
+            let digits = usize::try_from(*digits).expect("the digits were checked when the schema was declared");
+            float::decimal(number_as_float(number), digits).map(Value::Decimal)
+        }
+        (Function::Text, [number]) => Ok(Value::String(float::text(number_as_float(number)))),
         (function, values) => unreachable!("{function:?} of {values:?} was refused when the schema was declared"),
     }
 }

@@ -3,6 +3,7 @@
 //! A value depends only on its own record, so it can be stored, indexed and recomputed.
 
 mod evaluate;
+mod float;
 mod materialize;
 mod parse;
 mod resolve;

@@ -238,6 +238,7 @@ impl Resolver<'_> {
                 Ok(apply(function, vec![number], Type::Whole))
             }
             "round" => self.round(operands),
+            "float" | "real" | "rint" | "decimal" | "text" => self.convert(function, operands),
             "if" => {
                 takes(3, "a condition and two values")?;
                 let condition = self.truth("if", &operands[0])?;
@@ -263,7 +264,7 @@ impl Resolver<'_> {
                 Ok(TypedExpression { nullable, ..apply(Function::Coalesce, typed, of) })
             }
             _ => Err(format!(
-                "there is no function \"{function}\"; there are sum avg min max count join lower upper trim length abs round floor ceil if coalesce"
+                "there is no function \"{function}\"; there are sum avg min max count join lower upper trim length abs round floor ceil float real rint decimal text if coalesce"
             )),
         }
     }
@@ -290,6 +291,26 @@ impl Resolver<'_> {
             _ => Err(format!(
                 "round() takes a number and the decimal places to keep, from 0 to {SCALE_MAX}: round(price, 2)"
             )),
+        }
+    }
+
+    fn convert(&self, function: &str, operands: &[Syntax]) -> Resolved {
+        let number = |operand| self.of(function, operand, "a number", is_number);
+        let float = |operand| self.of(function, operand, "a Float", |of| of == Type::Float);
+        match (function, operands) {
+            ("float", [operand]) => Ok(apply(Function::Float, vec![number(operand)?], Type::Float)),
+            ("real", [operand]) => Ok(apply(Function::Real, vec![number(operand)?], Type::Float)),
+            ("rint", [operand]) => Ok(apply(Function::RoundToEven, vec![float(operand)?], Type::Float)),
+            ("text", [operand]) => Ok(apply(Function::Text, vec![float(operand)?], Type::Text)),
+            ("decimal", [operand, count @ Syntax::Number(digits)])
+                if digits.parse().is_ok_and(|digits: u32| (1..=SCALE_MAX).contains(&digits)) =>
+            {
+                Ok(apply(Function::Decimal, vec![float(operand)?, self.typed(count)?], Type::Decimal))
+            }
+            ("decimal", _) => Err(format!(
+                "decimal() takes a Float and the significant digits to keep, from 1 to {SCALE_MAX}: decimal(weight, 15)"
+            )),
+            _ => Err(format!("{function}() takes one number, not {}", crate::counted(operands.len(), "value"))),
         }
     }
 

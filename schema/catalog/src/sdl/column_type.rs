@@ -72,7 +72,8 @@ pub(super) fn sequence(
     if let Some(reason) = refusal {
         report.add(each.place(""), "column", format!("The @sequence of {coordinate} cannot be used. {reason}"));
     }
-    SequenceMapping { name, kind, bytes: bytes.and_then(|bytes| bytes.try_into().ok()), start, min, max, cache }
+    let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
+    SequenceMapping { name, kind, bytes, start, min, max, cache, cycles: each.is_true("cycle") }
 }
 
 /// Checks that a `@default(key:)` can name a record of the reference's target.

@@ -167,6 +167,7 @@ const RULES: &[Rule] = &[
             ("start", ArgumentType::Number, false),
             ("min", ArgumentType::Number, false),
             ("max", ArgumentType::Number, false),
+            ("cycle", ArgumentType::Boolean, false),
             ("cache", ArgumentType::Number, false),
         ],
     ),

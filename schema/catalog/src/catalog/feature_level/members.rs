@@ -127,7 +127,7 @@ structs! {
     ColumnMapping @ 0 {
         names, column_type, modifiers @ 5, default, declared, sequence, references, link_table, foreign_key
     }
-    SequenceMapping @ 0 { name, kind, bytes @ 5, start, min @ 5, max @ 5, cache }
+    SequenceMapping @ 0 { name, kind, bytes @ 5, start, min @ 5, max @ 5, cache, cycles @ 9 }
     IndexMapping @ 0 {
         index, unique, name, constraint, deferral, method, expressions @ 5, options, include, predicate @ 5
     }
@@ -174,7 +174,8 @@ enums! {
     ListAggregate @ 0 { Sum, Average, Least, Greatest, Count, Join(separator) }
     Function @ 0 {
         Add, Subtract, Multiply, Divide, Negate, Concatenate, Equal, NotEqual, Less, LessOrEqual, Greater,
-        GreaterOrEqual, And, Or, Not, If, Coalesce, Lower, Upper, Trim, Length, Absolute, Round, Floor, Ceiling
+        GreaterOrEqual, And, Or, Not, If, Coalesce, Lower, Upper, Trim, Length, Absolute, Round, Floor, Ceiling,
+        Float @ 9, Real @ 9, RoundToEven @ 9, Decimal @ 9, Text @ 9
     }
     Direction @ 0 { Ascending, Descending }
     ElementKind @ 0 { Value, Trigrams @ 8, Words @ 8, Point @ 8 }

@@ -56,6 +56,16 @@ const FEATURES: &[Feature] = &[
         level: FeatureLevel::SEARCH,
         reason: "Older releases would write wrong entries into an index of words or trigrams.",
     },
+    Feature {
+        is_used: |catalog| fields(catalog).filter_map(Field::sequence).any(|sequence| sequence.cycles),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases would stop at the end of a sequence that cycles.",
+    },
+    Feature {
+        is_used: |catalog| fields(catalog).flat_map(|field| &field.computed).any(|it| it.expression.converts_floats()),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases cannot read a computed field that converts floats.",
+    },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
         is_used: is_extended,
@@ -79,6 +89,11 @@ impl Catalog {
         let used = FEATURES.iter().filter(|feature| (feature.is_used)(self));
         used.map(|feature| RequiredLevel { level: feature.level, reason: feature.reason }).collect()
     }
+}
+
+fn fields(catalog: &Catalog) -> impl Iterator<Item = &Field> {
+    let embedded = catalog.embedded.iter().flat_map(|each| &each.fields);
+    catalog.collections.iter().flat_map(|each| &each.fields).chain(embedded)
 }
 
 fn has_live_data(catalog: &Catalog) -> bool {

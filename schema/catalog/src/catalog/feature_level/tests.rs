@@ -57,6 +57,9 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`GeoPoint`", "{ a: GeoPoint @index(kind: GEO) }"),
     ("`GeoPoint`", r#"{ } type Query { a(b: GeoPoint): Int @function(role: "a") }"#),
     ("`Vector`", "{ a: Vector @vector(dimensions: 2) }"),
+    ("a sequence that cycles", "{ a: Int! @autoIncrement @sequence(cycle: true) }"),
+    ("a conversion of floats", r#"{ a: Int b: String @computed(expr: "text(float(a))") }"#),
+    ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),
 ];
 
 /// The same where no single member tells: the level follows from a text, or from two members.
