@@ -204,6 +204,7 @@ impl Interactive {
             }
             transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
             if let Some(change) = &change {
+                change.check()?;
                 change.store(&database, &mut transaction, &caller.principal.name).await?;
             }
             let checks = WriteChecks {

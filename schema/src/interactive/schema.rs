@@ -13,8 +13,8 @@ const BYTES_PER_SDL_BYTE: usize = 30;
 
 impl Interactive {
     /// Fires the triggers of the writes so far, changes the schema, and migrates the records that the transaction sees.
-    /// Breaking changes are accepted, but none
-    /// is forced. The commit conflicts with another schema change, and with writes to the collections that were migrated.
+    /// Breaking changes are accepted, but none is forced, and none may drop a rule or encryption. The commit fails if
+    /// the module no longer fits, and conflicts with another schema change, and with writes to the migrated collections.
     ///
     /// # Errors
     /// See [`SchemaRefusal`]. `Refused` unless the caller is an admin, and the transaction may write.

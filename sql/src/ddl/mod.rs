@@ -19,6 +19,7 @@ mod naming;
 mod numbering;
 mod passes;
 mod print;
+mod protection;
 mod reference_fields;
 mod retype;
 mod schema;
@@ -28,6 +29,7 @@ mod steps;
 mod table;
 
 pub use print::print;
+pub use protection::Protections;
 pub use sequence::Restart;
 
 use crate::tables::{SearchPath, names};
@@ -114,6 +116,7 @@ impl Draft {
     pub fn apply(&mut self, statement: &Statement) -> Result<DdlResult> {
         let mut schema = self.schema.clone();
         let tag = apply(&mut schema, statement).map_err(namespace::readable)?;
+        schema.check_protections(&self.schema).map_err(namespace::readable)?;
         let notices = schema.notices.drain(..).map(|notice| names::readable(&notice)).collect();
         let restart = schema.restart.take();
         self.schema = schema;

@@ -81,6 +81,7 @@ impl Schema {
                 Some(name) => FieldType::of_enum(name).apply(&mut member),
                 None => FieldType::of(sql.ty, sql.modifier)?.apply(&mut member),
             }
+            member.directives.extend(old.directive("readOnly").cloned());
             self.item(table).insert(at + offset, member);
             self.slot(table, column).path = vec![new.clone()];
             self.name_columns(table, &new);

@@ -3,7 +3,7 @@
 //! Invariant: the names start as those of [`Tables`], and every edit keeps them in sync with the text.
 
 use super::steps::Fill;
-use super::{Emptiness, invalid_schema};
+use super::{Emptiness, Protections, invalid_schema};
 use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,6 +46,7 @@ pub(super) struct Schema {
     pub(super) notices: Vec<String>,
     /// What the current statement restarts.
     pub(super) restart: Option<super::Restart>,
+    pub(super) protections: Protections,
     pub(super) makes_links: bool,
     /// Its steps are applied in one transaction, so any of them may fail.
     pub(super) is_atomic: bool,

@@ -4,8 +4,8 @@
 //! therefore only make the first one fail.
 //!
 //! A schema change backfills the default into required fields only; SQL backfills it into new columns only. So a first
-//! change declares the defaults that SQL's backfill needs, and a second, which cannot fail on any row, declares the
-//! final ones.
+//! step declares the defaults that SQL's backfill needs, and a second, which is applied in the same commit, declares
+//! the final ones.
 
 use super::Draft;
 use super::default::is_sql_only;
@@ -130,7 +130,11 @@ impl Schema {
             let message = format!("the transaction needs more than {STEPS_MAX} schema changes");
             return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).with_hint("Commit in between."));
         }
-        self.steps.push(self.filling_text().into());
+        let filling = self.filling_text();
+        // Online, the last text before the next backfill is served during it, and so must have the declared defaults.
+        let declared = (!self.is_atomic).then(|| self.outline.to_string()).filter(|declared| *declared != filling);
+        self.steps.push(filling.into());
+        self.steps.extend(declared.map(Into::into));
         self.refusing_earlier.append(&mut self.refusing);
         self.dropped.clear();
         self.fills.clear();

@@ -62,8 +62,6 @@ pub(super) struct Turn {
     cost: u64,
     cost_max: Option<(u64, &'static str)>,
     running: Option<Arc<RunningStatement>>,
-    /// An admin's cancel waits, so that it does not stop a schema change between two of its steps.
-    pub defers_cancel: bool,
     /// When to check the connection next; `None` if the statement outlives its client.
     probe_at: Option<Instant>,
 }
@@ -91,7 +89,6 @@ impl Turn {
             cost: 0,
             cost_max: None,
             running: None,
-            defers_cancel: false,
             probe_at: None,
         }
     }
@@ -103,8 +100,7 @@ impl Turn {
     }
 
     fn is_cancelled(&self, backend: &Backend) -> bool {
-        !self.defers_cancel
-            && (backend.is_terminated() || self.running.as_ref().is_some_and(|running| running.is_cancelled()))
+        backend.is_terminated() || self.running.as_ref().is_some_and(|running| running.is_cancelled())
     }
 }
 

@@ -6,15 +6,14 @@
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
 use super::{Session, SessionStep};
-use crate::ddl::{DdlResult, Draft, Emptiness, Restart, SchemaChangeStep};
-use crate::port::lock;
+use crate::ddl::{DdlResult, Draft, Emptiness, Protections, Restart, SchemaChangeStep};
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use crate::write::{of_new_constraint, refuse_pending_references};
 use sqlparser::ast;
 use std::rc::Rc;
 use vivarium_schema::ApiError;
-use vivarium_schema::database::{ApplyOptions, Error as SchemaError, Safety};
+use vivarium_schema::database::{ApplyOptions, Error as SchemaError};
 use vivarium_schema::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal, Violation};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
@@ -34,6 +33,8 @@ pub(super) struct SchemaChange {
     online: Option<Rc<Draft>>,
     /// The schema version that they are based on.
     version: u32,
+    /// Those of that version.
+    protections: Protections,
     /// Why a statement did not fit into the transaction, which then holds a part of its work and cannot be used.
     postponed: Option<Rc<str>>,
     /// Statements that have only added types, and wait for the DDL that follows in their text. Each change compiles the
@@ -50,6 +51,10 @@ struct Edits {
 }
 
 impl SchemaChange {
+    fn on(version: u32) -> SchemaChange {
+        SchemaChange { online: None, version, protections: Protections::default(), postponed: None, gathered: None }
+    }
+
     pub fn is_postponed(&self) -> bool {
         self.postponed.is_some()
     }
@@ -127,12 +132,15 @@ impl Session<'_> {
         let source = self.snapshot_to_run(Mode::ReadWrite)?;
         let catalog = source.with(|open| admin(open).map(|_| open.whole_catalog().clone()))?;
         let is_first = earlier.is_none();
-        let mut change =
-            earlier.unwrap_or(SchemaChange { online: None, version: catalog.version, postponed: None, gathered: None });
+        let mut change = earlier.unwrap_or_else(|| SchemaChange::on(catalog.version));
         let mut edits = match change.gathered.take() {
             Some(gathered) => Rc::unwrap_or_clone(gathered),
             None => {
                 let draft = Draft::new(&catalog)?;
+                if is_first {
+                    change.protections = draft.protections();
+                }
+                let draft = draft.guarding(&change.protections);
                 if is_first {
                     change.online = Some(Rc::new(draft.clone()));
                 }
@@ -218,29 +226,24 @@ impl Session<'_> {
         Ok(None)
     }
 
-    /// Applies a draft as online schema changes, each of which commits on its own.
-    fn apply_online(&mut self, draft: &Draft, mut version: u32) -> Result<()> {
-        let context = self.context.clone();
-        for step in draft.finish()? {
-            let actor = self.check_step(&step, version)?;
-            // A backfill has no deadline, and is not cancelled: the cluster would finish it anyway.
-            let applied = context.port.handle.block_on(async {
-                let changes = context.database.diff_schema(&step.sdl, None).await?;
-                let breaking = changes.into_iter().filter(|change| change.safety == Safety::Breaking);
-                let accept = breaking.map(|change| change.coordinate).collect();
-                // Another session may add a row after `check_step`.
-                let must_be_empty = step.must_be_empty.iter().map(|table| table.collection).collect();
-                let expected_version = Some(version);
-                let options = ApplyOptions { accept, expected_version, must_be_empty, actor, ..Default::default() };
-                context.database.apply_schema(&step.sdl, options).await
-            });
-            version = applied.map_err(of_schema_change)?.version;
-            self.replay = None;
-            self.transaction.began = Some(runtime::now());
-            self.begin_turn();
-            lock(&context.turn).defers_cancel = true;
-        }
-        lock(&context.turn).defers_cancel = false;
+    /// Applies a draft as one online schema change.
+    fn apply_online(&mut self, draft: &Draft, version: u32) -> Result<()> {
+        let mut steps = draft.finish()?.into_iter();
+        let first = steps.next().expect("a draft has a text");
+        let options = ApplyOptions {
+            actor: self.check_step(&first, version)?,
+            expected_version: Some(version),
+            // Another session may add a row after `check_step`.
+            must_be_empty: first.must_be_empty.iter().map(|table| table.collection).collect(),
+            ddl_steps: Some(steps.map(|step| step.sdl).collect()),
+            ..ApplyOptions::default()
+        };
+        // A backfill has no deadline, and is not cancelled: the cluster would finish it anyway.
+        let applied = self.context.port.handle.block_on(self.context.database.apply_schema(&first.sdl, options));
+        applied.map_err(of_schema_change)?;
+        self.replay = None;
+        self.transaction.began = Some(runtime::now());
+        self.begin_turn();
         Ok(())
     }
 

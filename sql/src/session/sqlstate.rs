@@ -56,6 +56,7 @@ pub(crate) fn of_failure(failure: ApiError) -> Error {
         Code::Forbidden => SqlState::INSUFFICIENT_PRIVILEGE,
         Code::OperationNotAllowed => SqlState::READ_ONLY_SQL_TRANSACTION,
         Code::QueryTooComplex | Code::PageTooLarge | Code::AffectedLimitExceeded => SqlState::PROGRAM_LIMIT_EXCEEDED,
+        Code::PreconditionFailed if has("breaks") => return breaking_ddl(&failure.message),
         Code::PreconditionFailed => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         Code::TransactionConflict => SqlState::SERIALIZATION_FAILURE,
         Code::DeadlineExceeded | Code::Cancelled => SqlState::QUERY_CANCELED,
@@ -82,10 +83,20 @@ pub(crate) fn of_schema_change(error: SchemaError) -> Error {
             Error::new(SqlState::INVALID_TABLE_DEFINITION, messages.join(" "))
         }
         SchemaError::VersionMismatch { .. } | SchemaError::Outdated { .. } => of_abort(NodeError::Conflict.into()),
-        error @ SchemaError::Breaking(_) => Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.to_string()),
+        SchemaError::Breaking(changes) => {
+            breaking_ddl(&Vec::from_iter(changes.iter().map(ToString::to_string)).join("\n"))
+        }
         SchemaError::Refused(reason) => Error::new(SqlState::INTEGRITY_CONSTRAINT_VIOLATION, reason),
         SchemaError::Consensus(error) => of_abort(error.into()),
     }
+}
+
+fn breaking_ddl(changes: &str) -> Error {
+    let hint = "Make this change in the SDL: edit the output of `vivarium schema print`, and run `vivarium schema apply`, \
+                with --functions if the module has to change too.";
+    Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, "DDL cannot drop a rule or encryption, or break a function")
+        .with_detail(changes)
+        .with_hint(hint)
 }
 
 pub(crate) fn cancelled_by_admin() -> Error {

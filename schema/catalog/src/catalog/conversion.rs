@@ -125,6 +125,9 @@ pub struct PendingCatalog {
     pub target: Catalog,
     /// Values that do not fit become null.
     pub lossy: bool,
+    /// The collections that must stay empty, because the change can no longer be rolled back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub closed: Vec<CollectionId>,
 }
 
 impl Catalog {

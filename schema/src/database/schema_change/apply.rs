@@ -8,14 +8,15 @@ use super::catalog_store::{self, Build, PendingChange};
 use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
+use super::stage::{self, Stage};
 use super::transition;
 use super::validate::{self, Validator};
-use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff, sealing};
+use super::{Applied, ApplyOptions, Change, Error, access, compatibility, diff, gate, sealing};
 use crate::migrate::Migration;
 use crate::plan::Limits;
 use crate::{Catalog, commit, sdl};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, DiskSpace, Node};
+use vivarium_consensus::{Consistency, DiskSpace, Node, Transaction};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::cipher::Generation;
 use vivarium_storage::runtime::{self, BoxFuture};
@@ -153,12 +154,18 @@ async fn try_apply(
     if let (Some(expected), None) = (gone, &unconfirmed) {
         return Err(Error::VersionMismatch { expected, found });
     }
+    let later = options.ddl_steps.as_deref().unwrap_or_default();
+    if gone.is_some() && later.last() == Some(&previous.sdl) {
+        let changes = unconfirmed.take().unwrap_or_default();
+        return Ok(Attempt::Done(Applied { version: found, changes, backfilled: 0 }));
+    }
     if let Some(stored) = &mut stored {
         sealing::choose_generation(&transaction, database, stored)?;
     }
     let target = goal.target(stored.as_ref(), options).map_err(Error::Schema)?;
-    let mut differences = diff::between(&previous, &target);
-    if differences.is_empty() {
+    let stage = Stage::first(&previous, target, later)?;
+    let mut differences = diff::between(&previous, &stage.target);
+    if differences.is_empty() && stage.later.is_empty() {
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
     }
@@ -166,6 +173,8 @@ async fn try_apply(
     if let Some(expected) = gone {
         return Err(Error::VersionMismatch { expected, found });
     }
+    let last = stage.check_later((node, database), &mut transaction).await?;
+    let Stage { target, later } = stage;
     if options.only_newer {
         let past = catalog_store::history(&mut transaction, database, OUTDATED_MAX).await?;
         if let Some(past) = past.iter().find(|past| past.is_of(&target)) {
@@ -174,13 +183,13 @@ async fn try_apply(
     }
     differences.extend(diff::stranded_jobs((node, database), &previous, &target).await?);
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
-    refuse_breaking(&changes, options)?;
+    gate::check(&changes, (&previous, &last), options)?;
     access::check_applicable((node, database), &mut transaction, &target).await?;
     validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
     let to_migrate = transition::tightened(&previous, &target);
-    let unready = target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready);
-    let builds = !to_migrate.is_empty() || unready || !target.conversions.is_empty();
-    if builds {
+    let builds = transition::needs_backfill(&previous, &target);
+    let has_backfill = builds || last.version != target.version;
+    if has_backfill {
         sealing::check_readable(&transaction, database, &target)?;
     }
     let legacy = if builds { compatibility::legacy_transitional(node, &previous, &target).await? } else { None };
@@ -198,59 +207,78 @@ async fn try_apply(
                 validator.find_duplicates(collection).await.map_err(refused)?;
             }
         }
-        return Ok(Attempt::Done(Applied { version: target.version, changes, backfilled: 0 }));
+        return Ok(Attempt::Done(Applied { version: last.version, changes, backfilled: 0 }));
     }
     let mut drop_collections = transition::dropped_collections(&previous, &target);
     let mut drop_indexes = transition::dropped_indexes(&previous, &target);
     if let Some((earlier, full)) = deferred {
         // A rollback would forget those rows, and a collection that gets its ID back would show them.
-        if builds || options.dropped.is_some() {
+        if has_backfill || options.dropped.is_some() {
             return Err(full.into());
         }
         drop_collections.extend(earlier.drop_collections);
         drop_indexes.extend(earlier.drop_indexes);
     }
-    let build = builds.then(|| Build {
+    let build = Build {
         actor: options.actor.clone(),
-        target: target.clone(),
-        previous: previous.clone(),
+        target,
+        previous,
         to_migrate,
         restores: false,
         dual_writes: legacy.is_none(),
         lossy: options.force,
         must_be_empty: options.must_be_empty.clone(),
-    });
-    let pending = PendingChange { build, drop_collections, drop_indexes, runner: Some(node.status().node) };
+        later: later.to_vec(),
+        is_continuation: false,
+    };
+    let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: Some(node.status().node) };
     if builds {
-        catalog_store::put_catalog(
-            &mut transaction,
-            database,
-            &legacy.unwrap_or_else(|| transition::transitional(migration)),
-        )
-        .await?;
+        let served = legacy.unwrap_or_else(|| transition::transitional(build.migration()));
+        catalog_store::put_catalog(&mut transaction, database, &served).await?;
+        catalog_store::put_pending(&mut transaction, database, &PendingChange { build: Some(build), ..pending });
     } else {
-        catalog_store::put_catalog(&mut transaction, database, &target).await?;
-        access::activate((node, database), &mut transaction, (&previous, &target), &options.actor)?;
-        catalog_store::put_history(&mut transaction, database, &target, node.runtime().now_micros())?;
+        apply_at_once((node, database), &mut transaction, &pending, &build).await?;
     }
-    catalog_store::put_pending(&mut transaction, database, &pending);
     match commit::commit_internal(transaction, deadline).await {
-        Ok(()) => {}
-        Err(vivarium_consensus::Error::Conflict) => return Ok(Attempt::Retry),
+        Ok(()) => run_stored((node, database, report), &last, changes).await,
+        Err(vivarium_consensus::Error::Conflict) => Ok(Attempt::Retry),
         Err(vivarium_consensus::Error::UnknownOutcome) => {
             *unconfirmed = Some(changes);
-            return Ok(Attempt::Retry);
+            Ok(Attempt::Retry)
         }
-        Err(other) => return Err(other.into()),
+        Err(other) => Err(other.into()),
     }
+}
+
+/// Runs the change that has just been stored, and that ends with the catalog `last`.
+async fn run_stored(
+    (node, database, report): Place<'_>,
+    last: &Catalog,
+    changes: Vec<Change>,
+) -> Result<Attempt, Error> {
     match finish(node, database, report).await? {
-        Finished::Built(backfilled) if is_applied(node, database, &target).await? => {
-            Ok(Attempt::Done(Applied { version: target.version, changes, backfilled }))
+        Finished::Built(backfilled) if is_applied(node, database, last).await? => {
+            Ok(Attempt::Done(Applied { version: last.version, changes, backfilled }))
         }
         // Another node rolled the change back. The next attempt finds the reason.
         Finished::Built(_) => Ok(Attempt::Retry),
         Finished::RolledBack(reason) => Err(reason),
     }
+}
+
+/// Applies a stage that reads no record.
+async fn apply_at_once(
+    (node, database): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    pending: &PendingChange,
+    build: &Build,
+) -> Result<(), Error> {
+    let switch = stage::completed(pending, build).map_err(Error::Schema)?;
+    catalog_store::put_catalog(transaction, database, &switch.catalog).await?;
+    access::activate((node, database), transaction, (&build.previous, &switch.catalog), &build.actor)?;
+    catalog_store::put_history(transaction, database, &switch.catalog, node.runtime().now_micros())?;
+    catalog_store::put_pending(transaction, database, &switch.pending);
+    Ok(())
 }
 
 /// Whether `target` was applied. Checks the history, because later changes may have replaced it.
@@ -259,19 +287,6 @@ async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Resu
     transaction.read_only();
     let applied = catalog_store::schema_version(&mut transaction, database, target.version).await?;
     Ok(applied.is_some_and(|applied| applied.is_of(target)))
-}
-
-/// Refuses breaking changes that were not accepted.
-fn refuse_breaking(changes: &[Change], options: &ApplyOptions) -> Result<(), Error> {
-    if options.force || options.dry_run {
-        return Ok(());
-    }
-    let accepted = |change: &Change| options.accept.contains(&change.coordinate);
-    let breaking = changes.iter().filter(|change| change.safety == Safety::Breaking && !accepted(change));
-    match breaking.cloned().collect::<Vec<_>>() {
-        none if none.is_empty() => Ok(()),
-        breaking => Err(Error::Breaking(breaking)),
-    }
 }
 
 fn refused(error: BackfillError) -> Error {

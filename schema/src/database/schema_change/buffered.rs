@@ -8,14 +8,14 @@ use super::backfill::{link, records};
 use super::catalog_history::{self, CommittedMigration};
 use super::catalog_store::{self, PendingChange};
 use super::record_migrator::{InvalidDocument, RecordMigrator};
-use super::{Error, access, transition};
+use super::{Error, access, gate, transition};
 use crate::catalog::{Collection, Conversion, Logic};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::functions::Reported;
 use crate::migrate::{Migration, Violation};
 use crate::write::Sequences;
-use crate::{Catalog, blind_keys, meta, sdl};
+use crate::{ApiError, Catalog, Code, blind_keys, meta, sdl};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_consensus::{Error as NodeError, FeatureLevel, Transaction};
@@ -132,6 +132,7 @@ impl BufferedChange {
         let (id, previous) = (database.id(), self.schema.catalog.clone());
         let known = (previous.version > 0).then_some(&*previous);
         let mut target = sdl::declare(edit.sdl, known).map_err(Error::Schema)?;
+        gate::check_step(&previous, &target)?;
         let is_created = |(collection, field): &(CollectionId, FieldId)| {
             self.sequences.is_uncommitted(*collection, *field) || !is_numbered(&previous, (*collection, *field))
         };
@@ -162,6 +163,17 @@ impl BufferedChange {
         blind_keys::unlock_available(transaction, id, &catalog)?;
         self.schema = Arc::new(CompiledSchema::new(self.base.version, catalog, database.limits()));
         Ok(())
+    }
+
+    /// Refuses the edits, taken together, if they break what DDL may not.
+    pub(crate) fn check(&self) -> Result<(), ApiError> {
+        let changes = gate::unasked(&self.base.catalog, &self.schema.catalog);
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let coordinates = Vec::from_iter(changes.iter().map(|change| change.coordinate.clone()));
+        let sentences = Vec::from_iter(changes.iter().map(ToString::to_string));
+        Err(ApiError::new(Code::PreconditionFailed, sentences.join("\n")).with("breaks", coordinates))
     }
 
     /// Whether rows have to be deleted after the commit.

@@ -2,7 +2,7 @@
 //!
 //! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
-use super::{SchemaVersion, catalog_history, sealing};
+use super::{SchemaVersion, catalog_history, sealing, transition};
 use crate::catalog::Module;
 use crate::catalog::{Conversion, Owner};
 use crate::migrate::Migration;
@@ -27,6 +27,14 @@ pub(super) struct PendingChange {
     /// The node that runs the change. Early releases did not record it.
     #[serde(default)]
     pub(super) runner: Option<u64>,
+}
+
+impl PendingChange {
+    /// Adds the collections and indexes that a step from `previous` to `target` drops.
+    pub(super) fn add_drops(&mut self, previous: &Catalog, target: &Catalog) {
+        self.drop_collections.extend(transition::dropped_collections(previous, target));
+        self.drop_indexes.extend(transition::dropped_indexes(previous, target));
+    }
 }
 
 /// The backfill phase of a change.
@@ -56,6 +64,12 @@ pub(super) struct Build {
     /// The change is rolled back if one of these collections has a record when the target is to be applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) must_be_empty: Vec<CollectionId>,
+    /// The steps of DDL that follow the target, as texts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) later: Vec<String>,
+    /// An earlier stage of the change is applied already.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_continuation: bool,
 }
 
 impl Build {

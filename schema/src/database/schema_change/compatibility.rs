@@ -41,6 +41,19 @@ pub(super) async fn check_rebuilding_rollback(node: &Node) -> Result<(), Error> 
     Err(Error::Refused(format!("{reason} {}", upgrade_advice(&outdated))))
 }
 
+/// Guards a change of several stages, because all but the first rely on dual writes.
+///
+/// # Errors
+/// `Refused` while there are outdated members, and node errors.
+pub(super) async fn check_stages(node: &Node) -> Result<(), Error> {
+    let outdated = node.outdated_members().await?;
+    if outdated.is_empty() {
+        return Ok(());
+    }
+    let reason = "Older releases cannot make these statements one change; they may work one by one.";
+    Err(Error::Refused(format!("Nothing was applied. {reason} {}", upgrade_advice(&outdated))))
+}
+
 /// Whether every write that is valid under `target` also maintains `previous`, so that a rollback has nothing to repair.
 pub(super) fn is_additive(previous: &Catalog, target: &Catalog) -> bool {
     let keeps = |before: &[Field], after: &[Field]| {

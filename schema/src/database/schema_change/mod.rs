@@ -1,4 +1,4 @@
-//! Online schema changes: `diff` -> `validate` -> `apply` -> `runner` -> `backfill`, with `dual_write` for concurrent
+//! Online schema changes: `diff` -> `gate` -> `validate` -> `apply` -> `runner` -> `backfill`, with `dual_write` for concurrent
 //! writes. `buffered` makes a change inside an open transaction instead.
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
@@ -12,6 +12,7 @@ mod checks;
 mod compatibility;
 mod diff;
 mod dual_write;
+mod gate;
 mod keys;
 mod module_change;
 mod pairs;
@@ -20,6 +21,7 @@ mod record_migrator;
 mod resume;
 mod runner;
 mod sealing;
+mod stage;
 mod throttle;
 mod transition;
 mod validate;
@@ -102,6 +104,9 @@ pub struct ApplyOptions {
     pub dropped: Option<Box<Catalog>>,
     /// The JavaScript module. By default the applied one stays; a blank text removes it.
     pub functions: Option<ModuleSource>,
+    /// For DDL: the texts that follow the SDL in the same change, if it needs several. Its breaking changes count as
+    /// accepted, except the loss of a rule or of encryption, and those of the module's operations.
+    pub ddl_steps: Option<Vec<String>>,
     /// The caller's name, for the audit log.
     pub actor: String,
 }

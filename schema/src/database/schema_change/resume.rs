@@ -204,7 +204,8 @@ pub(in crate::database) async fn adopt(node: &Node, database: DatabaseId) -> Res
             if served.pending.is_some() {
                 return Ok(());
             }
-            let pending = Some(Box::new(PendingCatalog { target: build.target, lossy: build.lossy }));
+            let pending = PendingCatalog { target: build.target, lossy: build.lossy, closed: Vec::new() };
+            let pending = Some(Box::new(pending));
             catalog_store::put_catalog(transaction, database, &Catalog { pending, ..served }).await
         })
     });

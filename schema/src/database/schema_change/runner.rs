@@ -7,11 +7,12 @@ use super::backfill::{BATCH_TIMEOUT, Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
-use super::{Error, compatibility, transition, validate};
+use super::{Error, compatibility, stage, transition, validate};
 use crate::catalog::{Catalog, Conversion};
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
+use crate::sdl::SchemaError;
 use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
@@ -84,11 +85,12 @@ pub(super) fn finish<'f>(
                 }
                 continue;
             };
-            match run_backfill((node, database), &mut backfill, build).await {
-                Ok(_) if build.restores => switch_catalog(node, database, version, 0, &built(&pending, build)).await?,
-                Ok(written) => {
+            let outcome = run_backfill((node, database), &mut backfill, build).await;
+            match outcome.and_then(|written| Ok((written, built(&pending, build)?))) {
+                Ok((_, switch)) if build.restores => switch_catalog(node, database, version, 0, &switch).await?,
+                Ok((written, switch)) => {
                     backfilled += written;
-                    switch_catalog(node, database, version, build.target.version, &built(&pending, build)).await?;
+                    switch_catalog(node, database, version, build.target.version, &switch).await?;
                 }
                 Err(BackfillError::InvalidDocument(sentence)) if build.restores => {
                     tracing::error!(%database, %sentence, "a record violates the restored schema");
@@ -100,12 +102,13 @@ pub(super) fn finish<'f>(
                         compatibility::check_rebuilding_rollback(node).await?;
                     }
                     switch_catalog(node, database, version, 0, &back).await?;
-                    let reason = format!("The data does not fit the schema; nothing was applied. {sentence}");
+                    let applied = if build.is_continuation { "only its first statements were" } else { "nothing was" };
+                    let reason = format!("The data does not fit the schema; {applied} applied. {sentence}");
                     invalid = Some(Error::Refused(reason));
                 }
                 // A change that waited for room would hold up the drops that make room.
                 Err(BackfillError::Consensus(full @ NodeError::DiskFull { .. }))
-                    if build.dual_writes && !build.restores =>
+                    if build.dual_writes && !build.restores && !build.is_continuation =>
                 {
                     switch_catalog(node, database, version, 0, &rolled_back(&pending, build)).await?;
                     invalid = Some(full.into());
@@ -160,23 +163,26 @@ async fn run_backfill(
 }
 
 /// The commit that ends a backfill, by applying or rolling back the change.
-struct CatalogSwitch {
+pub(super) struct CatalogSwitch {
     /// Includes the completed conversions, which are removed before it is stored.
-    catalog: Catalog,
-    pending: PendingChange,
+    pub(super) catalog: Catalog,
+    pub(super) pending: PendingChange,
 }
 
-fn built(pending: &PendingChange, build: &Build) -> CatalogSwitch {
-    CatalogSwitch {
-        catalog: transition::ready(build.target.clone()),
-        pending: PendingChange { build: None, ..pending.clone() },
-    }
+/// Fails only if this node runs another release than the one that accepted the later steps.
+fn built(pending: &PendingChange, build: &Build) -> Result<CatalogSwitch, BackfillError> {
+    let sentences = |errors: Vec<SchemaError>| Vec::from_iter(errors.into_iter().map(|error| error.message)).join(" ");
+    stage::completed(pending, build).map_err(|errors| BackfillError::InvalidDocument(sentences(errors)))
 }
 
 fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
     let (previous, target) = (&build.previous, &build.target);
-    let drop_collections = transition::dropped_collections(target, previous);
+    let mut drop_collections = transition::dropped_collections(target, previous);
     let mut drop_indexes = transition::dropped_indexes(target, previous);
+    // What an earlier stage has dropped stays so.
+    let kept = transition::entry_owners(previous);
+    drop_collections.extend(pending.drop_collections.iter().filter(|id| previous.collection(**id).is_none()));
+    drop_indexes.extend(pending.drop_indexes.iter().filter(|id| !kept.contains(*id)));
     if build.dual_writes || compatibility::is_additive(previous, target) {
         let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: pending.runner };
         return CatalogSwitch { catalog: transition::rolled_back(previous, target), pending };
@@ -196,6 +202,8 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
         dual_writes: true,
         lossy: false,
         must_be_empty: Vec::new(),
+        later: Vec::new(),
+        is_continuation: false,
     };
     let pending = PendingChange { build: Some(build), drop_collections, drop_indexes, runner: pending.runner };
     CatalogSwitch { catalog: transition::transitional(migration), pending }
@@ -227,7 +235,7 @@ async fn switch_catalog(
                     Err(_) => return Ok(()),
                     Ok(()) => {}
                 }
-                access::activate((node, database), transaction, (&build.previous, &build.target), &build.actor)?;
+                access::activate((node, database), transaction, (&build.previous, &switch.catalog), &build.actor)?;
             }
             catalog_store::carry_sequences(transaction, database, &switch.catalog).await?;
             let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };

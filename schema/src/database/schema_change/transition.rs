@@ -27,6 +27,13 @@ pub(crate) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
     target.collections.iter().filter(is_tighter).map(|collection| collection.id).collect()
 }
 
+/// Whether records have to be read before the target can be served.
+pub(super) fn needs_backfill(previous: &Catalog, target: &Catalog) -> bool {
+    !target.conversions.is_empty()
+        || target.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready)
+        || !tightened(previous, target).is_empty()
+}
+
 /// Existing fields that gain `@autoIncrement`. Their sequences must start after the stored values.
 pub(super) fn gaining_sequences<'c>(
     previous: &'c Catalog,
@@ -113,7 +120,7 @@ pub(super) fn dropped_indexes(previous: &Catalog, target: &Catalog) -> Vec<Index
 }
 
 /// The IDs of all indexes and links of a catalog.
-fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
+pub(super) fn entry_owners(catalog: &Catalog) -> BTreeSet<IndexId> {
     catalog.collections.iter().flat_map(index_ids).collect()
 }
 
@@ -128,7 +135,7 @@ pub(crate) fn index_ids(collection: &Collection) -> impl Iterator<Item = IndexId
 
 /// The catalog served during the backfill: the previous one, with the target attached.
 pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
-    let pending = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy };
+    let pending = PendingCatalog { target: migration.target.clone(), lossy: migration.lossy, closed: Vec::new() };
     Catalog { pending: Some(Box::new(pending)), ..with_sealed_writes(migration.previous.clone(), migration.target) }
 }
 

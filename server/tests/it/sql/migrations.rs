@@ -1,6 +1,7 @@
 //! `ALTER TABLE` on tables with rows: a statement gives PostgreSQL's values, or changes nothing.
 
 use super::fixture::SqlServer;
+use crate::app::{data, query};
 
 #[test]
 fn a_refused_statement_drops_nothing() {
@@ -151,4 +152,31 @@ fn the_actions_of_one_statement_run_in_the_passes_of_postgresql() {
     session.fails("ALTER TABLE t ADD f int, DROP f", "42703");
     session.fails("ALTER TABLE t ADD f int DEFAULT 1, ALTER f DROP DEFAULT", "42703");
     session.fails("ALTER TABLE t ADD f int, ALTER f TYPE text", "42703");
+}
+
+#[test]
+fn the_steps_of_online_ddl_are_one_schema_version() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (id int PRIMARY KEY, a int, state text DEFAULT 'new')");
+    let mut other = server.session("INSERT INTO t VALUES (0, 1)");
+    let version = || {
+        let schema = server.post("/admin/graphql", None, &query("{ schema { version } }"));
+        data(&schema)["schema"]["version"].as_u64().unwrap()
+    };
+    for (id, (change, versions)) in (1..).zip([
+        ("ALTER state SET NOT NULL", 1),
+        ("ADD b int DEFAULT 5", 1),
+        ("DROP a, ADD a int DEFAULT 7", 1),
+        ("ADD c int DEFAULT 6; ALTER TABLE t ALTER c TYPE text", 2),
+    ]) {
+        let before = version();
+        // The conflict makes it run online.
+        session.run(&format!("BEGIN; ALTER TABLE t {change}"));
+        other.run(&format!("INSERT INTO t (id) VALUES ({id})"));
+        session.run("COMMIT");
+        assert_eq!(version(), before + versions, "{change}");
+    }
+    other.run("INSERT INTO t (id) VALUES (5)");
+    assert_eq!(other.rows("SELECT DISTINCT state, a, b, c FROM t"), "new|7|5|6");
+    other.run("INSERT INTO t (id, a, b, c) VALUES (6, NULL, NULL, NULL)");
 }

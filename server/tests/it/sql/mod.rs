@@ -13,6 +13,7 @@ pub mod fixture;
 mod memory_figure;
 mod migrations;
 mod places;
+mod protections;
 mod protocol;
 mod reads;
 mod schema_transactions;

@@ -121,7 +121,7 @@ structs! {
     Check @ 0 { predicate, message, field, name, condition @ 5 }
     Index @ 0 { id, name, elements, unique, relation, ready }
     IndexElement @ 0 { path, json, direction, each, kind, blind @ 6 }
-    PendingCatalog @ 0 { target, lossy }
+    PendingCatalog @ 0 { target, lossy, closed }
     Pairs @ 0 { index, unique, held }
     TableMapping @ 0 { name, schema, key }
     ColumnMapping @ 0 {

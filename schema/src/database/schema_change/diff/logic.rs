@@ -35,10 +35,8 @@ impl Differ<'_> {
                 self.add("schema", Safety::Safe, format!("{verb} {}.", describe_schedule(schedule)));
             }
         }
-        if let Some(module) = &next.module {
-            for SchemaError { message, line, column, .. } in broken_operations(self.previous, self.next) {
-                self.add("functions", Safety::Breaking, format!("{}:{line}:{column}: {message}", module.name));
-            }
+        for sentence in broken_module(self.previous, self.next) {
+            self.add("functions", Safety::Breaking, sentence);
         }
     }
 
@@ -73,6 +71,14 @@ impl Differ<'_> {
             }
         }
     }
+}
+
+/// A sentence for each operation of the module that `next` makes invalid.
+pub(in crate::database) fn broken_module(previous: &Catalog, next: &Catalog) -> Vec<String> {
+    let Some(module) = &next.logic.module else { return Vec::new() };
+    let sentence =
+        |SchemaError { message, line, column, .. }: SchemaError| format!("{}:{line}:{column}: {message}", module.name);
+    broken_operations(previous, next).into_iter().map(sentence).collect()
 }
 
 /// The changes of who can run which code: each with its coordinate, and a description. They are audited.

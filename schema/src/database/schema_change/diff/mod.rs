@@ -14,7 +14,7 @@ mod tables;
 mod unpaired;
 
 pub(super) use effect::describe;
-pub(super) use logic::stranded_jobs;
+pub(super) use logic::{broken_module, stranded_jobs};
 
 use super::{Change, Safety};
 use crate::api;

@@ -1,0 +1,104 @@
+//! `@history`, `@hidden` and `@readOnly`, which SQL can neither see nor declare. A table or a column that has one can
+//! be dropped, with a notice, but not replaced by one of its name. Every schema change guards rules and encryption.
+
+use super::Draft;
+use super::schema::{Entry, Schema};
+use std::sync::Arc;
+use vivarium_schema::sdl::outline::Item;
+use vivarium_sql_engine::{Error, Result, SqlState};
+
+/// The protections that a schema had when a transaction began, by their names in SQL.
+#[derive(Clone, Debug, Default)]
+pub struct Protections(Arc<[Protection]>);
+
+#[derive(Debug)]
+struct Protection {
+    directive: &'static str,
+    table: String,
+    /// `None` if no column shows what has the directive.
+    column: Option<String>,
+    type_name: String,
+    /// `None` if the type has the directive.
+    field: Option<String>,
+}
+
+impl Draft {
+    /// The protections that its tables have now.
+    pub fn protections(&self) -> Protections {
+        let tables = self.schema.tables.iter().filter(|(_, entry)| entry.links.is_none());
+        Protections(tables.flat_map(|(table, entry)| self.schema.protections_of(table, entry)).collect())
+    }
+
+    /// Refuses the statements that replace what has one of these protections.
+    #[must_use]
+    pub fn guarding(mut self, protections: &Protections) -> Draft {
+        self.schema.protections = protections.clone();
+        self
+    }
+}
+
+impl Schema {
+    /// Checks the statement that has led here from `before`.
+    pub(super) fn check_protections(&mut self, before: &Schema) -> Result<()> {
+        let Protections(all) = self.protections.clone();
+        for lost in all.iter() {
+            if self.has_directive(&lost.type_name, lost.field.as_deref(), lost.directive) {
+                continue;
+            }
+            let Protection { directive, table, type_name, .. } = lost;
+            let coordinate = lost.field.as_ref().map_or_else(|| type_name.clone(), |it| format!("{type_name}.{it}"));
+            match self.namesake_is_protected(lost) {
+                Some(false) => {
+                    let column = lost.column.as_ref().map(|it| format!("column {it} of ")).unwrap_or_default();
+                    let message = format!("cannot replace {column}table {table}");
+                    return Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                        .with_detail(format!("{coordinate} has @{directive}, which SQL cannot declare again."))
+                        .with_hint("Change it with ALTER TABLE, or in the SDL: `vivarium schema print` shows it."));
+                }
+                None if before.has_directive(type_name, lost.field.as_deref(), directive) => {
+                    self.notices.push(format!("{coordinate} had @{directive}, which SQL cannot declare again"));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the table or column that has the name now has the directive too; `None` if the name is free.
+    fn namesake_is_protected(&self, lost: &Protection) -> Option<bool> {
+        let entry = self.tables.get(&lost.table)?;
+        let Some(column) = &lost.column else { return Some(false) };
+        let field = entry.columns.iter().find(|slot| slot.sql.name == *column)?.path.first()?;
+        Some(self.has_directive(&entry.type_name, Some(field), lost.directive))
+    }
+
+    fn has_directive(&self, type_name: &str, field: Option<&str>, directive: &str) -> bool {
+        let item = self.definition(type_name).and_then(|item| match field {
+            Some(field) => item.members.iter().find(|member| member.name == field),
+            None => Some(item),
+        });
+        item.is_some_and(|item| item.directive(directive).is_some())
+    }
+
+    fn protections_of(&self, table: &str, entry: &Entry) -> Vec<Protection> {
+        let Some(item) = self.definition(&entry.type_name) else { return Vec::new() };
+        let protection = |directive: &'static str, member: Option<&Item>, column: Option<&String>| Protection {
+            directive,
+            table: table.to_owned(),
+            column: column.cloned(),
+            type_name: item.name.clone(),
+            field: member.map(|member| member.name.clone()),
+        };
+        let mut found = Vec::from_iter(item.directive("history").map(|_| protection("history", None, None)));
+        // SQL keeps its own formulas in hidden computed fields.
+        for member in item.members.iter().filter(|member| member.directive("computed").is_none()) {
+            if member.directive("hidden").is_some() && member.directive("relation").is_none() {
+                found.push(protection("hidden", Some(member), None));
+            } else if member.directive("readOnly").is_some() {
+                let slots = entry.columns.iter().filter(|slot| slot.path.first() == Some(&member.name));
+                found.extend(slots.map(|slot| protection("readOnly", Some(member), Some(&slot.sql.name))));
+            }
+        }
+        found
+    }
+}
