@@ -36,6 +36,7 @@ mod relation;
 mod report;
 mod search;
 mod shape;
+mod source;
 mod spatial;
 mod sql_schema;
 mod table;
@@ -137,6 +138,9 @@ fn compile(
     let carry = carry_over::resolve(&shapes, &relations, previous::PreviousCatalog(previous));
     let numbers = ids::assign(&shapes, (&relations, &carry), previous, &mut report);
     let catalog = build::catalog(sdl, &shapes, (&relations, &carry), &numbers, previous, &mut report);
+    if let Some(previous) = previous.filter(|_| origin == Origin::New && report.count() == 0) {
+        source::check(&catalog, (&shapes, &numbers), previous, &mut report);
+    }
     let warnings = if origin == Origin::Stored { report.take(caller_value::RULE) } else { Vec::new() };
     report.stop_on_errors()?;
     Ok((catalog, warnings))

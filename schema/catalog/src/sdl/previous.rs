@@ -3,6 +3,7 @@
 use super::directive::Directives;
 use super::shape::{FieldAt, ObjectAt, Shapes};
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, FieldId};
 
 /// The previous catalog, if there is one.
@@ -32,7 +33,9 @@ impl<'p> PreviousCatalog<'p> {
     }
 }
 
-/// Looks up a name, or the name that it was renamed from.
+/// Looks up the name that something was renamed from, or else its own. No text has both, so where the previous catalog
+/// does, the directive is new, and the namesake is removed.
 pub(super) fn carried<T>(name: &str, uses: &Directives<'_>, find: impl Fn(&str) -> Option<T>) -> Option<T> {
-    find(name).or_else(|| find(uses.renamed_from()?))
+    let renamed = uses.renamed_from().and_then(&find);
+    if mutant("rename-yields-to-a-namesake") { find(name).or(renamed) } else { renamed.or_else(|| find(name)) }
 }

@@ -216,7 +216,7 @@ impl<'c> Redeclaration<'c> {
         let written =
             definition(&self.old, object.name)?.fields.iter().find(|each| each.name == field.name.as_str())?;
         let mut new = FieldDefinition::clone(written);
-        new.directives.0.retain(|each| each.name != "rename");
+        new.directives.0.retain(|each| each.name != "rename" && each.name != "convert");
         if let Some(name) = self.type_name(field).and_then(|name| Name::new(name).ok()) {
             new.ty = renamed(&new.ty, name);
         }

@@ -7,5 +7,6 @@ mod consequences;
 mod conversions;
 mod online;
 mod relations;
+mod renames;
 mod resume;
 mod rolling_upgrade;

@@ -2,7 +2,7 @@
 
 use super::{Differ, Safety, account, logic};
 use crate::access::{Grant, PUBLIC};
-use crate::catalog::{Catalog, Rule};
+use crate::catalog::{Catalog, Owner, Rule};
 
 impl Differ<'_> {
     pub(super) fn access(&mut self) {
@@ -33,7 +33,8 @@ fn rule_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
         changes.extend(sentences.map(|sentence| (collection.name.clone(), sentence)));
         for field in &collection.fields {
             // A field whose values are converted has a new ID.
-            let old = known.and_then(|known| known.field(field.id).or_else(|| known.field_named(&field.name)));
+            let id = next.converted_from(Owner::Collection(collection.id), field.id).unwrap_or(field.id);
+            let old = known.and_then(|known| known.field(id).or_else(|| known.field_named(&field.name)));
             let before = old.map_or(&[][..], |old| &old.rules);
             let mut sentences = Vec::new();
             if !field.rules.is_empty() {

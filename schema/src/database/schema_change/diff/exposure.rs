@@ -32,6 +32,9 @@ impl Differ<'_> {
                     before.records.map_or(Effect::None, |id| Effect::ConcernsNulls(id, old.id)),
                 ),
                 Some(old) if old.computed != field.computed => (VALUES, Effect::None),
+                Some(old) if old.name != field.name && before.fields.iter().any(|each| each.name == field.name) => {
+                    (VALUES, Effect::None)
+                }
                 Some(old) if old.default != field.default => {
                     ("the default can change who has access to a new record", Effect::None)
                 }

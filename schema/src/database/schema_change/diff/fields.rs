@@ -13,7 +13,8 @@ impl Differ<'_> {
         for old in before.fields {
             let kept = after.fields.iter().any(|field| field.id == old.id);
             let replaced = after.fields.iter().any(|field| {
-                field.name == old.name || self.converted(before, field).is_some_and(|from| from.id == old.id)
+                let source = self.predecessor(before, field).or_else(|| self.converted(before, field));
+                source.map_or(field.name == old.name, |source| source.id == old.id)
             });
             if !kept && !replaced {
                 let (what, effect) = match before.records {
