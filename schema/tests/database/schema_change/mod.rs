@@ -10,3 +10,5 @@ mod relations;
 mod renames;
 mod resume;
 mod rolling_upgrade;
+mod rounding;
+mod stages;

@@ -3,6 +3,7 @@
 //! Comparing catalogs yields [`Difference`]s without reading data; [`describe`] counts records and turns them into
 //! [`Change`]s.
 
+use super::rounding::{Rounding, is_rounded};
 use super::{Change, Safety};
 use crate::catalog::{Collection, Field, Owner, TypeId};
 use crate::database::schema_change::backfill::deadline;
@@ -68,6 +69,8 @@ pub(super) enum Effect {
     ConcernsAll(CollectionId),
     /// Records expire this many microseconds after the field's time.
     Expires(CollectionId, FieldId, i64),
+    /// The difference exists only if a stored value is rounded.
+    Rounds(Rounding),
 }
 
 /// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced
@@ -83,6 +86,9 @@ pub(in crate::database) fn describe<'f>(
         let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost };
         let mut changes = Vec::with_capacity(differences.len());
         for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
+            if matches!(effect, Effect::Rounds(rounding) if !counter.has_rounded(previous, *rounding).await?) {
+                continue;
+            }
             let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
             // If one of the two relations is empty, the other is unchanged.
             let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries).await?);
@@ -115,7 +121,7 @@ struct DataCounter<'a> {
 impl DataCounter<'_> {
     async fn sentence(&mut self, previous: &Catalog, effect: Effect) -> Result<String> {
         Ok(match effect {
-            Effect::None => String::new(),
+            Effect::None | Effect::Rounds(_) => String::new(),
             Effect::DeletesRecords(id) => {
                 let (name, size) = (name(previous, id), self.size(id).await?);
                 match size.rows {
@@ -201,6 +207,18 @@ impl DataCounter<'_> {
         Ok(rows.iter().all(|rows| !rows.is_empty()))
     }
 
+    /// Whether any record has a value that would be rounded.
+    async fn has_rounded(&self, previous: &Catalog, rounding: Rounding) -> Result<bool> {
+        let Some(fitted) = rounding.fitted(previous) else { return Ok(false) };
+        for (id, path) in rounding.paths(previous) {
+            let passes = |value: ValueRef<'_>| is_rounded(&fitted, value, &path[1..]);
+            if self.count_until(previous, (id, path[0]), passes, |count| count.with > 0).await?.with > 0 {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     async fn size(&mut self, id: CollectionId) -> Result<Size> {
         if let Some(size) = self.sizes.get(&id) {
             return Ok(*size);
@@ -219,15 +237,25 @@ impl DataCounter<'_> {
     async fn count(
         &self,
         previous: &Catalog,
+        field: (CollectionId, FieldId),
+        passes: impl Fn(ValueRef<'_>) -> bool,
+    ) -> Result<ValueCount> {
+        self.count_until(previous, field, passes, |count| count.of >= COUNTED_MAX).await
+    }
+
+    async fn count_until(
+        &self,
+        previous: &Catalog,
         (id, field): (CollectionId, FieldId),
         passes: impl Fn(ValueRef<'_>) -> bool,
+        is_enough: fn(&ValueCount) -> bool,
     ) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
         let mut transaction = commit::begin(self.node, Consistency::Stale, deadline()).await?;
         transaction.read_only();
         let mut range = key::documents(self.database, id);
         let mut value_count = ValueCount { with: 0, of: 0, whole: false };
-        while value_count.of < COUNTED_MAX {
+        while !is_enough(&value_count) {
             let scan = Scan { range: range.clone(), reverse: false, limit: SCAN_ROWS };
             let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
             let has = |cell: &[u8]| {

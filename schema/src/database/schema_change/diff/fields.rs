@@ -83,6 +83,15 @@ impl Differ<'_> {
                 self.add_with(coordinate, safety, text, effect);
             }
         }
+        self.converted_values(before, after);
+    }
+
+    fn converted_values(&mut self, before: Owner<'_>, after: Owner<'_>) {
+        for field in after.fields {
+            if let Some((owner, old)) = self.stored(before).zip(self.converted(before, field)) {
+                self.rounding(&format!("{}.{}", after.name, field.name), owner, old, field);
+            }
+        }
     }
 
     /// A field that is no longer computed, and keeps its current values.

@@ -10,6 +10,7 @@ mod logic;
 mod relations;
 mod renames;
 mod retention;
+mod rounding;
 mod tables;
 mod unpaired;
 

@@ -45,7 +45,7 @@ impl Differ<'_> {
         if (&before.names, &before.link_table) != (&after.names, &after.link_table) {
             self.add(coordinate, Safety::Breaking, "Changes its name in SQL: statements that use it have to change.");
         } else if after.column_type.is_some_and(|ty| ty.narrows(&after.modifiers, old)) {
-            let text = "Narrows its SQL type: times are rounded; refused if another value does not fit.";
+            let text = "Narrows its SQL type; refused if a value does not fit.";
             self.add(coordinate, Safety::NeedsBackfill, text);
         } else if old.on_update() != field.on_update() {
             let text = format!("Changes what a new key of its target does: ON UPDATE {}.", field.on_update().words());
