@@ -28,6 +28,14 @@ pub struct EncryptionStatus {
     pub members: MemberKeys,
 }
 
+/// What a rotation renews.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rotation {
+    Keys,
+    /// The records too.
+    Records,
+}
+
 impl Database {
     /// Reads the keyring, and asks all members for their keys.
     ///
@@ -60,6 +68,31 @@ impl Database {
         &'f self,
         session: &'f Session,
     ) -> BoxFuture<'f, Result<Generation, TransactionError>> {
+        self.rotate(session, Rotation::Keys)
+    }
+
+    /// As [`Database::rotate_encryption`], and the same commit begins the rewrite of all records. That then resumes
+    /// after a crash; [`Database::rewrite_encrypted`] runs it to its end.
+    ///
+    /// # Errors
+    /// As [`Database::rotate_encryption`].
+    pub fn rotate_encryption_with_rewrite<'f>(
+        &'f self,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<Generation, TransactionError>> {
+        Box::pin(async move {
+            drop(self.begin_admin_read(session, Scope::Database).await?);
+            let guard = self.inner.active_changes.begin().await;
+            schema_change::resume(self.node(), self.id(), guard.report()).await.map_err(of_rewrite)?;
+            self.rotate(session, Rotation::Records).await
+        })
+    }
+
+    fn rotate<'f>(
+        &'f self,
+        session: &'f Session,
+        rotation: Rotation,
+    ) -> BoxFuture<'f, Result<Generation, TransactionError>> {
         Box::pin(self.transact(self.control_options().without_quota(), move |attempt| {
             Box::pin(async move {
                 attempt.require_admin(session, Scope::Database).await?;
@@ -71,6 +104,11 @@ impl Database {
                 let master = require_on_members(self.node()).await?;
                 let generation = attempt.transaction.rotate_keyring(self.id())?;
                 attempt.audit("encryption.rotate", &format!("generation {} under {master}", generation.0))?;
+                if rotation == Rotation::Records {
+                    let place = (self.node(), self.id());
+                    let begun = schema_change::begin_reseal(place, &mut attempt.transaction, generation, &attempt.actor);
+                    begun.await.map_err(of_rewrite)?;
+                }
                 Ok(generation)
             })
         }))
@@ -112,6 +150,13 @@ pub(super) async fn require_on_members(node: &Node) -> Result<Fingerprint, Trans
             return Err(unmet(format!("Every member needs the master key {master}, but {}.", problems.join(" and "))));
         }
         runtime::sleep(MEMBERS_POLL_INTERVAL).await;
+    }
+}
+
+fn of_rewrite(error: Error) -> TransactionError {
+    match error {
+        Error::Consensus(error) => error.into(),
+        error => unmet(format!("The keys were not rotated, because the records cannot be rewritten: {error}")),
     }
 }
 

@@ -60,7 +60,10 @@ impl EncryptionMutation {
         // The operator may have added the new key a moment ago.
         let loaded = context.data::<AppState>()?.keys().load(database.node()).await;
         loaded.map_err(|problem| coded(sentence(&problem), Code::PreconditionFailed))?;
-        let generation = database.rotate_encryption(session_of(context)?).await.map_err(refused)?;
+        let session = session_of(context)?;
+        let rotation =
+            if rewrite { database.rotate_encryption_with_rewrite(session) } else { database.rotate_encryption(session) };
+        let generation = rotation.await.map_err(refused)?;
         if rewrite {
             let actor = context.data::<Caller>()?.principal.name.clone();
             database.rewrite_encrypted(generation, actor).await.map_err(|error| match error {

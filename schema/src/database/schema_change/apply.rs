@@ -100,6 +100,33 @@ pub(in crate::database) async fn reseal(
     reach(place, Goal::Reseal(generation), &ApplyOptions { actor, ..ApplyOptions::default() }).await
 }
 
+/// Stores the change of [`reseal`] in the transaction that begins `generation`, so that no crash separates the two.
+pub(in crate::database) async fn begin_reseal(
+    (node, database): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    generation: Generation,
+    actor: &str,
+) -> Result<(), Error> {
+    if catalog_store::pending_version(transaction, database).await?.is_some() {
+        return Err(full_disk(node, DiskSpace::Exhausted).unwrap_or(vivarium_consensus::Error::Conflict).into());
+    }
+    let Some(previous) = catalog_store::catalog(transaction, database).await?.filter(Catalog::is_sealed) else {
+        return Ok(());
+    };
+    let target = sdl::resealed(&previous, generation).map_err(Error::Schema)?;
+    let mut pending = PendingChange {
+        build: None,
+        drop_collections: Vec::new(),
+        drop_indexes: Vec::new(),
+        runner: Some(node.status().node),
+    };
+    pending.add_drops(&previous, &target);
+    let build = Build::between(previous, target, actor);
+    catalog_store::put_catalog(transaction, database, &transition::transitional(build.migration())).await?;
+    catalog_store::put_pending(transaction, database, &PendingChange { build: Some(build), ..pending });
+    Ok(())
+}
+
 fn reach<'f>(place: Place<'f>, goal: Goal<'f>, options: &'f ApplyOptions) -> BoxFuture<'f, Result<Applied, Error>> {
     Box::pin(async move {
         let ((node, database, report), mut unconfirmed) = (place, None);

@@ -73,6 +73,22 @@ pub(super) struct Build {
 }
 
 impl Build {
+    /// The backfill of one step, which loses no value.
+    pub(super) fn between(previous: Catalog, target: Catalog, actor: &str) -> Build {
+        Build {
+            actor: actor.to_owned(),
+            to_migrate: transition::tightened(&previous, &target),
+            target,
+            previous,
+            restores: false,
+            dual_writes: true,
+            lossy: false,
+            must_be_empty: Vec::new(),
+            later: Vec::new(),
+            is_continuation: false,
+        }
+    }
+
     /// The migration that this backfill performs.
     pub(super) fn migration(&self) -> Migration<'_> {
         Migration { previous: &self.previous, target: &self.target, lossy: self.lossy }

@@ -26,7 +26,7 @@ mod throttle;
 mod transition;
 mod validate;
 
-pub(super) use apply::reseal;
+pub(super) use apply::{begin_reseal, reseal};
 pub(crate) use buffered::BufferedChange;
 pub(crate) use catalog_history::Archived;
 pub use catalog_store::first_schema_of;

@@ -93,15 +93,9 @@ fn end<'t>(target: &Catalog, mut later: &'t [String]) -> Result<(Catalog, Option
 fn continuation(build: &Build, previous: Catalog, next: Stage<'_>) -> Build {
     let created = transition::dropped_collections(&previous, &build.previous);
     Build {
-        actor: build.actor.clone(),
-        to_migrate: transition::tightened(&previous, &next.target),
-        target: next.target,
-        previous,
-        restores: false,
-        dual_writes: true,
-        lossy: false,
         must_be_empty: [build.must_be_empty.clone(), created].concat(),
         later: next.later.to_vec(),
         is_continuation: true,
+        ..Build::between(previous, next.target, &build.actor)
     }
 }

@@ -81,3 +81,18 @@ async fn nothing_is_encrypted_while_a_member_lacks_the_key() {
     cluster.nodes[&2].node().set_master_keys(keys(&[2, 1]));
     assert_eq!(apply().await.unwrap().version, 1);
 }
+
+#[test]
+fn the_commit_of_a_rotation_is_enough_for_its_rewrite_to_resume() {
+    run(async {
+        let host = Host::open(CLINIC).await;
+        admit(&host, 0..3).await;
+        let generation = host.main.rotate_encryption_with_rewrite(&Session::admin()).await.unwrap();
+        vivarium_schema::database::resume(host.node(), host.main.id(), &Default::default()).await.unwrap();
+        assert_eq!(generations(&host), [Some(generation.0); 3]);
+        let status = host.main.encryption_status(&Session::admin()).await.unwrap();
+        assert_eq!(status.oldest_generation, Some(generation));
+        assert_readable(&host, "", 3).await;
+        assert_eq!(host.main.rewrite_encrypted(generation, String::new()).await.unwrap().backfilled, 0);
+    });
+}
