@@ -129,6 +129,8 @@ pub struct SchemaProgress {
     records: BigInt,
     /// How many there were when it began there.
     of: Size,
+    /// The node that runs it. If that node is down, the leader takes over within seconds.
+    runner: Option<BigInt>,
 }
 
 /// What a schema change does with the records of a collection.
@@ -140,9 +142,10 @@ pub enum Step {
     Fill,
 }
 
-impl From<database::Progress> for SchemaProgress {
-    fn from(progress: database::Progress) -> SchemaProgress {
+impl From<database::RunningChange> for SchemaProgress {
+    fn from(database::RunningChange { runner, progress }: database::RunningChange) -> SchemaProgress {
         SchemaProgress {
+            runner: runner.map(BigInt::from),
             collection: progress.collection,
             step: match progress.step {
                 database::Step::Check => Step::Check,

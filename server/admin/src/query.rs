@@ -65,9 +65,10 @@ impl CoreQuery {
         }
     }
 
-    /// How far the schema change that this node makes has come; null when it makes none.
+    /// How far the running schema change has come, whichever node runs it; null when there is none.
     async fn schema_progress(&self, context: &Context<'_>) -> async_graphql::Result<Option<SchemaProgress>> {
-        Ok(database_of(context)?.schema_progress().map(SchemaProgress::from))
+        let running = database_of(context)?.running_schema_change().await.map_err(|error| unexpected(&error))?;
+        Ok(running.map(SchemaProgress::from))
     }
 
     /// The API that clients see: the generated SDL.

@@ -51,7 +51,7 @@ pub(super) use dual_write::{dual_write, written_records};
 
 pub use apply::apply;
 pub use buffered::{SchemaEdit, SchemaRefusal};
-pub use progress::{Progress, ProgressReport, SchemaChangeStep};
+pub use progress::{Progress, ProgressReport, RunningChange, SchemaChangeStep};
 pub use runner::resume;
 
 /// The safety class of a change.

@@ -53,6 +53,13 @@ async fn the_leader_resumes_the_change_of_a_dead_node() {
     interrupt(&dying, &leading).await;
     dying.node().close().await.unwrap();
     assert_eq!(indexes(&leading).await, [false], "its node died in the middle");
+    for other in cluster.nodes.values() {
+        until("every node reports the change", || async {
+            let running = other.running_schema_change().await.unwrap();
+            running.is_some_and(|it| it.runner.is_some() && it.progress.collection == "Note" && it.progress.records > 0)
+        })
+        .await;
+    }
     let died = runtime::now();
     let first = std::cell::OnceCell::new();
     until("the index can be read", || async {
@@ -63,6 +70,7 @@ async fn the_leader_resumes_the_change_of_a_dead_node() {
     })
     .await;
     assert_ne!(first.get(), Some(&0), "it went on where it was");
+    until("the change has ended", || async { leading.running_schema_change().await.unwrap().is_none() }).await;
     println!("the change went on and ended {} ms after its node died", died.elapsed().as_millis());
     let report = verify(leading.node(), DATABASE).await.unwrap();
     assert!(report.problems.is_empty(), "{report:?}");
