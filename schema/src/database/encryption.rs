@@ -106,7 +106,8 @@ impl Database {
                 attempt.audit("encryption.rotate", &format!("generation {} under {master}", generation.0))?;
                 if rotation == Rotation::Records {
                     let place = (self.node(), self.id());
-                    let begun = schema_change::begin_reseal(place, &mut attempt.transaction, generation, &attempt.actor);
+                    let begun =
+                        schema_change::begin_reseal(place, &mut attempt.transaction, generation, &attempt.actor);
                     begun.await.map_err(of_rewrite)?;
                 }
                 Ok(generation)

@@ -67,8 +67,8 @@ pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timin
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
-    Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaVersion, apply,
-    first_schema_of, resume,
+    Applied, ApplyOptions, Change, Progress, ProgressReport, RunningChange, Safety, SchemaChangeStep, SchemaVersion,
+    apply, first_schema_of, resume,
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};

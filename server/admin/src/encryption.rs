@@ -61,8 +61,11 @@ impl EncryptionMutation {
         let loaded = context.data::<AppState>()?.keys().load(database.node()).await;
         loaded.map_err(|problem| coded(sentence(&problem), Code::PreconditionFailed))?;
         let session = session_of(context)?;
-        let rotation =
-            if rewrite { database.rotate_encryption_with_rewrite(session) } else { database.rotate_encryption(session) };
+        let rotation = if rewrite {
+            database.rotate_encryption_with_rewrite(session)
+        } else {
+            database.rotate_encryption(session)
+        };
         let generation = rotation.await.map_err(refused)?;
         if rewrite {
             let actor = context.data::<Caller>()?.principal.name.clone();

@@ -11,7 +11,12 @@ use crate::catalog::{Catalog, Conversion, Field, Owner};
 use crate::reinstate::Object;
 
 /// Checks all types and fields of `catalog`, which has no other errors.
-pub(super) fn check(catalog: &Catalog, (shapes, ids): (&Shapes<'_>, &Ids), previous: &Catalog, report: &mut Report<'_>) {
+pub(super) fn check(
+    catalog: &Catalog,
+    (shapes, ids): (&Shapes<'_>, &Ids),
+    previous: &Catalog,
+    report: &mut Report<'_>,
+) {
     for each in shapes.enums {
         check_type(previous, (each.definition.name.as_str(), "an enum"), &each.uses, report);
     }
@@ -59,8 +64,8 @@ impl<'c> FieldChange<'c> {
             return;
         }
         let target = |field: &Field| field.relation().map(|(target, _)| target);
-        let is_rebuilt = target(old).is_some() && target(old) == target(field)
-            || old.computed.is_some() && field.computed.is_some();
+        let is_rebuilt =
+            target(old).is_some() && target(old) == target(field) || old.computed.is_some() && field.computed.is_some();
         let (coordinate, from, name) = (shapes.coordinate(at), &old.name, &field.name);
         let message = match self.old_field(name) {
             None if is_rebuilt => return,

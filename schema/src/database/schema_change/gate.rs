@@ -40,7 +40,11 @@ fn lost_protections(previous: &Catalog, next: &Catalog) -> Vec<Change> {
     let mut changes = Vec::new();
     for known in previous.collections.iter().filter(|_| !mutant("ddl-drops-protections")) {
         let kept = next.collection(known.id);
-        changes.extend(loss(known.name.clone(), of_collection(previous, known), kept.map(|it| of_collection(next, it))));
+        changes.extend(loss(
+            known.name.clone(),
+            of_collection(previous, known),
+            kept.map(|it| of_collection(next, it)),
+        ));
         for old in &known.fields {
             let before = of_field(previous, old);
             if before.is_empty() {
@@ -56,13 +60,19 @@ fn lost_protections(previous: &Catalog, next: &Catalog) -> Vec<Change> {
 
 fn of_collection(catalog: &Catalog, collection: &Collection) -> Vec<&'static str> {
     let has_users = catalog.account.is_some_and(|account| account.collection == collection.id);
-    [(!collection.rules.is_empty()).then_some("@access"), has_users.then_some("@account")].into_iter().flatten().collect()
+    [(!collection.rules.is_empty()).then_some("@access"), has_users.then_some("@account")]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// A computed field is encrypted only because its sources are, and SQL can declare it again.
 fn of_field(catalog: &Catalog, field: &Field) -> Vec<&'static str> {
     let is_encrypted = field.computed.is_none() && catalog.has_encrypted(std::slice::from_ref(field));
-    [(!field.rules.is_empty()).then_some("@access"), is_encrypted.then_some("@encrypted")].into_iter().flatten().collect()
+    [(!field.rules.is_empty()).then_some("@access"), is_encrypted.then_some("@encrypted")]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn loss(coordinate: String, mut before: Vec<&'static str>, after: Option<Vec<&'static str>>) -> Option<Change> {

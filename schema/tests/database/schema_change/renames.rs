@@ -21,7 +21,8 @@ fn a_rename_over_a_removed_name_keeps_the_renamed_data() {
         .await;
         let item = r#"price: 1, priceNew: 150, count: 2, countNew: 3, author: "bo", box: { n: 4, m: 5 }, size: SMALL,
             authorRef: { create: { name: "ann" } }"#;
-        for field in [&format!("createItem(data: {{ {item} }})"), "createTag(data: { n: 6 })", "createLabel(data: { n: 7 })"] {
+        let item = format!("createItem(data: {{ {item} }})");
+        for field in [item.as_str(), "createTag(data: { n: 6 })", "createLabel(data: { n: 7 })"] {
             mutate(&host.main, field).await;
         }
         let next = format!(
@@ -84,5 +85,8 @@ fn a_directive_that_would_leave_its_source_behind_is_refused() {
         assert_eq!(rule(&item(before), &item(after)), expected, "{before} to {after}");
     }
     let embedded = format!("{} type Box {{ n: Int }}", item("box: Box"));
-    assert_eq!(rule(&embedded, &format!(r#"{USER} type Crate @collection @rename(from: "Box") {{ id: ID! n: Int }}"#)), Some("rename"));
+    assert_eq!(
+        rule(&embedded, &format!(r#"{USER} type Crate @collection @rename(from: "Box") {{ id: ID! n: Int }}"#)),
+        Some("rename")
+    );
 }

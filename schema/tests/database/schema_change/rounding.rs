@@ -32,7 +32,8 @@ fn rounding_is_breaking_if_a_record_has_such_a_value() {
             let create = format!("createC{number}(data: {{ v: {value}, outer: [{{ inner: {{ v: {value} }} }}] }})");
             mutate(&host.main, &create).await;
             let query = format!("{{ c{number}s {{ nodes {{ v outer {{ inner {{ v }} }} }} }} }}");
-            let (before, next) = (ask(&host.main, &query).await["data"].take(), sdl(&format!("@column(type: {column:?})")));
+            let (before, next) =
+                (ask(&host.main, &query).await["data"].take(), sdl(&format!("@column(type: {column:?})")));
             let applied = host.main.apply_schema(&next, ApplyOptions::default()).await;
             assert_eq!(ask(&host.main, &query).await["data"], before, "{column}");
             if !is_breaking {

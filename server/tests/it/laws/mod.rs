@@ -3,6 +3,7 @@
 mod import;
 mod import_proxy;
 mod one_account;
+mod schema_gate;
 mod writeback;
 
 /// The settings of a server that can encrypt.
