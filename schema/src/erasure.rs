@@ -4,19 +4,21 @@
 
 use crate::auth::audit::{self, Event};
 use crate::auth::cells::CellKind;
-use crate::catalog::FieldKind;
+use crate::catalog::{FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::meta::{self, Marker};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::engine::{EntryEnd, ErasedIndexes, ErasedRecord, Scan};
+use vivarium_storage::engine::{EntryEnd, ErasedIndexes, ErasedRecord, LOADED_MARKERS_MAX, Scan};
 use vivarium_storage::key::successor;
-use vivarium_storage::{CollectionId, DatabaseId, KeyRange, MetaKind, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, MetaKind, Space, Version};
 
-/// The markers of one database. Every node has them in memory, at about 60 bytes each.
-const MARKERS_MAX: usize = 1_000_000;
+/// A node compacts itself at half as many markers in memory. It reaches this many only if it cannot.
+const MARKERS_MAX: usize = 2 * LOADED_MARKERS_MAX;
 /// The ids that fit into one audit entry.
 const AUDITED_IDS_MAX: usize = 100;
+const ALWAYS: RangeInclusive<Version> = Version(0)..=Version(u64::MAX);
 
 /// One call's erasure.
 pub(crate) struct Erasure<'a> {
@@ -35,18 +37,21 @@ impl Erasure<'_> {
         database: DatabaseId,
         catalog: &Catalog,
     ) -> Result<(), TransactionError> {
+        if transaction.loaded_markers() >= MARKERS_MAX {
+            let message = format!(
+                "{MARKERS_MAX} records were erased since this node was last compacted, so nothing more was erased: run \
+                 `vivarium compact` for every node, and try again."
+            );
+            return Err(ApiError::new(Code::AffectedLimitExceeded, message).with("limit", MARKERS_MAX).into());
+        }
         let count_key = meta::key(MetaKind::ErasureCount, database, &[]);
         let mut count: usize = meta::get(transaction, &count_key)?.unwrap_or(0);
         for id in self.records {
             let record = ErasedRecord { database, collection: id.collection, id: id.document };
-            count += usize::from(transaction.erased_at(record).is_none());
+            count += usize::from(transaction.erased_at(record)?.is_none());
             transaction.put(Space::Meta, record.marker(), Vec::new());
             // In any collection: it may have had `@account` before.
             transaction.delete(Space::Meta, CellKind::Account.key(database, id.to_string().as_bytes()));
-        }
-        if count > MARKERS_MAX {
-            let message = format!("At most {MARKERS_MAX} records of one database can be erased: nothing was erased.");
-            return Err(ApiError::new(Code::AffectedLimitExceeded, message).with("limit", MARKERS_MAX).into());
         }
         meta::put(transaction, count_key, &count);
         let collections = BTreeSet::from_iter(self.records.iter().map(|id| id.collection));
@@ -84,20 +89,65 @@ pub(crate) fn has_erased_since(
         && transaction.peek(&ErasedIndexes::key(database, collection))?.is_some_and(|cell| cell.version > version))
 }
 
+/// An index over a reference whose holders are, or were, deleted with their target.
+pub(crate) struct Cascade {
+    pub holder: CollectionId,
+    pub target: CollectionId,
+    /// When the reference cascaded: always, if it does today.
+    pub periods: Vec<RangeInclusive<Version>>,
+}
+
+/// The cascades into today's collections under every catalog whose history may be stored.
+pub(crate) async fn cascades(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    today: &Catalog,
+) -> Result<BTreeMap<IndexId, Cascade>, Error> {
+    let mut current = foreign_keys(today);
+    current.retain(|key| key.on_delete == OnDelete::Cascade);
+    let mut all = BTreeMap::new();
+    let mut add = |served: RangeInclusive<Version>, catalog: &Catalog| {
+        for key in foreign_keys(catalog).iter().filter(|key| today.collection(key.collection.id).is_some()) {
+            let is_same = |other: &ForeignKey<'_>| (other.collection.id, &other.path) == (key.collection.id, &key.path);
+            let period = match key.on_delete {
+                _ if current.iter().any(is_same) => ALWAYS,
+                OnDelete::Cascade => served.clone(),
+                OnDelete::Restrict | OnDelete::SetNull => continue,
+            };
+            let cascade = Cascade { holder: key.collection.id, target: key.target, periods: Vec::new() };
+            all.entry(key.index.id).or_insert(cascade).periods.push(period);
+        }
+    };
+    add(ALWAYS, today);
+    visit_archived(transaction, database, &mut add).await?;
+    Ok(all)
+}
+
 type Indexes = BTreeMap<CollectionId, ErasedIndexes>;
 
 /// The indexes of each collection under every catalog whose history may be stored.
 async fn indexes(transaction: &mut Transaction, database: DatabaseId, today: &Catalog) -> Result<Indexes, Error> {
     let mut indexes = Indexes::new();
     add_indexes(today, &mut indexes);
+    visit_archived(transaction, database, &mut |_, catalog| add_indexes(catalog, &mut indexes)).await?;
+    Ok(indexes)
+}
+
+/// Calls `visit` with each replaced catalog, oldest first, and the commits from its first to the one that replaced it.
+pub(crate) async fn visit_archived(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    visit: &mut (dyn FnMut(RangeInclusive<Version>, &Catalog) + Send),
+) -> Result<(), Error> {
     let range = KeyRange::prefix(&meta::key(MetaKind::CatalogHistory, database, &[]));
     let mut scan = Scan { range, reverse: false, limit: 1 };
     while let Some((key, cell)) = transaction.scan_rows(Space::Meta, &scan).await?.pop() {
-        add_indexes(&meta::decode(&cell.value)?, &mut indexes);
+        let first = Version(key.last_chunk().copied().map_or(0, u64::from_be_bytes));
+        visit(first..=cell.version, &meta::decode(&cell.value)?);
         scan.range.start = successor(&key);
         tokio::task::yield_now().await;
     }
-    Ok(indexes)
+    Ok(())
 }
 
 fn add_indexes(catalog: &Catalog, all: &mut Indexes) {

@@ -3,8 +3,9 @@
 use super::Transaction;
 use crate::state_machine::idempotency;
 use crate::{Error, Result};
-use vivarium_storage::engine::ErasedRecord;
-use vivarium_storage::{Key, Space, Version};
+use vivarium_storage::engine::{CommitChanges, ErasedRecord};
+use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::{Key, KeyRange, Space, Version};
 
 impl Transaction {
     /// The version of the last erasure in its snapshot, of any database; 0 if there was none.
@@ -12,11 +13,22 @@ impl Transaction {
         self.snapshot.last_erasure()
     }
 
+    /// How many markers of erased records this node has in memory.
+    pub fn loaded_markers(&self) -> usize {
+        self.snapshot.loaded_markers()
+    }
+
     /// The last commit that erased a record, or [`Transaction::OWN`]. The record's marker joins the read set.
-    pub fn erased_at(&mut self, record: ErasedRecord) -> Option<Version> {
+    ///
+    /// # Errors
+    /// `Storage`, `Reopened`.
+    pub fn erased_at(&mut self, record: ErasedRecord) -> Result<Option<Version>> {
         let marker = record.marker();
         self.depend_on(Space::Meta, &marker);
-        self.writes.get(Space::Meta, &marker).map(|_| Transaction::OWN).or_else(|| self.snapshot.erased_at(record))
+        if self.writes.get(Space::Meta, &marker).is_some() {
+            return Ok(Some(Transaction::OWN));
+        }
+        self.snapshot.erased_at(record).map_err(|error| self.read_error(error))
     }
 
     /// As [`Transaction::at`], with the records that were erased after `version`. No client may see their values.
@@ -27,6 +39,31 @@ impl Transaction {
         let snapshot = self.snapshot.clone().with_erasures_through(version);
         let snapshot = snapshot.ok_or(Error::VersionGone { version, oldest: self.last_erasure() })?;
         Ok(Transaction { snapshot, ..self.at(version)? })
+    }
+
+    /// The retained commits that added or removed entries in a range of one index, each with the records of those
+    /// entries. The range joins the read set.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn entry_writes<'f>(&'f mut self, range: &'f KeyRange) -> BoxFuture<'f, Result<Vec<CommitChanges>>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            if self.recording {
+                self.read_set.range(Space::Index, range.clone());
+            }
+            let mut after = self.snapshot.oldest_readable(Space::Index, &range.start);
+            let page = loop {
+                let read = self.reader().link_changes(range, after, usize::MAX).await;
+                match read.map_err(|error| self.routed_error(error)) {
+                    // A replica's history may have ended a little earlier than this snapshot's.
+                    Err(Error::VersionGone { oldest, .. }) if oldest > after => after = oldest,
+                    page => break page?,
+                }
+            };
+            self.budget.charge(1 + page.commits.len()).await?;
+            Ok(page.commits)
+        })
     }
 
     /// Deletes the idempotency records that have expired by `now` in one page after the key `after`. Returns the key

@@ -132,7 +132,7 @@ impl Resolver<'_> {
         for ((&(id, write), mut old), new) in writes.iter().zip(old).zip(new) {
             let is_due =
                 |record: &Record| collection.expiry(record.document()).is_some_and(|at| at <= runtime::micros(version));
-            let is_erased = self.reader.view.is_erased_since(plan.collection, id, version);
+            let is_erased = self.reader.view.is_erased_since(plan.collection, id, version)?;
             let kind = match (&old, &new) {
                 _ if is_erased && self.leaves_erased(write, [&old, &new]) => ChangeKind::Deleted,
                 _ if is_erased => continue,

@@ -134,8 +134,12 @@ async fn write(
         deferred: &mut deferred,
         origin: Origin::Copy,
     };
-    let mut erased = involved.clone();
-    erased.retain(|(collection, id)| writer.view.is_erased_since(*collection, *id, job.version));
+    let mut erased = BTreeSet::new();
+    for &(collection, id) in &involved {
+        if writer.view.is_erased_since(collection, id, job.version)? {
+            erased.insert((collection, id));
+        }
+    }
     let kept = &Vec::from_iter(rows.iter().filter(|row| !erased.contains(&(near, row.id))));
     if kept.len() < rows.len() {
         job.report.note(format!("The erased records of {name} stay erased."));

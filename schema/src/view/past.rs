@@ -49,8 +49,8 @@ impl<'a> View<'a> {
         }
         let empty = DocumentBuilder::new().finish(self.catalog.version, None)?;
         let cell = Cell { version: self.version(), value: Bytes::from(empty.as_slice()) };
-        let kept = ids.iter().filter(|id| !self.is_erased_later(collection, **id));
-        Ok(Some(kept.map(|id| Record { id: *id, cell: cell.clone() }).collect()))
+        let kept = self.without_erased_later(collection, ids.to_vec())?;
+        Ok(Some(kept.into_iter().map(|id| Record { id, cell: cell.clone() }).collect()))
     }
 
     /// The commits up to `through` that changed a record, newest first. The record may be hidden.

@@ -23,7 +23,7 @@ impl View<'_> {
         collection: CollectionId,
         mut ids: Vec<DocumentId>,
     ) -> Result<Vec<DocumentId>, TransactionError> {
-        ids.retain(|id| !self.is_erased_later(collection, *id));
+        ids = self.without_erased_later(collection, ids)?;
         if self.screens(collection).await? {
             let passing = self.passing(collection, &ids).await?;
             ids.retain(|id| passing.contains(id));

@@ -1,12 +1,18 @@
 //! Erasing records: an ordinary delete, and in the same commit a marker for each record that it names or takes along.
+//! Cascades also lead to the records that were deleted earlier, through the history of their references.
 
-use super::{Writer, delete};
+use super::Writer;
+use super::delete::{self, CASCADE_MAX};
+use crate::catalog::Collection;
 use crate::erasure::Erasure;
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, PathItem, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId};
+
+/// How many ids the refusal of too large an erasure lists: as many as one call accepts.
+const LISTED_MAX: usize = 1_000;
 
 impl Writer<'_> {
     /// Erases records, whether or not they or their collection exist. Returns them and their cascades, ascending.
@@ -29,12 +35,15 @@ impl Writer<'_> {
             if erased.len() > 1 {
                 sometimes("an erasure cascades");
             }
+            erased.entry(collection).or_default().extend(&ids);
+            self.add_deleted_holders(&mut erased).await?;
             if mutant("erasure-misses-cascade") {
-                erased.clear();
+                erased = delete::Records::from([(collection, ids)]);
             }
             // Also the absent ones: transactions and live queries that have read their history must notice.
-            ids.iter().for_each(|id| self.view.delete_document(collection, *id));
-            erased.entry(collection).or_default().extend(ids);
+            for (collection, ids) in &erased {
+                ids.iter().for_each(|id| self.view.delete_document(*collection, *id));
+            }
             let mut records = Vec::new();
             for (collection, ids) in erased {
                 records.extend(ids.into_iter().map(|document| GlobalId { collection, document }));
@@ -55,6 +64,28 @@ impl Writer<'_> {
         Err(ApiError::new(Code::BadUserInput, message).into())
     }
 
+    /// Adds the deleted records that referred to one of `erased` through a cascade, and in turn theirs.
+    async fn add_deleted_holders(&mut self, erased: &mut delete::Records) -> Result<(), TransactionError> {
+        if mutant("erasure-ignores-deleted-holders") {
+            return Ok(());
+        }
+        let cascades = self.view.cascades().await?;
+        let mut targets = Vec::from_iter(erased.iter().flat_map(|(of, ids)| ids.iter().map(|id| (*of, *id))));
+        let (mut count, limit) = (0, targets.len() + CASCADE_MAX + 1);
+        while let Some((collection, target)) = targets.pop() {
+            for (index, cascade) in cascades.iter().filter(|(_, cascade)| cascade.target == collection) {
+                let mut found = self.view.deleted_holders((*index, cascade), target, limit).await?;
+                found.retain(|id| erased.entry(cascade.holder).or_default().insert(*id));
+                count += found.len();
+                if count > CASCADE_MAX {
+                    return Err(too_many_deleted(self.view.collection(cascade.holder), &found).into());
+                }
+                targets.extend(found.into_iter().map(|id| (cascade.holder, id)));
+            }
+        }
+        Ok(())
+    }
+
     async fn delete_existing(
         &mut self,
         collection: CollectionId,
@@ -70,6 +101,19 @@ impl Writer<'_> {
         let deletable = working_set.permit_delete(collection.id, &existing, &path).await?;
         delete::delete(&mut working_set, collection, deletable, &path).await.map_err(with_advice)
     }
+}
+
+fn too_many_deleted(collection: &Collection, ids: &[DocumentId]) -> ApiError {
+    let message = format!(
+        "The erasure would take along more than {CASCADE_MAX} deleted records: erase those of {} in `records` first, \
+         and try again. `vivarium erase` does that in steps.",
+        collection.name
+    );
+    let global = |id: &DocumentId| GlobalId { collection: collection.id, document: *id }.to_string();
+    ApiError::new(Code::AffectedLimitExceeded, message)
+        .with("limit", CASCADE_MAX)
+        .with("collection", collection.name.as_str())
+        .with("records", Vec::from_iter(ids.iter().take(LISTED_MAX).map(global)))
 }
 
 /// The advice for a delete alone would leave the person's data in the history of the referring records.

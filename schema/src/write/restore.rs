@@ -154,7 +154,7 @@ impl<'a> Restorer<'_, 'a> {
     /// The old version with all its fields, if the caller may read it.
     async fn old_record(&mut self, id: DocumentId, path: &InputPath<'_>) -> Result<Record, TransactionError> {
         let (collection, version) = (self.collection, self.old.version());
-        let is_erased = self.working_set.view.is_erased_since(collection.id, id, version);
+        let is_erased = self.working_set.view.is_erased_since(collection.id, id, version)?;
         let mut past = self.working_set.view.past(&mut self.old).including_expired();
         let mut found = past.visible(collection.id, &[id]).await?;
         if !found.is_empty() && past.policy().is_some() {

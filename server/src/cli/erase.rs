@@ -2,15 +2,19 @@
 
 use super::import::fetch_catalog;
 use super::server_args::ServerArgs;
+use crate::client::Client;
 use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use vivarium_schema::catalog::{Collection, OnDelete, foreign_keys};
 use vivarium_schema::{Catalog, GlobalId, counted};
 
 const PREVIEW: &str = "query ($collection: String!, $ids: [String!]!) { erasurePreview(collection: $collection, ids: $ids) { collection records absent } }";
 /// How many ids a warning lists.
 const NAMED_MAX: usize = 5;
+/// How many steps of a large erasure may wait for each other. Only a cycle of deleted records needs more.
+const STEPS_WAITING_MAX: usize = 100;
 
 /// Delete records for good, with their cascades and their history.
 #[derive(Args)]
@@ -37,8 +41,15 @@ struct Count {
     absent: Vec<String>,
 }
 
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Erased {
+    deleted_ids: Vec<String>,
+    commit: Value,
+}
+
 impl Erase {
-    /// Erases the records in one transaction, and prints their ids and those of their cascades.
+    /// Erases the records, and prints their ids and those of their cascades.
     ///
     /// # Errors
     /// When the server is unreachable or refuses.
@@ -57,9 +68,13 @@ impl Erase {
                 Vec::from_iter(catalog.collections.iter().map(|collection| collection.name.as_str())).join(", ");
             CliError::new(Exit::Refused, format!("There is no collection {}; available: {names}.", self.collection))
         };
-        let field = catalog.collection_named(&self.collection).ok_or_else(unknown)?.erase_field();
-        let counts: Vec<Count> =
-            client.admin_field(PREVIEW, &json!({ "collection": self.collection, "ids": self.ids }))?;
+        let collection = catalog.collection_named(&self.collection).ok_or_else(unknown)?;
+        let preview = client.admin_field(PREVIEW, &json!({ "collection": self.collection, "ids": self.ids }));
+        let counts: Vec<Count> = match preview {
+            Err(error) if !self.dry_run && error.message.contains("`vivarium erase` does that") => Vec::new(),
+            counts => counts?,
+        };
+        warn_of_short_history(&catalog, collection);
         counts.iter().for_each(warn_of_absent);
         if self.dry_run {
             let row = |count: &Count| [count.collection.clone(), count.records.to_string()];
@@ -69,26 +84,74 @@ impl Erase {
                 output::data(&table(["collection", "records"], counts.iter().map(row)))
             };
         }
-        let query =
-            format!("mutation ($ids: [ID!]!) {{ erased: {field}(ids: $ids) {{ deletedIds commit {{ version }} }} }}");
-        let answer =
-            client.graphql(json!({ "query": query, "variables": { "ids": self.ids } }).to_string().as_bytes(), None)?;
-        let response: Value = serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
-        let (error, erased) = (&response["errors"][0], &response["data"]["erased"]);
-        if let Some(message) = error["message"].as_str() {
-            return Err(CliError::new(Exit::Refused, message));
-        }
-        let ids = erased["deletedIds"].as_array().ok_or_else(|| client.not_vivarium(answer.status))?;
+        let erased = erase_in_steps(&client, &catalog, (collection, json!(self.ids)))?;
         if self.json {
-            return output::json(erased);
+            return output::json(&erased);
         }
-        let ids = Vec::from_iter(ids.iter().filter_map(Value::as_str));
+        let ids = &erased.deleted_ids;
         output::data(&ids.join("\n"))?;
         output::print_info(&format!(
             "Erased {}. To remove the bytes from the disks, run `vivarium compact` for every node.",
-            by_collection(&catalog, &ids)
+            by_collection(&catalog, ids)
         ));
         Ok(())
+    }
+}
+
+/// One commit, unless too many deleted records go along. The server then names some of those, which are erased first.
+fn erase_in_steps(client: &Client, catalog: &Catalog, wanted: (&Collection, Value)) -> Result<Erased, CliError> {
+    let (mut waiting, mut earlier) = (vec![wanted], Vec::new());
+    loop {
+        let (collection, ids) = waiting.last().expect("the last step returns");
+        let field = collection.erase_field();
+        let query =
+            format!("mutation ($ids: [ID!]!) {{ erased: {field}(ids: $ids) {{ deletedIds commit {{ version }} }} }}");
+        let answer =
+            client.graphql(json!({ "query": query, "variables": { "ids": ids } }).to_string().as_bytes(), None)?;
+        let response: Value = serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
+        let (error, extensions) = (&response["errors"][0], &response["errors"][0]["extensions"]);
+        if let Some(message) = error["message"].as_str() {
+            let is_too_large = extensions["code"] == "AFFECTED_LIMIT_EXCEEDED" && waiting.len() < STEPS_WAITING_MAX;
+            let first = extensions["collection"].as_str().and_then(|name| catalog.collection_named(name));
+            let first = first.filter(|_| is_too_large).ok_or_else(|| refusal(message, &earlier))?;
+            waiting.push((first, extensions["records"].clone()));
+            continue;
+        }
+        let erased = Erased::deserialize(&response["data"]["erased"]);
+        let mut erased = erased.map_err(|_| client.not_vivarium(answer.status))?;
+        waiting.pop();
+        erased.deleted_ids.append(&mut earlier);
+        if waiting.is_empty() {
+            return Ok(erased);
+        }
+        earlier = erased.deleted_ids;
+    }
+}
+
+fn refusal(message: &str, erased: &[String]) -> CliError {
+    let steps = format!(" Earlier steps have erased {}.", counted(erased.len(), "deleted record"));
+    CliError::new(Exit::Refused, format!("{message}{}", if erased.is_empty() { "" } else { &steps }))
+}
+
+/// A deleted record is found through the one that it referred to, so that one's history must last as long.
+fn warn_of_short_history(catalog: &Catalog, root: &Collection) {
+    let retained = |collection: &Collection| collection.history.map_or(0, |history| history.retain_micros);
+    let (keys, mut reached, mut next) = (foreign_keys(catalog), vec![root], 0);
+    while let Some(&target) = reached.get(next) {
+        next += 1;
+        for key in keys.iter().filter(|key| key.target == target.id && key.on_delete == OnDelete::Cascade) {
+            if target.id != root.id && retained(key.collection) > retained(target) {
+                output::print_info(&format!(
+                    "Warning: {holder} keeps its history longer than {target}. Deleted records of {holder} are not \
+                     found once the history of their {target} has ended: erase those by id.",
+                    holder = key.collection.name,
+                    target = target.name
+                ));
+            }
+            if reached.iter().all(|known| known.id != key.collection.id) {
+                reached.push(key.collection);
+            }
+        }
     }
 }
 
@@ -104,8 +167,10 @@ fn warn_of_absent(Count { absent, .. }: &Count) {
 }
 
 /// As in "1 record of User, 2 records of Post".
-fn by_collection(catalog: &Catalog, ids: &[&str]) -> String {
-    let ids = Vec::from_iter(ids.iter().filter_map(|id| GlobalId::parse(id)));
+fn by_collection(catalog: &Catalog, ids: &[String]) -> String {
+    let mut ids = Vec::from_iter(ids.iter().filter_map(|id| GlobalId::parse(id)));
+    let order = Vec::from_iter(ids.chunk_by(|one, next| one.collection == next.collection).map(|ids| ids[0].collection));
+    ids.sort_by_key(|id| order.iter().position(|collection| *collection == id.collection));
     let describe = |ids: &[GlobalId]| {
         Some(format!("{} of {}", counted(ids.len(), "record"), catalog.collection(ids[0].collection)?.name))
     };

@@ -4,7 +4,7 @@
 use super::cell::{Cell, history_range, split_history_key};
 use super::changes::{Change, ChangeKind, ChangePage, CommitChanges};
 use super::snapshot::Snapshot;
-use super::{Scan, Space};
+use super::{EntryEnd, Scan, Space};
 use crate::runtime::buggify;
 use crate::{DocumentId, Key, KeyRange, Result, Version, key};
 
@@ -31,8 +31,8 @@ impl ChangePage {
     }
 }
 
-/// Written keys, each with the version of its write.
-type Writes = Vec<(Version, Key)>;
+/// Written keys, each with the version of its write and the record that it points to.
+type Writes = Vec<(Version, Key, Option<DocumentId>)>;
 
 impl Snapshot {
     /// The keys that were written after `after` and up to `through` in the first part of a range, and the rest of it.
@@ -52,7 +52,7 @@ impl Snapshot {
             if nth == rows_max {
                 walked.end = Key::from(&*key);
             } else if is_wanted(&cell.version) {
-                writes.push((cell.version, Key::from(&*key)));
+                writes.push((cell.version, Key::from(&*key), EntryEnd::Target.id(&key, &cell.value)));
             }
         }
         let mut previous = Vec::new();
@@ -65,11 +65,13 @@ impl Snapshot {
                 walked.end = key::successor(&previous);
                 break;
             }
-            let versions = [Cell::decode(&row)?.version, end].into_iter().filter(is_wanted);
-            writes.extend(versions.map(|version| (version, Key::from(&key[..]))));
+            let cell = Cell::decode(&row)?;
+            let id = EntryEnd::Target.id(&key, &cell.value);
+            let versions = [cell.version, end].into_iter().filter(is_wanted);
+            writes.extend(versions.map(|version| (version, Key::from(&key[..]), id)));
             previous = key;
         }
-        writes.retain(|(_, key)| *key < walked.end);
+        writes.retain(|(_, key, _)| *key < walked.end);
         let rest = KeyRange { start: walked.end, end: range.end.clone() };
         Ok((writes, (!rest.is_empty()).then_some(rest)))
     }

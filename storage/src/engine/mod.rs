@@ -42,7 +42,7 @@ pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};
 pub use chunks::{Chunk, Chunks, TableRows};
-pub use erasure::{
+pub use erasure::{LOADED_MARKERS_MAX, 
     ERASURE_COUNT_PREFIX, ERASURE_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX,
     Quoted,
 };

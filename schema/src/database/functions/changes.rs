@@ -56,7 +56,7 @@ impl Reported {
             for (id, after) in ids.iter().copied().zip(view.records(collection, &ids).await?) {
                 let before = self.0.insert((collection, id), after.clone()).flatten();
                 let is_erased =
-                    before.is_some() && after.is_none() && view.is_erased_since(collection, id, UNCOMMITTED);
+                    before.is_some() && after.is_none() && view.is_erased_since(collection, id, UNCOMMITTED)?;
                 let change = Change::between(view.collection(collection), id, [before, after]);
                 let change = change.filter(|change| deletes_alone || change.kind != ChangeKind::Deleted);
                 found.extend(change.map(|change| Change { is_erased, ..change }));

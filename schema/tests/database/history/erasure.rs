@@ -149,8 +149,7 @@ async fn a_refused_erasure_erases_nothing() {
     transaction.put(vivarium_storage::Space::Meta, [0x1a, 0, 0, 0, 1].into(), b"1000000".to_vec());
     transaction.commit(Default::default(), deadline).await.unwrap();
     let other = GlobalId { document: DocumentId([7; 16]), ..ann };
-    assert_error(&admin(db, &mutation(&[other], "")).await, "AFFECTED_LIMIT_EXCEEDED", "1000000");
-    assert_eq!(values(&admin(db, &mutation(&[ann], "")).await), "1");
+    assert_eq!(values(&admin(db, &mutation(&[ann, other], "")).await), "2", "earlier erasures use up no limit");
 }
 
 #[tokio::test]
@@ -263,4 +262,85 @@ async fn an_earlier_reader_keeps_its_state_and_a_compaction_reports_it() {
     assert!(!has_her(&store.snapshot()) && has_her(&store.snapshot().with_erasures_through(then).unwrap()));
     assert_eq!(db.node().compact().await.unwrap().remnants, [Remnant::Readers]);
     assert!(has_her(&earlier) && store.snapshot().with_erasures_through(then).is_none());
+}
+
+const CLINIC: &str = r#"
+type Patient @collection @history { id: ID! name: String! @unique
+  visits: [Visit!]! @relation(inverse: "patient", onDelete: CASCADE)
+  card: Card @relation(inverse: "patient", onDelete: CASCADE) }
+type Visit @collection @history { id: ID! name: String! @unique patient: Patient! @relation(inverse: "visits")
+  notes: [Note!]! @relation(inverse: "visit", onDelete: CASCADE) }
+type Card @collection @history { id: ID! name: String! @unique patient: Patient! @relation(inverse: "card") }
+type Note @collection @history { id: ID! name: String! @unique visit: Visit! @relation(inverse: "notes") }"#;
+
+/// A patient with a card, and two visits with a note each.
+async fn admit(db: &Database, who: &str) -> GlobalId {
+    let fields = r#"card: { create: { name: "W-card" } } visits: { create: [
+      { name: "W-first", notes: { create: [{ name: "W-note" }] } }, { name: "W-last", notes: { create: [{ name: "W-end" }] } }] }"#;
+    create(db, "Patient", &format!("{who}-name"), &fields.replace('W', who)).await;
+    id(db, "patient", &format!("{who}-name")).await
+}
+
+#[tokio::test]
+async fn an_erasure_takes_along_what_was_deleted_earlier_but_not_what_has_moved() {
+    let Host { main: db, .. } = &Host::open(CLINIC).await;
+    let (ann, eve, ida) = (admit(db, "ann").await, admit(db, "eve").await, admit(db, "ida").await);
+    admit(db, "bob").await;
+    for name in ["moved", "moved-and-deleted"] {
+        create(db, "Visit", name, r#"patient: { connect: { name: "ann-name" } }"#).await;
+        update(db, "Visit", name, r#"patient: { connect: { name: "bob-name" } }"#).await;
+    }
+    for (collection, name) in [("Visit", "moved-and-deleted"), ("Patient", "ann-name"), ("Visit", "eve-first")] {
+        delete(db, collection, name).await;
+    }
+    age_history(db).await;
+    delete(db, "Note", "eve-end").await;
+    delete(db, "Visit", "bob-first").await;
+    let field = |id| format!(r#"erasePatients(ids: ["{id}"]) {{ affectedCount }}"#);
+    let at_once = format!(r#"deletePatient(by: {{ id: "{ida}" }}) {{ __typename }} {}"#, field(ida));
+    for (fields, count) in [(field(ann), "6"), (field(eve), "6"), (at_once, "6"), (field(ann), "1")] {
+        let answer = values(&admin(db, &format!("mutation {{ {fields} }}")).await);
+        assert_eq!(answer.rsplit(' ').next(), Some(count), "{fields}");
+    }
+    let found = ["ann-", "eve-", "ida-", "bob-note", "moved-and-deleted"].map(|text| is_exported(db, text));
+    assert_eq!(found, [false, false, false, true, true]);
+    assert_eq!(values(&admin(db, "{ visits(orderBy: { name: ASC }) { nodes { name } } }").await), "bob-last moved");
+    assert_eq!(db.verify().await.unwrap().problems, [""; 0]);
+}
+
+#[tokio::test]
+async fn an_erasure_follows_a_relation_that_cascaded_when_the_record_was_deleted() {
+    let Host { main: db, .. } = &Host::open(CLINIC).await;
+    let ann = admit(db, "ann").await;
+    delete(db, "Visit", "ann-first").await;
+    apply(db, &CLINIC.replacen("onDelete: CASCADE", "onDelete: RESTRICT", 1)).await;
+    delete(db, "Visit", "ann-last").await;
+    erase(db, "Patients", ann).await;
+    assert_eq!(["ann-first", "ann-note", "ann-last"].map(|text| is_exported(db, text)), [false, false, true]);
+}
+
+#[tokio::test]
+async fn a_compaction_takes_the_markers_out_of_memory_and_they_still_count() {
+    let Host { main: db, .. } = &Host::open(BLOG).await;
+    let ((ann, then), store) = (fill(db).await, db.node().store().unwrap());
+    erase(db, "Users", ann).await;
+    assert_eq!(store.snapshot().loaded_markers(), 2);
+    until_compacted(db).await;
+    assert_eq!(store.snapshot().loaded_markers(), 0);
+    assert_eq!(values(&as_of(db, &Session::admin(), then, EVERYTHING).await), "1 bob-name bob-post null null 1");
+    assert_eq!(values(&as_of(db, &Session::admin(), then, "clubs { nodes { chair { id } } }").await), "null");
+    let restore = format!(r#"mutation {{ restoreUsers(ids: ["{ann}"], version: "{then}") {{ __typename }} }}"#);
+    assert_error(&admin(db, &restore).await, "NOT_FOUND", "it was erased");
+    assert!(!is_exported(db, "ann-"));
+}
+
+/// Without workers, a compaction does not wait for a background task that reads the old files.
+async fn until_compacted(db: &Database) {
+    for _ in 0..100 {
+        if !db.node().store().unwrap().compact().await.unwrap().is_held {
+            return;
+        }
+        tokio::task::yield_now().await;
+    }
+    panic!("a reader holds the old files");
 }

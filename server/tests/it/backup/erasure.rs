@@ -3,6 +3,7 @@
 use super::continuous::{Follower, await_coverage, put};
 use crate::harness::cluster::{Cluster, Deployment};
 use crate::harness::{Server, TestDir, fail, files, succeed};
+use crate::instance::cli;
 use serde_json::{Value, json};
 use std::path::Path;
 use vivarium_backup::Decoder;
@@ -120,6 +121,8 @@ fn an_erasure_reaches_every_node_of_a_sharded_cluster() {
     let found = || in_folders(&[&cluster.data(1), &cluster.data(2)]);
     assert!([1, 2].map(read).concat().iter().all(|data| data["users"]["totalCount"] == 2));
     assert_eq!(found(), [4, 4]);
+    let delete = format!("mutation {{ deleteUser(by: {{ id: {ann:?} }}) {{ deletedId }} }}");
+    cluster.with(1, |server| server.data(&delete, json!({})));
     succeed(&["erase", "User", &ann, "--url", &cluster.url(2)]);
     assert_eq!([1, 2].map(read).concat(), vec![only_bob(); 4]);
     assert_eq!(in_new_backup(&cluster.url(1), &dir.text("new")), [0, 4]);
@@ -127,4 +130,33 @@ fn an_erasure_reaches_every_node_of_a_sharded_cluster() {
         succeed(&["compact", "--url", &cluster.url(number)]);
     }
     assert_eq!(found(), [0, 4]);
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_more_deleted_records_than_one_commit_takes_along_are_erased_in_steps() {
+    let dir = TestDir::new();
+    let server = serve(&dir);
+    let ((ann, _), _) = (create(&server, ANN), create(&server, BOB));
+    let posts = vec![json!({ "text": ANN[3], "author": { "connect": { "id": ann } } }); 1_000];
+    let create = "mutation ($posts: [PostCreate!]!) { createPosts(data: $posts) { affectedCount } }";
+    let delete = format!("mutation {{ deletePosts(where: {{ text: {{ eq: {:?} }} }}, limit: 2000) {{ affectedCount }} }}", ANN[3]);
+    for _ in 0..11 {
+        server.data(create, json!({ "posts": posts }));
+        server.data(&delete, json!({}));
+    }
+    assert!(fail(4, &["erase", "User", &ann, "--dry-run", "--url", &server.url]).contains("in steps"));
+    assert_eq!(succeed(&["erase", "User", &ann, "--url", &server.url]).lines().count(), 11_002);
+    succeed(&["compact", "--url", &server.url]);
+    assert_eq!(in_folders(&[&dir.text("data")]), [0, 4]);
+}
+
+#[test]
+fn an_erasure_warns_of_a_cascade_whose_history_ends_before_that_of_its_end() {
+    let dir = TestDir::new();
+    let server = serve(&dir);
+    let likes = "type Like @collection @history { id: ID! post: Post! @relation(onDelete: CASCADE) }";
+    succeed(&["schema", "apply", &dir.write("likes.graphql", &format!("{SCHEMA} {likes}")), "--url", &server.url]);
+    let (_, warnings) = cli(&dir, &format!("erase User {} --url {}", create(&server, ANN).0, server.url)).exit(0);
+    assert!(warnings.contains("Like keeps its history longer than Post"), "{warnings}");
 }

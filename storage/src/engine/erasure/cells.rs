@@ -56,7 +56,7 @@ impl ErasedRecord {
 }
 
 impl EntryEnd {
-    pub(super) fn id(self, key: &[u8], value: &[u8]) -> Option<DocumentId> {
+    pub(in crate::engine) fn id(self, key: &[u8], value: &[u8]) -> Option<DocumentId> {
         let (before, last) = key.split_last_chunk().unzip();
         match self {
             EntryEnd::Target => value.last_chunk().or(last),

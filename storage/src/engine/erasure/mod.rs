@@ -1,7 +1,8 @@
 //! Erased records, and the one test by which reads, exports and compactions leave out their rows (docs/decisions/0066).
 //!
 //! Invariant: a snapshot obeys exactly the markers up to its `through`. The rows under a marker stay in the tables until
-//! it is released, so a reader that began before an erasure still sees a whole state.
+//! it is released, so a reader that began before an erasure still sees a whole state. A marker is in memory for as long
+//! as the tables may have such a row.
 
 mod cells;
 mod quoted;
@@ -11,14 +12,20 @@ pub use quoted::{OUTCOME_HEADER_BYTES, OUTCOME_PREFIX, Quoted};
 
 use super::cell::{Cell, split_history_key, split_past_key};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
+use super::shards::NO_DATABASE;
 use super::{Snapshot, Space};
 use crate::runtime::{mutant, sometimes};
-use crate::{CollectionId, DatabaseId, DocumentId, Result, Version, key};
+use crate::{CollectionId, DatabaseId, DocumentId, KeyRange, MetaKind, Result, Version, key};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-/// The erasures up to one version. Cheap to clone: all snapshots of a store share the markers, which only grow.
+/// A store with this many markers in memory, at about 60 bytes each, compacts itself.
+pub const LOADED_MARKERS_MAX: usize = 1_000_000;
+/// The store's own row with [`Markers::unloaded_through`].
+const KEY_UNLOADED: &[u8] = &[MetaKind::Store as u8, 6];
+
+/// The erasures up to one version. Cheap to clone: all snapshots of a store share the markers.
 #[derive(Clone, Default)]
 pub(super) struct Erasures {
     shared: Arc<Shared>,
@@ -38,6 +45,8 @@ struct Markers {
     commits: BTreeSet<(DatabaseId, Version)>,
     /// By the prefix of an index's keys. Records of different collections may have the same id.
     owners: BTreeMap<[u8; 8], BTreeSet<(EntryEnd, CollectionId)>>,
+    /// The tables have no row under the markers up to this version, which are therefore only on disk.
+    unloaded_through: Version,
 }
 
 /// History rows without those of erased records.
@@ -54,8 +63,36 @@ impl Snapshot {
     }
 
     /// The last commit that erased a record.
-    pub fn erased_at(&self, record: ErasedRecord) -> Option<Version> {
-        self.erasures.of(&self.erasures.markers(), record)
+    ///
+    /// # Errors
+    /// [`crate::Error::Corrupt`].
+    pub fn erased_at(&self, record: ErasedRecord) -> Result<Option<Version>> {
+        let (loaded, unloaded_through) = {
+            let markers = self.erasures.markers();
+            (self.erasures.of(&markers, record), markers.unloaded_through)
+        };
+        if loaded.is_some() || unloaded_through == Version(0) {
+            return Ok(loaded);
+        }
+        let marker = self.get(Space::Meta, &record.marker(), self.version())?;
+        Ok(marker.map(|cell| cell.version).filter(|version| *version <= self.erasures.through))
+    }
+
+    /// How many markers the store has in memory.
+    pub fn loaded_markers(&self) -> usize {
+        self.erasures.markers().records.len()
+    }
+
+    /// Whether a row that one of its markers covers may still be written: by the sweep of dead links, by the deletion of
+    /// a dropped index, or by a move of shards.
+    pub(super) fn may_gain_erased_rows(&self) -> bool {
+        let has_row = |table, prefix: &[u8]| {
+            let range = KeyRange::prefix(prefix);
+            self.engine.tables.range(&self.view, table, &range.start, &range.end).next().is_some()
+        };
+        !(self.holdings.copying | self.holdings.released).is_empty()
+            || has_row(Table::Index, &NO_DATABASE)
+            || has_row(Table::Meta, &[MetaKind::PendingChange as u8])
     }
 
     /// The same snapshot for a reader that knows no erasure after `version`. `None` if it may lack rows of those.
@@ -72,6 +109,8 @@ impl Snapshot {
 impl Erasures {
     pub fn load(tables: &Tables, view: &View) -> Result<Erasures> {
         let mut erasures = Erasures::default();
+        let unloaded = tables.get(view, Table::Meta, KEY_UNLOADED)?;
+        erasures.markers_mut().unloaded_through = unloaded.and_then(|row| Some(split_row(&row)?.0)).unwrap_or_default();
         for row in tables.range(view, Table::Meta, &[ERASURE_COUNT_PREFIX], &[ERASURE_PREFIX + 1]) {
             let (key, row) = row?;
             erasures.add(&key, &Cell::decode(&row)?)?;
@@ -84,10 +123,12 @@ impl Erasures {
     /// Takes note of a cell of [`Space::Meta`] if an erasure wrote it.
     pub fn add(&mut self, key: &[u8], cell: &Cell) -> Result<()> {
         let Some((database, rest)) = cells::split(key) else { return Ok(()) };
-        let mut markers = self.shared.markers.write().unwrap_or_else(PoisonError::into_inner);
-        markers.commits.insert((database, cell.version));
+        self.through = self.through.max(cell.version);
+        let mut markers = self.markers_mut();
+        let version = Some(cell.version).filter(|version| *version > markers.unloaded_through);
+        markers.commits.extend(version.map(|version| (database, version)));
         if let Some(ErasedRecord { collection, id, .. }) = ErasedRecord::of_marker(key) {
-            markers.records.insert((database, id, collection, cell.version));
+            markers.records.extend(version.map(|version| (database, id, collection, version)));
         } else if let Ok(collection) = rest.try_into().map(u32::from_be_bytes) {
             for (index, end) in ErasedIndexes::decode(&cell.value)?.0 {
                 markers
@@ -97,7 +138,21 @@ impl Erasures {
                     .insert((end, CollectionId(collection)));
             }
         }
-        self.through = self.through.max(cell.version);
+        Ok(())
+    }
+
+    /// Removes its markers from memory, also for later starts. Their rows must have left the tables and all views.
+    pub fn unload(&self, tables: &Tables) -> Result<()> {
+        if self.through <= self.markers().unloaded_through {
+            return Ok(());
+        }
+        let mut batch = tables.batch();
+        tables.put(&mut batch, Table::Meta, KEY_UNLOADED, &self.through.0.to_be_bytes());
+        tables.commit(batch)?;
+        let mut markers = self.markers_mut();
+        markers.unloaded_through = self.through;
+        markers.records.retain(|(.., version)| *version > self.through);
+        markers.commits.retain(|(_, version)| *version > self.through);
         Ok(())
     }
 
@@ -182,6 +237,10 @@ impl Erasures {
 
     fn markers(&self) -> RwLockReadGuard<'_, Markers> {
         self.shared.markers.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn markers_mut(&self) -> RwLockWriteGuard<'_, Markers> {
+        self.shared.markers.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -158,9 +158,9 @@ impl ShardReader<'_> {
     ) -> Result<(ChangePage, Option<KeyRange>)> {
         let (writes, rest) = self.snapshot.link_writes(range, after, self.at)?;
         let mut own = Vec::new();
-        for (version, key) in writes {
+        for (version, key, id) in writes {
             if Shard::of_key(Space::Index, &key).is_none_or(|shard| self.shards.contains(shard)) {
-                own.push((version, key::document_id(&key)?));
+                own.push((version, id.map_or_else(|| key::document_id(&key), Ok)?));
             }
         }
         Ok((ChangePage::of_links(own, self.at, limit), rest))

@@ -6,6 +6,7 @@
 use super::Store;
 use super::upkeep::{Compaction, JOURNAL_BYTES_MIN};
 use crate::disk::allocated_bytes;
+use crate::engine::LOADED_MARKERS_MAX;
 use crate::engine::fjall::{Table, Tables};
 use crate::engine::live_rows::Sample;
 use crate::runtime::{buggify, mutant, sometimes};
@@ -36,6 +37,8 @@ const MEMTABLES_DURING_MERGE_MAX: u64 = 4;
 const JOURNALS_MAX: usize = 4;
 /// The ticks before a table is tried again, if it found no room or could not be read.
 const PAUSE_TICKS: u64 = 60;
+/// The ticks between two compactions for the sake of markers, each of which rewrites the whole store.
+const UNLOAD_PAUSE_TICKS: u64 = 3_600;
 /// The versions at which the size of a history table is remembered.
 const MARKS_MAX: usize = 128;
 /// The memtables by which a history table may exceed twice its size after the last merge.
@@ -54,6 +57,7 @@ pub(super) struct Compactor {
     is_quiet: bool,
     /// The sequence number of the views at the last tick.
     recent_view: u64,
+    unload_paused_until: u64,
     tables: [TableState; Table::ALL.len()],
 }
 
@@ -100,7 +104,8 @@ impl Compactor {
         for table in Table::ALL.into_iter().filter(|table| !table.holds_history()) {
             self.remove_waste(store, table)?;
         }
-        let is_smaller = self.ticks.is_multiple_of(ROUND_TICKS) && self.reclaim(store)?;
+        let is_smaller = self.ticks.is_multiple_of(ROUND_TICKS)
+            && (self.reclaim(store)? | self.unload_markers(store, LOADED_MARKERS_MAX)?);
         self.recent_view = tables(store).newest_view();
         Ok(is_smaller)
     }
@@ -134,7 +139,10 @@ impl Compactor {
     /// refuse just after the large delete for which an operator calls this.
     pub fn compact_all(&mut self, store: &Store) -> Result<Compaction> {
         let (tables, bytes_before) = (tables(store), allocated_bytes(store.dir()));
-        let erasures = store.snapshot().erasures.clone();
+        let (erasures, may_unload) = {
+            let snapshot = store.snapshot();
+            (snapshot.erasures.clone(), !snapshot.erasures.is_empty() && !snapshot.may_gain_erased_rows())
+        };
         erasures.release();
         store.sync()?;
         // A merge keeps the versions that a snapshot from before the erasure reads.
@@ -155,8 +163,24 @@ impl Compactor {
         let merged = tables.newest_view();
         let is_held =
             !(is_free && release_until(store, &|| !tables.has_unreleased() || tables.oldest_view() > merged)?);
+        if may_unload && is_complete && !is_held {
+            store.exclusively(|| erasures.unload(tables))?;
+        }
         let bytes_after = allocated_bytes(store.dir());
         Ok(Compaction { bytes_before, bytes_after, is_complete, last_erasure: erasures.through, is_held })
+    }
+
+    /// Compacts everything if `markers_max` markers are in memory, and that can remove them. True if it did.
+    fn unload_markers(&mut self, store: &Store, markers_max: usize) -> Result<bool> {
+        let is_due = store.snapshot().loaded_markers() >= markers_max
+            && self.ticks >= self.unload_paused_until
+            && Table::ALL.into_iter().all(|table| self.keeps_up(tables(store), table))
+            && !store.snapshot().may_gain_erased_rows();
+        if is_due {
+            self.unload_paused_until = self.ticks + UNLOAD_PAUSE_TICKS;
+            self.compact_all(store)?;
+        }
+        Ok(is_due)
     }
 
     /// Flushes or merges a table once its scans have wasted as many steps as that takes.
@@ -368,8 +392,38 @@ fn empty_journal(store: &Store) -> Result<bool> {
 #[cfg(not(madsim))]
 mod tests {
     use super::*;
-    use crate::StoreOptions;
     use crate::disk::scratch;
+    use crate::engine::{Apply, ErasedRecord, Mutation, Position};
+    use crate::{CollectionId, DatabaseId, DocumentId, Key, MetaKind, Space, StoreOptions};
+
+    #[test]
+    fn a_store_with_too_many_markers_compacts_itself_and_then_reads_them_from_disk() {
+        let dir = scratch();
+        let open = || Store::open(&dir.path().join("store"), StoreOptions { workers: 0, ..StoreOptions::default() });
+        let record = |id| ErasedRecord { database: DatabaseId(1), collection: CollectionId(1), id: DocumentId([id; 16]) };
+        let write = |store: &Store, key: Key, is_put: bool| {
+            let index = store.position().index + 1;
+            let mutations = &[Mutation { space: Space::Meta, key, value: is_put.then(Default::default) }];
+            store.apply(&[Apply { position: Position { index, term: 1, version: Version(index) }, mutations }]).unwrap();
+        };
+        let (store, mut compactor) = (open().unwrap(), Compactor::default());
+        let pending = Key::from([MetaKind::PendingChange as u8, 0, 0, 0, 1]);
+        write(&store, record(1).marker(), true);
+        assert!(!compactor.unload_markers(&store, 2).unwrap());
+        write(&store, record(2).marker(), true);
+        write(&store, pending.clone(), true);
+        assert!(!compactor.unload_markers(&store, 2).unwrap(), "a dropped index may still have entries");
+        write(&store, pending, false);
+        assert!(compactor.unload_markers(&store, 2).unwrap());
+        write(&store, record(3).marker(), true);
+        let check = |store: Store| {
+            let snapshot = store.snapshot();
+            let erased = [1, 2, 3, 4].map(|id| snapshot.erased_at(record(id)).unwrap().map(|version| version.0));
+            assert_eq!((snapshot.loaded_markers(), erased), (1, [Some(1), Some(2), Some(5), None]));
+        };
+        check(store);
+        check(open().unwrap());
+    }
 
     #[test]
     fn history_waits_for_fewer_writes_until_it_has_doubled() {
