@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use vivarium_storage::cipher::{Fingerprint, MasterKeys, Sealed};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{DatabaseId, KeyRange, Space};
+use vivarium_storage::{DatabaseId, KeyRange, Space, Version};
 
 /// The fingerprints of each member's configured master keys; `None` for one that does not answer.
 pub type MemberKeys = BTreeMap<u64, Option<Vec<Fingerprint>>>;
@@ -31,6 +31,12 @@ impl Node {
     /// Whether a peer has asked for its master keys since the last call. That peer may be waiting for a new one.
     pub fn take_key_inquiry(&self) -> bool {
         self.handle.lifecycle.keys().is_inquired.swap(false, Ordering::Relaxed)
+    }
+
+    /// Whether a database has, or ever had, an encrypted field. True while the node cannot tell.
+    pub fn has_keyring(&self, database: DatabaseId) -> bool {
+        let marker = StoredKeyring::marker(database);
+        !self.running().is_ok_and(|running| running.store.snapshot().catalog_version(marker) == Version(0))
     }
 
     /// The keyrings of all databases in the local store.

@@ -106,7 +106,15 @@ impl<'f> Users<'f> {
                             subject,
                             attempt.now,
                         )?;
-                        attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
+                        // The subject of a record may be encrypted, and the audit log is not.
+                        let user = if self.database.has_ever_encrypted() {
+                            let (directory, transaction) = attempt.directory();
+                            directory.by_subject(transaction, subject).await?
+                        } else {
+                            None
+                        };
+                        let name = user.map_or_else(|| format!("jwt:{subject}"), |user| user.id.to_string());
+                        attempt.audit("user.sign-out", &name)?;
                         Ok(())
                     })
                 })

@@ -16,6 +16,7 @@ mod index_usage;
 mod jobs;
 mod kv;
 mod live;
+mod loggable;
 mod outage;
 mod past;
 mod quota;

@@ -49,7 +49,7 @@ pub(super) fn global(collection: &Collection, id: DocumentId) -> String {
     GlobalId { collection: collection.id, document: id }.to_string()
 }
 
-/// Another record already has these values.
+/// Another record already has these values. Encrypted ones are not quoted, since messages end up in logs.
 pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, document: Document<'_>) -> ApiError {
     let mut fields = Vec::new();
     let mut values = serde_json::Map::new();
@@ -61,7 +61,11 @@ pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, 
         }
         fields.push(name);
     }
-    let having = if values.is_empty() { fields.join(" and ") } else { bare(&Json::Object(values)) };
+    let having = match fields.join(" and ") {
+        names if index.elements.iter().any(|element| element.blind.is_some()) => format!("this {names}"),
+        names if values.is_empty() => names,
+        _ => bare(&Json::Object(values)),
+    };
     let message = format!("There is {} with {having} already.", a(&collection.name));
     let is_computed = |first: &FieldId| collection.field(*first).is_some_and(|field| field.computed.is_some());
     if index.elements.iter().filter_map(|element| element.path.first()).any(is_computed) {

@@ -196,6 +196,15 @@ fn sql_reads_encrypted_columns_and_its_ddl_keeps_them_encrypted() {
 }
 
 #[test]
+fn a_slow_statement_is_logged_without_its_booleans() {
+    let dir = TestDir::new();
+    let config = format!("[http]\nslow_ms = 1\n[encryption]\nkey_file = '{}'", save_keys(&dir, "a"));
+    let server = SqlServer::start_in(dir, CLINIC, &config, &[]);
+    server.session("SELECT pg_sleep(0.01), TRUE, (false), NULL AS is_true");
+    assert!(server.await_log("pg_sleep").contains("SELECT pg_sleep(?), ?, (?), ? AS is_true"));
+}
+
+#[test]
 fn a_restore_repeats_the_erasure_of_an_encrypted_record_and_warns_of_what_differs() {
     let dir = TestDir::new();
     let notes = "type Note @collection { id: ID! n: Int! @unique patient: Patient @relation(onDelete: CASCADE) }";

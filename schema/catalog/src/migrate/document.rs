@@ -84,7 +84,9 @@ impl<'a> DocumentMigrator<'a> {
         references: Vec<(FieldId, Value)>,
     ) -> Result<Option<Vec<u8>>, (Violation, String)> {
         let stored = Document::trusted(&cell.value);
-        let invalid = |kind: Violation, problem: String| (kind, format!("{} {problem}", record_name(collection, id)));
+        let invalid = |kind: Violation, problem: String| {
+            (kind, format!("{} {}", record_name(collection, id), self.without_sealed_values(collection, kind, problem)))
+        };
         let named = |problem: String| invalid(Violation::Other(Code::CheckViolation), problem);
         let is_own = cell.version == Version::UNCOMMITTED;
         let written = if is_own { self.now_micros } else { runtime::micros(cell.version) };
@@ -135,6 +137,17 @@ impl<'a> DocumentMigrator<'a> {
         let document = filled.as_deref().map_or(stored, Document::trusted);
         let computed = self.changed(document, cell, compute::stored(collection, document).unwrap_or_default())?;
         self.resealed(collection, cell, computed.or(filled))
+    }
+
+    /// A refusal may be logged. What follows its colon may quote the value, unless that is missing.
+    fn without_sealed_values(&self, collection: &Collection, kind: Violation, problem: String) -> String {
+        let mut both = self.previous.collection(collection.id).into_iter().chain([collection]);
+        match problem.split_once(": ") {
+            Some((place, _)) if kind != Violation::Missing && both.any(|each| each.sealed.is_some()) => {
+                format!("{place}. The record is encrypted, so its value is not quoted.")
+            }
+            _ => problem,
+        }
     }
 
     /// `migrated`, or the document to write if the sealing of its collection changes.

@@ -48,7 +48,7 @@ impl Execution<'_> {
 
     /// Logs a fault of the function, and returns the client's error.
     pub(super) fn failed(&self, export: &str, reason: String, stack: Vec<String>) -> ApiError {
-        let LogLine { text, stack, request_id, .. } = self.log_failure(export, &reason, stack);
+        let LogLine { text, stack, request_id, .. } = self.log_failure(export, &reason, self.database.loggable(&reason), stack);
         if self.has_diagnostics {
             return ApiError::new(Code::FunctionFailed, format!("The function {export} failed: {text}"))
                 .with("stack", stack);
@@ -64,7 +64,8 @@ impl Execution<'_> {
         let (text, stack) =
             (format!("before tx.verify had returned true: {}", cut(&thrown.message)), shortened(thrown.stack));
         let inner = &self.database.inner;
-        inner.functions.log.write(&inner.name, LogLine { text, stack, ..self.log_line(export) });
+        let line = LogLine { text: text.clone(), stack, ..self.log_line(export) };
+        inner.functions.log.write_as(&inner.name, self.database.loggable(&text), line);
     }
 
     /// A line without text.
@@ -80,18 +81,19 @@ impl Execution<'_> {
     }
 
     pub(super) fn over_limit(&self, export: &str, failure: ApiError, stack: Vec<String>) -> ApiError {
-        let line = self.log_failure(export, &failure.message, stack);
+        let line = self.log_failure(export, &failure.message, &failure.message, stack);
         if self.has_diagnostics { failure.with("function", export).with("stack", line.stack) } else { failure }
     }
 
-    fn log_failure(&self, export: &str, reason: &str, stack: Vec<String>) -> LogLine {
+    /// Admins can read `reason`, and the server's log gets `logged`.
+    fn log_failure(&self, export: &str, reason: &str, logged: &str, stack: Vec<String>) -> LogLine {
         let mut line =
             LogLine { level: LogLevel::Error, text: cut(reason), stack: shortened(stack), ..self.log_line(export) };
         if line.request_id.is_empty() {
             line.request_id = format!("function-{:016x}", self.database.node().runtime().random());
         }
         self.database.counters().function_failures.fetch_add(1, Relaxed);
-        self.database.inner.functions.log.write_failure(&self.database.inner.name, line.clone());
+        self.database.inner.functions.log.write_failure(&self.database.inner.name, &cut(logged), line.clone());
         line
     }
 }

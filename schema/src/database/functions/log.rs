@@ -40,7 +40,12 @@ pub(super) struct Log(Mutex<VecDeque<LogLine>>);
 
 impl Log {
     pub(super) fn write(&self, database: &str, line: LogLine) {
-        let (function, request, text) = (&line.function, &line.request_id, &line.text);
+        self.write_as(database, &line.text.clone(), line);
+    }
+
+    /// The server's log gets `text` in place of the line's own.
+    pub(super) fn write_as(&self, database: &str, text: &str, line: LogLine) {
+        let (function, request) = (&line.function, &line.request_id);
         // The application's errors are not the server's, so none is logged as an error.
         match line.level {
             LogLevel::Info => tracing::info!(database, function, request, text, "a function logged"),
@@ -49,8 +54,9 @@ impl Log {
         self.keep(line);
     }
 
-    pub(super) fn write_failure(&self, database: &str, line: LogLine) {
-        let (function, request, reason) = (&line.function, &line.request_id, &line.text);
+    /// The server's log gets `reason` in place of the line's text.
+    pub(super) fn write_failure(&self, database: &str, reason: &str, line: LogLine) {
+        let (function, request) = (&line.function, &line.request_id);
         tracing::warn!(database, function, request, reason, stack = line.stack.join(" "), "a function failed");
         self.keep(line);
     }

@@ -106,7 +106,7 @@ impl Database {
                 Ok(Some((name, is_given_up)))
             })
         });
-        let (database, job) = (&self.inner.name, row::id_text(place.id));
+        let (database, job, error) = (&self.inner.name, row::id_text(place.id), self.loggable(error));
         match recorded.await? {
             Some((name, true)) => {
                 self.counters().jobs_given_up.fetch_add(1, Relaxed);

@@ -137,3 +137,14 @@ fn neither_a_conversion_nor_an_undrop_decrypts_silently() {
         assert!(!has_ever_stored_canary(&host));
     });
 }
+
+#[tokio::test]
+async fn a_refusal_quotes_no_encrypted_value() {
+    let host = Host::open(CLINIC).await;
+    admit(&host, 0..1).await;
+    let taken = ask(&host.main, r#"mutation { createPatient(data: { ssn: "canary-0" }) { __typename } }"#).await;
+    assert_eq!(taken["errors"][0]["message"], "There is a Patient with this ssn already.");
+    let options = vivarium_schema::database::ApplyOptions { accept: vec!["Patient.note".into()], ..Default::default() };
+    let refusal = host.main.apply_schema(&CLINIC.replace("note: String", "note: Int"), options).await.unwrap_err();
+    assert!(refusal.to_string().contains("in note that does not fit. The record is encrypted"), "{refusal}");
+}

@@ -1,5 +1,6 @@
 //! An authenticated caller, the database that its request selects, and the privileges that it holds there.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use vivarium_schema::access::{MONITOR, Principal};
 use vivarium_schema::auth::backup_only;
@@ -40,6 +41,15 @@ pub struct Caller {
 }
 
 impl Caller {
+    /// Its name as the log may have it, or `anonymous`.
+    pub fn loggable_name(&self) -> Cow<'_, str> {
+        match &self.database {
+            _ if self.principal.name.is_empty() => "anonymous".into(),
+            Some(database) => database.loggable_name(&self.principal),
+            None => self.principal.name.as_str().into(),
+        }
+    }
+
     /// Whether its roles grant a privilege. Use [`Caller::require`] before acting on it.
     pub fn has(&self, privilege: Privilege) -> bool {
         let is_operator = || self.principal.is_admin() || self.principal.roles.contains(MONITOR);

@@ -79,7 +79,8 @@ impl Mailer {
                 Ok(Some(mail)) => errand.run(&mail).await,
                 Ok(None) => {}
                 Err(abort) => {
-                    tracing::warn!(database, reason = abort.into_failure().message, "cannot prepare the mail")
+                    let reason = abort.into_failure().message;
+                    tracing::warn!(database, reason = errand.database.loggable(&reason), "cannot prepare the mail");
                 }
             }
         });
@@ -130,6 +131,7 @@ impl Errand {
             (Ok(None), None) => tracing::warn!(database, reason = NO_HOOK, "a mail was not sent"),
             (Err(abort), _) => {
                 let reason = abort.into_failure().message;
+                let reason = self.database.loggable(&reason);
                 tracing::error!(database, reason, "the mail function failed: a mail was not sent");
             }
         }

@@ -134,7 +134,7 @@ pub async fn handle(
         }
         AccountAction::SignOut => {
             control::Accounts::of(database).sign_out(&caller.session).await?;
-            context.audit("sign-out", &caller.principal.name);
+            context.audit("sign-out", &caller.loggable_name());
             Ok(accounts.empty(StatusCode::OK))
         }
     }
@@ -181,7 +181,7 @@ impl Accounts<'_> {
                 self.charge_account(&self.caller.principal.name)?;
                 let stored = self.check_password(old, self.stored().password_of_session(session).await?).await?;
                 self.stored().change_password(session, &stored, &passwords.hash(new).await?).await?;
-                self.context.audit("password.changed", &self.caller.principal.name);
+                self.context.audit("password.changed", &self.caller.loggable_name());
                 Ok(self.empty(StatusCode::OK))
             }
             NewPassword::Reset { new, token } => {

@@ -42,7 +42,8 @@ pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: R
         guard::audit_refusal(context, &caller);
     }
     for error in &answer.errors {
-        tracing::debug!(request_id, message = %error.message, "control plane error");
+        let message = caller.database.as_ref().map_or(&*error.message, |database| database.loggable(&error.message));
+        tracing::debug!(request_id, %message, "control plane error");
     }
     Ok(respond(StatusCode::OK, ResponseMediaType::Json, answer.body, request_id))
 }

@@ -220,11 +220,7 @@ fn authorize(context: &RequestContext<'_>, caller: &Caller) -> Result<(), HttpEr
 
 /// Logs that a valid caller was refused.
 pub fn audit_refusal(context: &RequestContext<'_>, caller: &Caller) {
-    context.audit("refused", &format!("{} at {}", name(caller), context.route.path));
-}
-
-fn name(caller: &Caller) -> &str {
-    if caller.principal.name.is_empty() { "anonymous" } else { &caller.principal.name }
+    context.audit("refused", &format!("{} at {}", caller.loggable_name(), context.route.path));
 }
 
 fn missing_credential(privilege: Privilege) -> HttpError {
@@ -296,7 +292,7 @@ pub fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Call
     let has_keys = |database: &Database| !database.node().master_keys().fingerprints().is_empty();
     let is_login = matches!(&view_as, ViewAs::User(user) if GlobalId::parse(user).is_none());
     let text = if is_login && caller.database.as_ref().is_none_or(has_keys) { "a user, by login" } else { text };
-    context.audit("view-as", &format!("{} as {text}", name(&caller)));
+    context.audit("view-as", &format!("{} as {text}", caller.loggable_name()));
     caller.session = caller.session.view_as(view_as);
     caller.session.diagnostics = true;
     Ok(caller)

@@ -5,7 +5,7 @@
 mod histogram;
 mod normalize;
 
-pub use normalize::strip_literals;
+pub use normalize::{strip_arguments, strip_literals};
 
 use histogram::Histogram;
 use std::collections::BTreeMap;

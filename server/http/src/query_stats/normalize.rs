@@ -20,6 +20,21 @@ pub fn strip_literals(document: &str) -> String {
     shape
 }
 
+/// Replaces all between parentheses with `...`: enum values, Booleans and the members of objects are there too.
+/// `stripped` has passed [`strip_literals`].
+pub fn strip_arguments(stripped: &str) -> String {
+    let (mut shape, mut depth) = (String::new(), 0_usize);
+    for letter in stripped.chars() {
+        match (letter, depth) {
+            ('(', 0) => shape.push_str("(...)"),
+            (_, 0) => shape.push(letter),
+            _ => {}
+        }
+        depth = (depth + usize::from(letter == '(')).saturating_sub(usize::from(letter == ')'));
+    }
+    shape
+}
+
 fn is_of_name(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || letter == '_'
 }

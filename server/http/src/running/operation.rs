@@ -1,16 +1,16 @@
 //! One operation as operators see it, in the list of running operations and in the slow log.
 //!
-//! Invariant: a description is bounded, and holds no variable, parameter, string literal, number or token.
+//! Invariant: a description is bounded, and holds no variable, parameter, string literal, number or token. For a database
+//! with encrypted fields, the log has no other literal either.
 
 use crate::auth::Caller;
 use crate::metrics::code_name;
-use crate::query_stats::strip_literals;
+use crate::query_stats::{strip_arguments, strip_literals};
 use crate::redact;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use vivarium_schema::access::Principal;
 use vivarium_schema::{Code, Database, Request};
 use vivarium_sql::port::{RunningStatement, SqlState};
 use vivarium_storage::DatabaseId;
@@ -29,7 +29,8 @@ pub struct Operation {
     work: Work,
     database: Option<DatabaseId>,
     database_name: Arc<str>,
-    principal: Arc<Principal>,
+    has_ever_encrypted: bool,
+    caller: String,
     address: IpAddr,
     request_id: String,
 }
@@ -106,7 +107,8 @@ impl Operation {
             work,
             database: caller.database.as_ref().map(Database::id),
             database_name: Arc::clone(&caller.database_name),
-            principal: Arc::clone(&caller.principal),
+            has_ever_encrypted: caller.database.as_ref().is_some_and(Database::has_ever_encrypted),
+            caller: caller.loggable_name().into_owned(),
             address,
             request_id: request_id.to_owned(),
         }
@@ -115,6 +117,11 @@ impl Operation {
     /// Writes its line of the slow log.
     pub fn log_slow(&self, failure: Option<Failure>) {
         let Description { protocol, database, caller, address, request_id, name, text, elapsed, .. } = self.describe();
+        let text = match protocol {
+            _ if !self.has_ever_encrypted || mutant("slow-log-keeps-encrypted-enums") => text,
+            Protocol::Sql => without_word_literals(&text),
+            Protocol::Graphql | Protocol::Rest => strip_arguments(&text),
+        };
         let duration_ms = elapsed.as_micros() as f64 / 1e3;
         let message = if protocol == Protocol::Sql { "slow SQL statement" } else { "slow request" };
         let mutation = self.request().map(Request::is_mutation);
@@ -162,7 +169,7 @@ impl Operation {
             Work::Sql(statement) => statement.cancel(),
             Work::Kv(_) | Work::Hook(_) => unreachable!("calls of buckets and hooks are not listed"),
         }
-        let (admin, caller) = (name_of(&admin.principal), name_of(&self.principal));
+        let (admin, caller) = (name_of(admin), bounded(&self.caller, NAME_BYTES_MAX));
         let (database, request_id) = (&*self.database_name, self.request_id.as_str());
         tracing::warn!(admin, database, caller, request_id, "an admin cancelled an operation");
     }
@@ -184,7 +191,7 @@ impl Operation {
         Description {
             protocol,
             database: self.database_name.to_string(),
-            caller: name_of(&self.principal),
+            caller: bounded(&self.caller, NAME_BYTES_MAX),
             address: self.address,
             request_id: bounded(&self.request_id, NAME_BYTES_MAX),
             name: bounded(&name, NAME_BYTES_MAX),
@@ -202,8 +209,18 @@ impl Operation {
     }
 }
 
-pub(super) fn name_of(principal: &Principal) -> String {
-    if principal.name.is_empty() { "anonymous".to_owned() } else { bounded(&principal.name, NAME_BYTES_MAX) }
+pub(super) fn name_of(caller: &Caller) -> String {
+    bounded(&caller.loggable_name(), NAME_BYTES_MAX)
+}
+
+/// A statement's text with `?` for the literals that are words.
+fn without_word_literals(statement: &str) -> String {
+    let replace = |part: &str| {
+        let word = first_word(part);
+        let is_literal = ["true", "false", "null"].iter().any(|literal| word.eq_ignore_ascii_case(literal));
+        format!("{}{}", if is_literal { "?" } else { word }, &part[word.len()..])
+    };
+    statement.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_').map(replace).collect()
 }
 
 /// The document on one line, without literals.

@@ -82,7 +82,7 @@ impl SqlSessions {
         let is_allowed = |session: &Arc<SqlSession>| admin.has(Privilege::ClusterAdmin) || session.is_beside(admin);
         let Some(session) = lock(&self.open).get(id).cloned().filter(is_allowed) else { return false };
         session.backend.terminate();
-        let (admin, caller) = (name_of(&admin.principal), name_of(&session.caller.principal));
+        let (admin, caller) = (name_of(admin), name_of(&session.caller));
         let database = &*session.caller.database_name;
         tracing::warn!(admin, database, caller, request_id = id, "an admin ended an SQL session");
         true
@@ -107,7 +107,7 @@ impl SqlSessions {
             Signal::Cancel => session.backend.cancel(),
             Signal::Terminate => session.backend.terminate(),
         }
-        let (sender, caller) = (name_of(&caller.principal), name_of(&session.caller.principal));
+        let (sender, caller) = (name_of(caller), name_of(&session.caller));
         let (database, request_id) = (&*session.caller.database_name, id.as_str());
         tracing::warn!(sender, database, caller, request_id, ?signal, "an SQL session was signalled");
         Ok(true)
@@ -197,7 +197,7 @@ impl SqlSession {
             id: id.to_owned(),
             pid: self.backend.id(),
             database: self.caller.database_name.to_string(),
-            caller: name_of(&self.caller.principal),
+            caller: name_of(&self.caller),
             address: self.address,
             activity: self.backend.activity(),
             age: self.began.elapsed(),

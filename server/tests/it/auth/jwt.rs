@@ -113,3 +113,24 @@ fn a_sign_out_ends_the_tokens_of_a_clock_that_is_ahead_and_spares_the_next() {
         assert_eq!([&issue(lead), &before].map(|jwt| app.get("/auth/session", Some(jwt)).status), [200, 401]);
     }
 }
+
+#[test]
+fn an_encrypted_subject_is_logged_as_its_users_id() {
+    let app = start("[http]\nslow_ms = 1\n[encryption]\nkey_command = 'printf %064d 1'");
+    let users = r#"type User @collection @account(subject: "subject") { id: ID! subject: String @unique @encrypted }"#;
+    let apply = format!("mutation {{ applySchema(sdl: {:?}) {{ __typename }} }}", format!("{REPORTS} {users}"));
+    app.administer("", &apply);
+    let create = query(r#"mutation { createUser(data: { subject: "canary" }) { user { id } } }"#);
+    let user = data(&app.post("/graphql", Some(&app.admin), &create))["createUser"]["user"]["id"].take();
+    let (user, jwt) = (user.as_str().unwrap(), signed(1, json!({}), json!({ "sub": "canary" })));
+    let fields = String::from_iter((0..200).map(|nth| format!("a{nth}: reports {{ totalCount }} ")));
+    app.post("/graphql", Some(&jwt), &query(&format!("{{ {fields} }}")));
+    refused(&app.get("/admin/backup", Some(&jwt)), 403, "FORBIDDEN");
+    assert_eq!(app.post("/auth/sign-out", Some(&jwt), &json!({})).status, 200);
+    app.administer("", r#"mutation { signOutSubject(subject: "canary") }"#);
+    let audit = app.administer("", "{ audit { detail } }").to_string();
+    assert!(audit.contains(user) && !audit.contains("canary"), "{audit}");
+    let log = app.server.stop().1;
+    let is_named = |event| log.lines().any(|line| line.contains(event) && line.contains(user));
+    assert!(["slow request", "refused", "sign-out"].into_iter().all(is_named) && !log.contains("canary"), "{log}");
+}
