@@ -68,9 +68,9 @@ impl Token {
         is_valid.then(|| Token { kind, digest: Digest::of(text.as_bytes()) })
     }
 
-    /// Makes a new token. [`Runtime::system`] draws from a cryptographic generator that the operating system seeds.
+    /// Makes a new token. [`Runtime::system`] draws it from the operating system.
     pub fn generate(kind: TokenKind, runtime: &Runtime) -> (Secret, Token) {
-        Token::of_numbers(kind, |_| runtime.random())
+        Token::of_numbers(kind, |_| u64::from_le_bytes(runtime.random_bytes()))
     }
 
     /// The token that replaces a session's token. It takes both the old text, which is never stored, and the salt.

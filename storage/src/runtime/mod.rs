@@ -16,8 +16,8 @@ mod task;
 mod tests;
 
 use crate::{DocumentId, Version};
-use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::rngs::{StdRng, SysRng};
+use rand::{Rng, SeedableRng, TryRng};
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
@@ -63,6 +63,15 @@ struct Inner {
     frozen_at: Option<u64>,
     skew_micros: AtomicI64,
     rng: Mutex<RngState>,
+    secrets: SecretSource,
+}
+
+/// Where keys, salts and tokens come from.
+#[derive(Clone, Copy)]
+enum SecretSource {
+    /// The state of a generator would repeat in a process that is resumed twice from one snapshot of its memory.
+    OperatingSystem,
+    Generator,
 }
 
 struct RngState {
@@ -80,22 +89,22 @@ impl Runtime {
     /// For production: the system clock and operating-system entropy.
     #[allow(clippy::disallowed_methods)]
     pub fn system() -> Runtime {
-        Runtime::of(rand::make_rng(), None)
+        Runtime::of(rand::make_rng(), None, SecretSource::OperatingSystem)
     }
 
     /// For simulation and tests: seeded randomness and the process's clock (virtual under madsim).
     pub fn seeded(seed: u64) -> Runtime {
-        Runtime::of(StdRng::seed_from_u64(seed), None)
+        Runtime::of(StdRng::seed_from_u64(seed), None, SecretSource::Generator)
     }
 
     /// As [`Runtime::seeded`], with a fixed wall clock, for reproducible tests.
     pub fn frozen_at(micros: u64, seed: u64) -> Runtime {
-        Runtime::of(StdRng::seed_from_u64(seed), Some(micros))
+        Runtime::of(StdRng::seed_from_u64(seed), Some(micros), SecretSource::Generator)
     }
 
-    fn of(generator: StdRng, frozen_at: Option<u64>) -> Runtime {
+    fn of(generator: StdRng, frozen_at: Option<u64>, secrets: SecretSource) -> Runtime {
         let rng = Mutex::new(RngState { generator, millis: 0, counter: 0 });
-        Runtime { inner: Arc::new(Inner { frozen_at, skew_micros: AtomicI64::new(0), rng }), priority: None }
+        Runtime { inner: Arc::new(Inner { frozen_at, skew_micros: AtomicI64::new(0), rng, secrets }), priority: None }
     }
 
     /// Adds threads for latency-critical tasks, which must never block on a disk or a long computation.
@@ -131,10 +140,13 @@ impl Runtime {
         self.with_rng(|rng| rng.generator.next_u64())
     }
 
-    /// Random bytes. Those of [`Runtime::system`] are fit for keys.
+    /// Random bytes. [`Runtime::system`] asks the operating system for each, so they are fit for keys, salts and tokens.
     pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
         let mut bytes = [0; N];
-        self.with_rng(|rng| rng.generator.fill_bytes(&mut bytes));
+        match self.inner.secrets {
+            SecretSource::OperatingSystem => SysRng.try_fill_bytes(&mut bytes).expect("the system provides random bytes"),
+            SecretSource::Generator => self.with_rng(|rng| rng.generator.fill_bytes(&mut bytes)),
+        }
         bytes
     }
 

@@ -15,6 +15,17 @@ fn randomness_repeats_from_its_seed() {
 }
 
 #[test]
+fn two_copies_of_one_process_draw_different_secrets() {
+    let [one, copy] = [(); 2].map(|()| {
+        let runtime = Runtime::system();
+        runtime.with_rng(|rng| rng.generator = StdRng::seed_from_u64(1));
+        runtime
+    });
+    assert_eq!(one.random(), copy.random());
+    assert_ne!(one.random_bytes::<16>(), copy.random_bytes::<16>());
+}
+
+#[test]
 fn ids_ascend_whatever_the_clock_does() {
     let runtime = Runtime::seeded(1);
     let mut last = DocumentId([0; 16]);
