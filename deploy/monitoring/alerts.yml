@@ -93,6 +93,14 @@ groups:
           summary: "Expired data of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for its deletion"
           runbook_url: docs/operating/runbooks.md#vivariumexpirylagging
 
+      - alert: VivariumMasterKeyMissing
+        expr: vivarium_master_keys_missing > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The key source of {{ $labels.instance }} lacks a master key that its data needs"
+          runbook_url: docs/operating/runbooks.md#vivariummasterkeymissing
+
       - alert: VivariumJobsLagging
         expr: |
           max by (job, database) (vivarium_jobs_lag_seconds) > 300

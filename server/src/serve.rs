@@ -42,6 +42,10 @@ const FIRST_LOG_DELAY: Duration = Duration::from_secs(2);
 /// the first reads the log for a lagging node.
 const PRIORITY_THREADS: usize = 2;
 
+/// What requests are told during the two steps of a start that may take long.
+const OPENING: &str = "This node has not opened its data folder yet. Its log shows what it is waiting for.";
+const LOADING_KEYS: &str = "This node is waiting for its master keys. Its key command may take up to 30 s.";
+
 /// The exit code after a second signal: the shell's code for an interrupted program.
 pub const EXIT_AT_ONCE: i32 = 130;
 
@@ -126,7 +130,9 @@ async fn serve(
     let (opening, opened) = oneshot::channel();
     let signals = tokio::spawn(exit_on_signal(signals, opened));
     let keys = KeyLoader::new(settings.key_source.clone());
-    let node = listener.refuse_during(open(&settings, options, &keys), &settings.http).await?;
+    let node = listener.refuse_during(open(&settings, options), OPENING, &settings.http).await?;
+    // Without its keys the node still replicates and votes. The loader has logged the error, and tries again.
+    let _ = listener.refuse_during(keys.load(&node), LOADING_KEYS, &settings.http).await;
     drop(opening);
     if let Some(mode) = DataFolder::exposed_mode(&settings.data) {
         let (path, mode) = (settings.data.display(), format!("{mode:o}"));
@@ -347,7 +353,7 @@ async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, CliErr
     })
 }
 
-async fn open(settings: &Settings, options: NodeOptions, keys: &KeyLoader) -> Result<Node, CliError> {
+async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliError> {
     if let Some((cluster, token)) = options.cluster.as_ref().zip(settings.join_token.as_ref()) {
         let joined = found_or_join(&options.dir, cluster, token, &options.runtime).await;
         joined.map_err(|error| folder_failure(&settings.data, &error))?;
@@ -370,8 +376,6 @@ async fn open(settings: &Settings, options: NodeOptions, keys: &KeyLoader) -> Re
     if settings.cluster.is_none() && node.token().is_ok_and(|token| token.is_some()) {
         tracing::warn!("other nodes cannot join: --cluster-listen is not set");
     }
-    // Without its keys the node still replicates and votes. The loader has logged the error, and tries again.
-    let _ = keys.load(&node).await;
     Ok(node)
 }
 

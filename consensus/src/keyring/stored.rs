@@ -22,6 +22,9 @@ pub struct StoredKeyring {
     pub(crate) sealed: BTreeSet<CollectionId>,
     /// For each collection that was ever sealed, the newest generation at that time.
     pub(crate) first_generations: BTreeMap<CollectionId, Generation>,
+    /// The master keys that an admin has declared lost. They follow the rest, where older releases ignore them.
+    #[serde(skip)]
+    pub(crate) abandoned: BTreeSet<Fingerprint>,
 }
 
 impl StoredKeyring {
@@ -44,9 +47,15 @@ impl StoredKeyring {
         Generation(self.generations.len().saturating_sub(1) as u16)
     }
 
-    /// The master keys that wrap its generations.
+    /// The master keys that wrap its generations, without the abandoned ones.
     pub fn masters(&self) -> BTreeSet<Fingerprint> {
-        self.generations.iter().map(|key| key.master).collect()
+        self.masters_since(Generation(0))
+    }
+
+    /// As [`StoredKeyring::masters`], for `first` and the later generations.
+    pub fn masters_since(&self, first: Generation) -> BTreeSet<Fingerprint> {
+        let masters = self.generations.iter().skip(first.0.into()).map(|key| key.master);
+        masters.filter(|master| !self.abandoned.contains(master)).collect()
     }
 
     /// The master key of the newest generation, while any collection is sealed.
@@ -63,11 +72,19 @@ impl StoredKeyring {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
+        let bytes = match self.abandoned.is_empty() {
+            true => postcard::to_extend(self, vec![FORMAT]),
+            false => postcard::to_extend(&(self, &self.abandoned), vec![FORMAT]),
+        };
+        bytes.expect("bytes in memory can always be encoded")
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<StoredKeyring> {
-        bytes.strip_prefix(&[FORMAT]).and_then(|rest| postcard::from_bytes(rest).ok()).ok_or_else(|| {
+        let decode = |bytes| match postcard::take_from_bytes::<StoredKeyring>(bytes).ok()? {
+            (keyring, []) => Some(keyring),
+            (keyring, rest) => Some(StoredKeyring { abandoned: postcard::from_bytes(rest).ok()?, ..keyring }),
+        };
+        bytes.strip_prefix(&[FORMAT]).and_then(decode).ok_or_else(|| {
             let detail = format!("{} bytes in format {:?}", bytes.len(), bytes.first());
             Error::Corrupt { what: "keyring", path: "store".into(), detail }
         })

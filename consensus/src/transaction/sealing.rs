@@ -8,7 +8,7 @@ use crate::keyring::{Keyring, StoredKeyring};
 use crate::{Error, Result};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use vivarium_storage::cipher::{Generation, Sealed};
+use vivarium_storage::cipher::{Fingerprint, Generation, Sealed};
 use vivarium_storage::engine::Bytes;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, Key, Space};
@@ -38,6 +38,18 @@ impl Transaction {
         let stored = keyring.rotated(database, &self.node.keys.masters(), &self.node.runtime)?;
         self.put_keyring(database, &stored);
         Ok(stored.newest())
+    }
+
+    /// Notes that a master key is lost, so that it no longer counts as needed. The data keys that it wraps stay.
+    ///
+    /// # Errors
+    /// As [`Transaction::peek`].
+    pub fn abandon_master_key(&mut self, database: DatabaseId, master: Fingerprint) -> Result<()> {
+        let Some(keyring) = self.keyring(database)? else { return Ok(()) };
+        let mut stored = keyring.stored().clone();
+        stored.abandoned.insert(master);
+        self.put_keyring(database, &stored);
+        Ok(())
     }
 
     /// Sets the collections whose writes are sealed, from this commit on. Only for a commit that writes their catalog.

@@ -115,6 +115,43 @@ impl Database {
         }))
     }
 
+    /// Gives up a lost master key, which then no longer counts as needed. It destroys nothing.
+    ///
+    /// # Errors
+    /// `PRECONDITION_FAILED` unless only history and dropped data need that key, and no member has it; those of a
+    /// control call.
+    pub fn abandon_master_key<'f>(
+        &'f self,
+        session: &'f Session,
+        fingerprint: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(self.transact(self.control_options().without_quota(), move |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                let keyring = attempt.transaction.keyring(self.id())?.unwrap_or_default();
+                let master = keyring.stored().masters().into_iter().find(|master| master.to_string() == fingerprint);
+                let unknown = "The database needs no master key with this fingerprint: see `vivarium encryption status`.";
+                let master = master.ok_or_else(|| unmet(unknown.to_owned()))?;
+                let mut held = Vec::from_iter(self.node().member_keys().await?.into_values().flatten().flatten());
+                held.extend(self.node().master_keys().fingerprints());
+                if held.contains(&master) {
+                    return Err(unmet(format!(
+                        "The master key {master} is not lost: a node has it. To retire it, run `vivarium encryption rotate`."
+                    )));
+                }
+                let is_needed = |first| keyring.stored().masters_since(first).contains(&master);
+                if let Some(collection) = attempt.catalog.collections.iter().find(|it| it.sealed.is_some_and(is_needed)) {
+                    return Err(unmet(format!(
+                        "The records of {} need the master key {master}. If it is lost, first remove that collection.",
+                        collection.name
+                    )));
+                }
+                attempt.transaction.abandon_master_key(self.id(), master)?;
+                attempt.audit("encryption.abandon", fingerprint)
+            })
+        }))
+    }
+
     /// Seals all records again and rebuilds the blind indexes, so that only history uses a key before `generation`,
     /// which [`Database::rotate_encryption`] has returned. It is a schema change, and resumes as one.
     ///

@@ -79,12 +79,22 @@ impl EncryptionMutation {
         }
         status(context).await
     }
+
+    /// Gives up a lost master key that no current record needs, so that it leaves `neededKeys`. It destroys nothing.
+    async fn abandon_master_key(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "As in `neededKeys`.")] fingerprint: String,
+    ) -> Result<Encryption> {
+        database_of(context)?.abandon_master_key(session_of(context)?, &fingerprint).await.map_err(refused)?;
+        status(context).await
+    }
 }
 
 async fn status(context: &Context<'_>) -> Result<Encryption> {
     let state = context.data::<AppState>()?;
     // A command may give other keys by now, and a rotation may have made a kept one needless. An error is the `problem`.
-    let _ = state.keys().load(state.node()).await;
+    state.keys().refresh(state.node()).await;
     let status = database_of(context)?.encryption_status(session_of(context)?).await.map_err(refused)?;
     let problem = state.keys().shortfall(state.databases()).or_else(|| state.keys().problem());
     Ok(Encryption {

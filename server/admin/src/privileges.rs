@@ -31,7 +31,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "jobStatus" | "jobs" | "functionLog")
         | ("Mutation", "retryJobs" | "dropJobs" | "pauseJobs" | "resumeJobs") => Privilege::Admin,
         ("Query", "databases" | "encryption")
-        | ("Mutation", "rotateEncryption")
+        | ("Mutation", "rotateEncryption" | "abandonMasterKey")
         | ("Mutation", "compact")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
         | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves" | "cancelRemoval")

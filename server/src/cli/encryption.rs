@@ -37,6 +37,13 @@ pub enum Encryption {
         #[arg(long)]
         json: bool,
     },
+    /// Give up a lost master key, so that the status no longer reports it as missing
+    Abandon {
+        /// The key's fingerprint, as the status shows it
+        fingerprint: String,
+        #[command(flatten)]
+        server: ServerArgs,
+    },
 }
 
 #[derive(Deserialize, Serialize)]
@@ -88,6 +95,11 @@ impl Encryption {
                 });
                 status.problems().iter().for_each(|problem| output::print_info(problem));
                 if json { output::json(&status) } else { output::data(&status.describe()) }
+            }
+            Encryption::Abandon { fingerprint, server } => {
+                let abandon = format!("mutation ($key: String!) {{ abandonMasterKey(fingerprint: $key) {FIELDS} }}");
+                let status: Status = server.client()?.admin_field(&abandon, &json!({ "key": fingerprint }))?;
+                output::data(&status.describe())
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Encrypted fields with real processes: what reaches disks, peers and backups, and keys that change or go missing.
 
 use crate::harness::cluster::{free_address, until};
-use crate::harness::{Server, TestDir, files};
+use crate::harness::{Reply, Server, TestDir, files, request, vivarium};
 use crate::instance::cli;
 use crate::sql::fixture::SqlServer;
 use serde_json::{Value, json};
@@ -9,6 +9,7 @@ use std::fs::Permissions;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use vivarium_backup::Decoder;
 
@@ -143,8 +144,10 @@ fn a_node_without_its_key_names_it_and_serves_once_it_is_back() {
     server.data(ADMIT, json!({}));
     let needed = cli(&dir, "encryption status").env("VIVARIUM_URL", &server.url).json()["neededKeys"][0].take();
     let needed = needed.as_str().unwrap();
+    assert!(server.get("/metrics", None).text().contains("\nvivarium_master_keys_missing 0\n"));
     save_keys(&dir, "b");
     server.await_log("a restart would lose it");
+    assert!(server.get("/metrics", None).text().contains("\nvivarium_master_keys_missing 1\n"));
     assert_eq!(age(&server), 7);
     server.kill();
 
@@ -166,6 +169,64 @@ fn a_node_without_its_key_names_it_and_serves_once_it_is_back() {
     assert!(!server.stop().1.contains("xxxxxxxx"));
     let report = cli(&dir, "check --data data --encryption-key-file keys").json();
     assert_eq!((&report["documents"], report.get("skipped")), (&json!(2), None));
+}
+
+#[test]
+fn a_lost_key_can_be_abandoned_once_no_collection_needs_it() {
+    let dir = TestDir::new();
+    let (data, schema, keys) = (dir.text("data"), dir.write("schema", CLINIC), save_keys(&dir, "a"));
+    let run = |server: &Server, line: &str| cli(&dir, line).env("VIVARIUM_URL", &server.url);
+    let server = Server::start(&["--data", &data, "--schema", &schema, "--encryption-key-file", &keys]);
+    let lost = run(&server, "encryption status").json()["neededKeys"][0].take();
+    let abandon = format!("encryption abandon {}", lost.as_str().unwrap());
+    run(&server, &abandon).fail(4, "is not lost");
+    server.kill();
+    let server = Server::start(&["--data", &data, "--encryption-key-file", &save_keys(&dir, "b")]);
+    run(&server, &abandon).fail(4, "The records of Patient need");
+    dir.write("wards", "type Ward @collection { id: ID! name: String! }");
+    run(&server, "schema apply wards --force").succeed();
+    run(&server, "encryption status").exit(1);
+    run(&server, "encryption abandon 0123").fail(4, "needs no master key with this fingerprint");
+    run(&server, &abandon).succeed();
+    run(&server, "schema apply schema").succeed();
+    server.data(ADMIT, json!({}));
+    let needed = run(&server, "encryption status").json()["neededKeys"].take();
+    assert!(needed.as_array().unwrap().len() == 1 && needed[0] != lost, "{needed}");
+    assert!(server.get("/metrics", None).text().contains("\nvivarium_master_keys_missing 0\n"));
+}
+
+#[test]
+fn a_key_command_that_hangs_is_named_holds_up_no_status_and_ends_with_the_server() {
+    let (dir, address) = (TestDir::new(), free_address());
+    let (hangs, begun) = (dir.write("hangs", ""), dir.text("begun"));
+    let command = format!("test -e {hangs} || exit 1; echo $$ > {begun}.new; mv {begun}.new {begun}; sleep 600");
+    let await_run = || {
+        let id = until("the command runs", || std::fs::read_to_string(&begun).ok());
+        std::fs::remove_file(&begun).unwrap();
+        id.trim().to_owned()
+    };
+    let await_end = |id: &str| {
+        let state = || Command::new("ps").args(["-o", "stat=", "-p", id]).output().unwrap().stdout;
+        until("the command has ended", || matches!(state().first(), None | Some(b'Z')).then_some(()));
+    };
+    let arguments = ["--data", &dir.text("data"), "--encryption-key-command", &command];
+    let starting = vivarium().args(["serve", "--listen", &address]).args(arguments).stderr(Stdio::null()).spawn();
+    let (mut starting, id) = (starting.unwrap(), await_run());
+    let mut stream = TcpStream::connect(&address).unwrap();
+    stream.write_all(&request("GET", "/health/ready", &[], b"")).unwrap();
+    let ready = Reply::read(stream);
+    starting.kill().and_then(|()| starting.wait()).unwrap();
+    assert!(ready.unwrap().text().contains("waiting for its master keys"));
+    await_end(&id);
+
+    std::fs::remove_file(&hangs).unwrap();
+    let server = Server::start(&arguments);
+    dir.write("hangs", "");
+    let id = await_run();
+    // Had it waited for the running command, the problem would be that this did not end.
+    cli(&dir, "encryption status").env("VIVARIUM_URL", &server.url).fail(1, "the command failed");
+    server.stop();
+    await_end(&id);
 }
 
 #[test]

@@ -101,13 +101,13 @@ impl Listener {
     }
 
     /// Awaits `opening`. If that takes long, as when a node without its log waits for peers, requests get 503
-    /// meanwhile.
-    pub async fn refuse_during<T>(&mut self, opening: impl Future<Output = T>, settings: &HttpSettings) -> T {
+    /// with `message` meanwhile.
+    pub async fn refuse_during<T>(&mut self, opening: impl Future<Output = T>, message: &'static str, settings: &HttpSettings) -> T {
         let mut opening = pin!(opening);
         if let Ok(opened) = timeout(OPENING_WAIT_MAX, &mut opening).await {
             return opened;
         }
-        let (refused, _while_opening) = self.start_refusing(settings);
+        let (refused, _while_opening) = self.start_refusing(message, settings);
         loop {
             tokio::select! {
                 biased;
@@ -118,10 +118,10 @@ impl Listener {
     }
 
     /// Refuses the connections sent to the first sender, until the second is dropped.
-    fn start_refusing(&self, settings: &HttpSettings) -> (mpsc::Sender<AcceptedConnection>, oneshot::Sender<()>) {
+    fn start_refusing(&self, message: &'static str, settings: &HttpSettings) -> (mpsc::Sender<AcceptedConnection>, oneshot::Sender<()>) {
         let (refused, incoming) = mpsc::channel(BACKLOG_MAX);
         let (while_opening, opened) = oneshot::channel();
-        tokio::spawn(refuse_requests(short_connections(incoming, self.address, settings), opened));
+        tokio::spawn(refuse_requests(short_connections(incoming, self.address, settings), message, opened));
         (refused, while_opening)
     }
 
@@ -226,12 +226,11 @@ async fn answer_probes(connections: Connections) {
 }
 
 /// Answers all but liveness probes with 503, and closes all connections when the sender of `opened` is dropped.
-async fn refuse_requests(connections: Connections, opened: oneshot::Receiver<()>) {
-    let refuse = |request: Request| {
+async fn refuse_requests(connections: Connections, message: &'static str, opened: oneshot::Receiver<()>) {
+    let refuse = move |request: Request| {
         if request.uri().path() == "/health/live" {
             return health::live();
         }
-        let message = "This node has not opened its data folder yet. Its log shows what it is waiting for.";
         HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
             .into_response(ResponseMediaType::Json, "")
     };

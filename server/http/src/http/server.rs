@@ -46,7 +46,7 @@ pub fn serve(
 /// Answers every request with `respond`, without a node, until `stop` resolves.
 pub(super) fn serve_fixed(
     connections: Connections,
-    respond: fn(Request) -> Response,
+    respond: impl Fn(Request) -> Response + Send + Sync + 'static,
     stop: BoxFuture<'static, ()>,
     drain_max: Option<Duration>,
 ) -> BoxFuture<'static, io::Result<()>> {

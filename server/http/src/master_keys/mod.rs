@@ -6,6 +6,7 @@ mod source;
 
 pub use source::KeySource;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -17,6 +18,8 @@ use vivarium_storage::cipher::{Fingerprint, MasterKeys};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a command runs again while it fails or a key is missing, and a leader without its key tries to hand over.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a report waits for a source that has failed before. A command that hangs would hold it up for a minute.
+const FAILED_SOURCE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The source of a node's keys, and how its last reading went.
 pub struct KeyLoader {
@@ -63,6 +66,25 @@ impl KeyLoader {
         kept.map(drop)
     }
 
+    /// Reads the source for a report, which finds any error in [`KeyLoader::problem`].
+    pub async fn refresh(self: &Arc<KeyLoader>, node: &Node) {
+        if self.problem().is_none() {
+            // A reading that is under way may be about to fail.
+            drop(self.loading.lock().await);
+        }
+        let (loader, node, has_failed) = (Arc::clone(self), node.clone(), self.problem().is_some());
+        let load = async move { drop(loader.load(&node).await) };
+        if !has_failed {
+            return load.await;
+        }
+        let retry = async {
+            drop(self.loading.lock().await);
+            // A task of its own, so that a slow command's keys are still installed.
+            tokio::spawn(load).await
+        };
+        let _ = tokio::time::timeout(FAILED_SOURCE_WAIT_MAX, retry).await;
+    }
+
     /// What is wrong with the source, as a sentence fragment.
     pub fn problem(&self) -> Option<String> {
         self.problem.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -103,6 +125,13 @@ impl KeyLoader {
             }
         }
     }
+}
+
+/// How many master keys the stored data needs that the node would lack after a restart.
+pub fn missing_count(node: &Node) -> Option<usize> {
+    let configured = node.master_keys().configured();
+    let needed = BTreeSet::from_iter(node.keyrings().ok()?.values().flat_map(|keyring| keyring.masters()));
+    Some(needed.iter().filter(|master| !configured.contains(master)).count())
 }
 
 /// Replaces the node's keys. Returns one that it keeps although `keys` lacks it.

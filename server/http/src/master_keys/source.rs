@@ -3,13 +3,12 @@
 //! Invariant: no message quotes the file's content, the command or its output.
 
 use crate::text_file;
-use rustix::process::{Pid, Signal, kill_process_group};
 use std::fmt;
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 use vivarium_storage::cipher::MasterKeys;
@@ -66,20 +65,41 @@ fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     read_bounded(std::fs::File::open(path)?)
 }
 
+/// Runs a command in the process group of a guard, which kills that group when its input closes. That also happens when
+/// this process ends, in whatever way.
 fn run(command: &str, time_max: Duration) -> io::Result<Vec<u8>> {
+    let mut guard = spawn(shell("read line; kill -s KILL 0").stdin(Stdio::piped()).process_group(0))?;
+    let output = run_in_group(command, guard.id().cast_signed(), time_max);
+    // What a command leaves running when it ends, such as an agent, may stay.
+    if !output.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::TimedOut) {
+        guard.kill()?;
+    }
+    drop(guard.stdin.take());
+    guard.wait()?;
+    output
+}
+
+fn shell(command: &str) -> Command {
     let mut shell = Command::new("sh");
-    shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).process_group(0);
-    let mut child = shell.spawn().map_err(|error| io::Error::other(format!("sh cannot be started: {error}")))?;
-    let (group, (ended, end)) = (Pid::from_child(&child), mpsc::channel());
+    shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    shell
+}
+
+fn spawn(shell: &mut Command) -> io::Result<Child> {
+    shell.spawn().map_err(|error| io::Error::other(format!("sh cannot be started: {error}")))
+}
+
+fn run_in_group(command: &str, group: i32, time_max: Duration) -> io::Result<Vec<u8>> {
+    let mut child = spawn(shell(command).stdout(Stdio::piped()).process_group(group))?;
+    let (ended, end) = mpsc::channel();
     std::thread::Builder::new().name("key command".to_owned()).spawn(move || {
         let output = read_bounded(child.stdout.take().expect("the output is piped"));
         // The receiver may have given up.
         let _ = ended.send((output, child.wait()));
     })?;
     let Ok((output, status)) = end.recv_timeout(time_max) else {
-        // It may have ended just now.
-        let _ = kill_process_group(group, Signal::KILL);
-        return Err(io::Error::other(format!("the command did not end within {} s", time_max.as_secs())));
+        let message = format!("the command did not end within {} s", time_max.as_secs());
+        return Err(io::Error::new(io::ErrorKind::TimedOut, message));
     };
     match (output?, status?) {
         (output, status) if status.success() => Ok(output),

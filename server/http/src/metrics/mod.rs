@@ -287,6 +287,11 @@ pub async fn encode_transient(all: &Databases) -> String {
         failures.get_or_create(&[("task", task)]).inc_by(count);
     }
     registry.register("background_failures", "Rounds of background tasks that failed, by task", failures);
+    if let Some(count) = crate::master_keys::missing_count(all.main().node()) {
+        let missing: Gauge = Gauge::default();
+        missing.set(i64::try_from(count).unwrap_or(i64::MAX));
+        registry.register("master_keys_missing", "Master keys that the data needs, and their source lacks", missing);
+    }
     process::register(&mut registry);
     let mut text = String::new();
     encode_registry(&mut text, &registry).expect("a string takes everything");

@@ -77,6 +77,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "compact { complete }",
             "encryption { generation }",
             "rotateEncryption { generation }",
+            "abandonMasterKey(fingerprint: 'x') { generation }",
             "pauseShardMoves { __typename }",
             "resumeShardMoves { __typename }",
             "cancelRemoval(node: 9) { __typename }",

@@ -59,7 +59,8 @@ fn every_metric_that_is_named_is_served_and_every_alert_has_a_runbook() {
 #[ignore = "make long"]
 fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     let mut deployment = Deployment::new(3, SCHEMA);
-    let config = deployment.test_dir.write("vivarium.toml", CONFIG);
+    let keys = deployment.test_dir.write("keys", &"a".repeat(64));
+    let config = deployment.test_dir.write("vivarium.toml", &format!("{CONFIG}[encryption]\nkey_file = {keys:?}"));
     deployment.arguments = ["--config", config.as_str(), "--sql-listen", "127.0.0.1:0"].map(str::to_owned).into();
     deployment.slow_disks = Some(SlowDisks::new());
     deployment.disks.push(SmallDisk::mount(&deployment.test_dir.path("node-3"), "256m"));
@@ -77,6 +78,7 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     with_heavy_operations(&cluster, &prometheus);
     with_bad_disks(&cluster, &prometheus);
     with_missing_nodes(&cluster, &prometheus);
+    with_a_removed_key(&cluster, &prometheus);
     let _follower = with_a_stopped_backup(&cluster, &prometheus);
     with_troubled_jobs(&cluster, &prometheus);
 
@@ -154,6 +156,17 @@ fn with_missing_nodes(cluster: &Cluster, prometheus: &Prometheus) {
     prometheus.expect(&format!("{unavailable} BackgroundTaskFailing"));
     cluster.resume(3);
     prometheus.expect("");
+}
+
+fn with_a_removed_key(cluster: &Cluster, prometheus: &Prometheus) {
+    let (dir, url) = (&cluster.deployment.test_dir, cluster.url(1));
+    let schema = dir.write("secrets.graphql", "type Secret @collection { id: ID! text: String @encrypted }");
+    succeed(&["database", "create", "secrets", "--url", &url]);
+    succeed(&["schema", "apply", &schema, "--database", "secrets", "--url", &url]);
+    for (digit, alerts) in [("b", "MasterKeyMissing"), ("a", "")] {
+        dir.write("keys", &digit.repeat(64));
+        prometheus.expect(alerts);
+    }
 }
 
 /// Returns the backup that runs again. Its alert is quiet only for as long as it does.
