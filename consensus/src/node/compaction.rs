@@ -33,7 +33,7 @@ pub struct NodeCompaction {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Remnant {
     /// The node may lack an erasure.
-    #[error("the node has not caught up with a leader, and may lack the last erasures")]
+    #[error("the node has not caught up with a leader, and may lack the last erasures or changes")]
     Behind,
     /// A part of the store or of the log was not rewritten.
     #[error("the disk has no room to rewrite the store or to begin a new segment of the log")]
@@ -52,6 +52,14 @@ pub enum Remnant {
     Copy(PathBuf),
 }
 
+/// When a compaction also cuts the log, and looks for remnants.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scrub {
+    Always,
+    /// In a store with erased or encrypted records.
+    IfPersonal,
+}
+
 impl Node {
     /// Removes dead rows and ended history from this node's store, and purges its log down to the segments that are
     /// always kept; with erased or encrypted records, those too. Reads and writes go on meanwhile.
@@ -59,6 +67,19 @@ impl Node {
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`, `Storage`.
     pub fn compact(&self) -> BoxFuture<'_, Result<NodeCompaction>> {
+        self.compact_with(Scrub::IfPersonal)
+    }
+
+    /// As [`Node::compact`] with erased records, whatever the store has: it leaves no byte of what is no longer readable,
+    /// or reports why.
+    ///
+    /// # Errors
+    /// As [`Node::compact`].
+    pub fn scrub(&self) -> BoxFuture<'_, Result<NodeCompaction>> {
+        self.compact_with(Scrub::Always)
+    }
+
+    fn compact_with(&self, scrub: Scrub) -> BoxFuture<'_, Result<NodeCompaction>> {
         Box::pin(async move {
             let log_bytes = || self.running().map(|running| running.wal.disk_bytes());
             let log_bytes_before = log_bytes()?;
@@ -68,7 +89,8 @@ impl Node {
             let compaction = self.running()?.store.compact();
             let store = compaction.await?;
             let mut remnants = Vec::new();
-            if store.last_erasure > Version(0) {
+            // With a keyring, old files have values from before their encryption, and data keys under retired master keys.
+            if scrub == Scrub::Always || store.last_erasure > Version(0) || !self.keyrings()?.is_empty() {
                 remnants.extend(is_behind.then_some(Remnant::Behind));
                 remnants.extend((!(holdings.copying | holdings.released).is_empty()).then_some(Remnant::MovingShards));
                 remnants.extend(store.is_held.then_some(Remnant::Readers));
@@ -77,9 +99,6 @@ impl Node {
                 remnants.dedup();
                 let copies = DataFolder::other_copies(&self.handle.lifecycle.options.dir)?;
                 remnants.extend(copies.into_iter().map(Remnant::Copy));
-            } else if !self.keyrings()?.is_empty() {
-                // The log has values from before their encryption, and data keys under retired master keys.
-                remnants.extend(self.cut_log().await?);
             }
             let wal = &self.handle.lifecycle.options.wal;
             let kept_bytes = u64::from(wal.segments_kept.max(1)) * wal.segment_bytes;

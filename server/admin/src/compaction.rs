@@ -2,9 +2,11 @@
 
 use super::big_int::BigInt;
 use super::error::unexpected_of_node;
+use super::leftovers::{ClearHistory, clear_history};
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_consensus::NodeCompaction;
 use vivarium_http::AppState;
+use vivarium_schema::{Databases, TransactionError};
 
 /// The disk space of a node before and after a compaction.
 #[derive(SimpleObject)]
@@ -23,6 +25,8 @@ pub struct Compaction {
     last_erasure: Option<BigInt>,
     /// Why the data folder may still hold values of erased records; empty if it holds none.
     remnants: Vec<String>,
+    /// The collections of all databases whose history is older than one of their encrypted fields.
+    clear_history: Vec<ClearHistory>,
 }
 
 #[derive(Default)]
@@ -31,11 +35,23 @@ pub struct CompactionMutation;
 #[Object]
 impl CompactionMutation {
     /// Frees the disk space of deleted data and ended history on this node, and answers when that is done.
-    async fn compact(&self, context: &Context<'_>) -> Result<Compaction> {
-        let compacted = context.data::<AppState>()?.node().compact().await;
+    async fn compact(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "Also delete the old log and report remnants, as after an erasure.", default)] scrub: bool,
+    ) -> Result<Compaction> {
+        let state = context.data::<AppState>()?;
+        // First, so that history which ends meanwhile is still reported.
+        let clear_history = all_clear_history(state.databases()).await;
+        let compacted = if scrub { state.node().scrub() } else { state.node().compact() }.await;
         let NodeCompaction { store, log_bytes_before, log_bytes_after, remnants } =
             compacted.map_err(|error| unexpected_of_node(&error))?;
         tracing::info!(bytes_before = store.bytes_before, bytes_after = store.bytes_after, "compacted the store");
+        let mut remnants = Vec::from_iter(remnants.iter().map(ToString::to_string));
+        let clear_history = clear_history.unwrap_or_else(|error| {
+            remnants.push(format!("its history could not be examined ({})", error.into_failure().message));
+            Vec::new()
+        });
         Ok(Compaction {
             store_bytes_before: store.bytes_before.into(),
             store_bytes_after: store.bytes_after.into(),
@@ -43,7 +59,18 @@ impl CompactionMutation {
             log_bytes_after: log_bytes_after.into(),
             complete: store.is_complete,
             last_erasure: (store.last_erasure.0 > 0).then(|| store.last_erasure.0.into()),
-            remnants: remnants.iter().map(ToString::to_string).collect(),
+            remnants,
+            clear_history,
         })
     }
+}
+
+async fn all_clear_history(databases: &Databases) -> Result<Vec<ClearHistory>, TransactionError> {
+    let (node, mut all) = (databases.main().node(), Vec::new());
+    for info in databases.list_local()?.iter().filter(|info| info.is_live() && node.has_keyring(info.id)) {
+        if let Some(database) = databases.get(&info.name).await? {
+            all.extend(clear_history(&info.name, &database).await?);
+        }
+    }
+    Ok(all)
 }

@@ -3,6 +3,7 @@
 use super::big_int::BigInt;
 use super::context::{database_of, session_of};
 use super::error::{coded, refused, unexpected};
+use super::leftovers::{ClearHistory, clear_history};
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_http::{AppState, Caller, sentence};
 use vivarium_schema::{Code, database};
@@ -22,6 +23,8 @@ pub struct Encryption {
     members: Vec<MemberKeys>,
     /// What is wrong with this node's keys, also for another database.
     problem: Option<String>,
+    /// The collections whose history is older than one of their encrypted fields.
+    clear_history: Vec<ClearHistory>,
 }
 
 /// The master keys of a node.
@@ -97,6 +100,7 @@ async fn status(context: &Context<'_>) -> Result<Encryption> {
     state.keys().refresh(state.node()).await;
     let status = database_of(context)?.encryption_status(session_of(context)?).await.map_err(refused)?;
     let problem = state.keys().shortfall(state.databases()).or_else(|| state.keys().problem());
+    let name = &context.data::<Caller>()?.database_name;
     Ok(Encryption {
         collections: status.collections,
         generation: status.generation.map(|generation| generation.0),
@@ -108,6 +112,7 @@ async fn status(context: &Context<'_>) -> Result<Encryption> {
             .map(|(node, keys)| MemberKeys { node: node.into(), keys: keys.map(texts) })
             .collect(),
         problem: problem.map(|problem| sentence(&problem)),
+        clear_history: clear_history(name, database_of(context)?).await.map_err(refused)?,
     })
 }
 

@@ -19,6 +19,7 @@ mod grants;
 mod handler;
 mod jobs;
 mod keys;
+mod leftovers;
 mod member_audit;
 mod module;
 mod mutation;

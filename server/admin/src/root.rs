@@ -51,6 +51,7 @@ pub struct Mutation(
     shards::ShardMutation,
     encryption::EncryptionMutation,
     crate::compaction::CompactionMutation,
+    crate::leftovers::PurgeMutation,
     crate::jobs::JobMutation,
 );
 

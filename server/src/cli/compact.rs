@@ -1,5 +1,6 @@
 //! `vivarium compact`: frees the disk space of deleted data on a running node.
 
+use super::encryption::{CLEAR_HISTORY, ClearHistory};
 use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, Exit, output, table};
@@ -15,6 +16,9 @@ const SIZES: &str = "storeBytesBefore storeBytesAfter logBytesBefore logBytesAft
 pub struct Compact {
     #[command(flatten)]
     server: ServerArgs,
+    /// Also remove all old bytes of deleted data and removed fields from the log; exit with 4 if some may remain
+    #[arg(long)]
+    scrub: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -36,6 +40,8 @@ struct Compaction {
     last_erasure: Option<String>,
     #[serde(default)]
     remnants: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    clear_history: Vec<ClearHistory>,
 }
 
 impl Compact {
@@ -46,16 +52,23 @@ impl Compact {
     pub fn run(self) -> Result<(), CliError> {
         let advice = "The compaction may still be running. It is safe to run the command again.";
         let client = self.server.client()?;
-        let ask = |more| client.change(&format!("mutation {{ compact {{ {SIZES} {more} }} }}"), &json!({}), advice);
-        let Answer { compact } = match ask("lastErasure remnants") {
-            // An older release has done nothing.
-            Err(error) if error.message.contains("lastErasure") => ask("")?,
-            answer => answer?,
-        };
+        let field = if self.scrub { "compact(scrub: true)" } else { "compact" };
+        let ask = |more: &str| client.change(&format!("mutation {{ {field} {{ {SIZES} {more} }} }}"), &json!({}), advice);
+        // An older release that lacks a field has done nothing.
+        let lacks = |answer: &Result<Answer, CliError>, name| answer.as_ref().is_err_and(|it| it.message.contains(name));
+        let mut answer = ask(&format!("{CLEAR_HISTORY} lastErasure remnants"));
+        if lacks(&answer, "clearHistory") {
+            answer = ask("lastErasure remnants");
+        }
+        if lacks(&answer, "lastErasure") {
+            answer = ask("");
+        }
+        let Answer { compact } = answer?;
         if self.json { output::json(&compact) } else { output::data(&compact.describe()) }?;
+        compact.clear_history.iter().for_each(ClearHistory::warn);
         if !compact.remnants.is_empty() {
             let message = format!(
-                "The data folder may still hold values that were erased or encrypted: {}. Run the command again once that has changed.",
+                "The data folder may still hold values that were erased, removed or encrypted, or retired keys: {}. Run the command again once that has changed.",
                 compact.remnants.join("; ")
             );
             return Err(CliError::new(Exit::Refused, message));

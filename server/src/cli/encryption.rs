@@ -1,5 +1,6 @@
 //! `vivarium encryption`: shows which master keys a database needs, and rotates them.
 
+use super::schema::instant;
 use super::schema_progress;
 use super::server_args::ServerArgs;
 use crate::client::Client;
@@ -12,7 +13,9 @@ use std::path::Path;
 use vivarium_http::config::EncryptionFlags;
 use vivarium_storage::cipher::{Fingerprint, MasterKeys};
 
-const FIELDS: &str = "{ collections generation oldestGeneration neededKeys members { node keys } problem }";
+const FIELDS: &str = "collections generation oldestGeneration neededKeys members { node keys } problem";
+/// The selection of a [`ClearHistory`].
+pub(super) const CLEAR_HISTORY: &str = "clearHistory { database collection until }";
 const LOST_RESPONSE_ADVICE: &str = "Run `vivarium encryption status` to see whether the rotation took effect.";
 
 /// Inspect and rotate the keys of encrypted fields.
@@ -55,6 +58,16 @@ struct Status {
     needed_keys: Vec<String>,
     members: Vec<Member>,
     problem: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    clear_history: Vec<ClearHistory>,
+}
+
+/// A collection whose history is older than one of its encrypted fields.
+#[derive(Deserialize, Serialize)]
+pub(super) struct ClearHistory {
+    database: String,
+    collection: String,
+    until: String,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -78,12 +91,13 @@ impl Encryption {
             Encryption::Status { server, json } => {
                 let status = Status::fetch(&server.client()?)?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }?;
+                status.clear_history.iter().for_each(ClearHistory::warn);
                 let problems = status.problems();
                 if problems.is_empty() { Ok(()) } else { Err(CliError::new(Exit::Found, problems.join(" "))) }
             }
             Encryption::Rotate { server, rewrite, json } => {
                 let (client, rotate) =
-                    (server.client()?, format!("mutation {{ status: rotateEncryption(rewrite: {rewrite}) {FIELDS} }}"));
+                    (server.client()?, format!("mutation {{ status: rotateEncryption(rewrite: {rewrite}) {{ {FIELDS} }} }}"));
                 let earlier = Status::fetch(&client)?.needed_keys;
                 let ask = move |client: &Client| client.change(&rotate, &json!({}), LOST_RESPONSE_ADVICE);
                 let Rotated { status } = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
@@ -91,13 +105,14 @@ impl Encryption {
                     "The data key is new, but the master key is the same. To change it, put a new key first among the \
                      keys of every node, and rotate again."
                 } else {
-                    "Rotated. Keep an earlier master key while another database or a backup needs it."
+                    "Rotated. The earlier master key still opens the old files of each data folder, until you run \
+                     `vivarium compact` for every node. Keep that key while another database or a backup needs it."
                 });
                 status.problems().iter().for_each(|problem| output::print_info(problem));
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
             Encryption::Abandon { fingerprint, server } => {
-                let abandon = format!("mutation ($key: String!) {{ abandonMasterKey(fingerprint: $key) {FIELDS} }}");
+                let abandon = format!("mutation ($key: String!) {{ abandonMasterKey(fingerprint: $key) {{ {FIELDS} }} }}");
                 let status: Status = server.client()?.admin_field(&abandon, &json!({ "key": fingerprint }))?;
                 output::data(&status.describe())
             }
@@ -126,9 +141,25 @@ pub(super) fn describe_needed(fingerprints: &BTreeSet<String>) {
     }
 }
 
+impl ClearHistory {
+    pub(super) fn warn(&self) {
+        let (ClearHistory { database, collection, .. }, until) = (self, instant(&self.until));
+        output::print_info(&format!(
+            "Warning: the history of {collection} in the database {database} has values from before their encryption, \
+             in clear, until {until}. Run `vivarium compact` for every node after that. Removing @history for a while \
+             ends that history sooner."
+        ));
+    }
+}
+
 impl Status {
     fn fetch(client: &Client) -> Result<Status, CliError> {
-        client.admin_field(&format!("{{ encryption {FIELDS} }}"), &json!({}))
+        let ask = |more| client.admin_field(&format!("{{ encryption {{ {FIELDS} {more} }} }}"), &json!({}));
+        match ask(CLEAR_HISTORY) {
+            // An older release.
+            Err(error) if error.message.contains("clearHistory") => ask(""),
+            status => status,
+        }
     }
 
     fn describe(&self) -> String {

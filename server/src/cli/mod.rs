@@ -31,6 +31,7 @@ mod restore_collections;
 mod restore_erasures;
 mod schema;
 mod schema_progress;
+mod schema_purge;
 mod schema_types;
 mod serve;
 mod server_args;

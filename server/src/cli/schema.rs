@@ -1,4 +1,4 @@
-//! `vivarium schema`: print, diff, apply, history, indexes, types, infer and convert.
+//! `vivarium schema`: print, diff, apply, purge, history, indexes, types, infer and convert.
 
 use super::schema_progress;
 use super::server_args::ServerArgs;
@@ -23,6 +23,8 @@ pub enum Schema {
     Diff(Diff),
     /// Apply a schema file
     Apply(Apply),
+    /// Take the values of removed fields out of the records
+    Purge(super::schema_purge::Purge),
     /// List the schemas applied so far, newest first
     History(History),
     /// List all indexes
@@ -127,6 +129,7 @@ impl Schema {
             Schema::Print(print) => print.run(),
             Schema::Diff(diff) => diff.run(),
             Schema::Apply(apply) => apply.run(),
+            Schema::Purge(purge) => purge.run(),
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
             Schema::Types(types) => types.run(),

@@ -7,5 +7,6 @@ mod upgrades;
 mod violation;
 
 pub use document::{DocumentMigrator, LostValues, Migration, record_name};
+pub use sealing::declared_fields;
 pub use upgrades::{Upgrade, Upgrades};
 pub use violation::Violation;

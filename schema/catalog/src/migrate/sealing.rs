@@ -23,6 +23,11 @@ pub(super) fn rewritten(catalog: &Catalog, collection: &Collection, document: Do
     if collection.sealed.is_some() || mutant("unsealing-keeps-dropped-values") {
         return DocumentBuilder::from_document(document);
     }
+    declared_fields(catalog, collection, document)
+}
+
+/// A document without the values of fields that were removed or converted, also inside embedded values.
+pub fn declared_fields(catalog: &Catalog, collection: &Collection, document: Document<'_>) -> DocumentBuilder {
     let mut members = Vec::from_iter(document.iter().map(|(id, value)| (id, value.to_value())));
     keep_declared(catalog, &collection.fields, &mut members);
     let mut builder = DocumentBuilder::new();

@@ -72,7 +72,8 @@ impl DatabaseInfo {
         DatabaseInfo { id, name: name.to_owned(), created_at, dropped_at: None, purging: false, quotas }
     }
 
-    pub(crate) fn is_live(&self) -> bool {
+    /// Whether it is not dropped.
+    pub fn is_live(&self) -> bool {
         self.dropped_at.is_none()
     }
 

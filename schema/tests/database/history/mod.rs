@@ -3,6 +3,7 @@
 mod access;
 mod as_of;
 mod erasure;
+mod leftovers;
 mod references;
 mod retention;
 

@@ -211,10 +211,10 @@ fn breaking_changes_need_force() {
     run(async {
         assert_snapshot!(plain(&changed("  age: Int\n", "")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
-Person.age: Deletes age, set in all 3 records.
+Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium schema purge`.
 "#);
         assert_snapshot!(forced(&changed("  age: Int\n", "")).await, @r#"
-Breaking Person.age: Deletes age, set in all 3 records.
+Breaking Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium schema purge`.
 version 2, 0 backfilled
 "#);
         assert_snapshot!(forced(&changed("  age: Int\n", "  age: String\n")).await, @r#"
@@ -271,12 +271,12 @@ fn a_plan_describes_data_effects_and_suggests_renames() {
     run(async {
         assert_snapshot!(plain(&changed("  age: Int\n", "  years: Int!\n")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
-Person.age: Deletes age, set in all 3 records. Was it renamed? Then write @rename(from: "age") at years.
+Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium schema purge`. Was it renamed? Then write @rename(from: "age") at years.
 Person.years: Adds the field as required, and nothing fills it: refused if there are records, and creates must set it.
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  size: Float\n")).await, @r#"
 nothing was applied, because this breaks clients or loses data:
-Person.age: Deletes age, set in all 3 records.
+Person.age: Deletes age, set in all 3 records. The bytes stay until `vivarium schema purge`.
 "#);
         assert_snapshot!(plain(&changed("NEW OLD }", "NEW ANCIENT }")).await, @r#"
 nothing was applied, because this breaks clients or loses data:

@@ -304,7 +304,8 @@ fn a_string_is_not_converted_to_a_relation() {
         let Err(Error::Refused(sentence)) = refused else { panic!("{refused:?}") };
         assert!(sentence.contains("holds a value in place that leads to no Place"), "{sentence}");
         let applied = database.apply_schema(&sdl("place: Place"), accepted()).await.unwrap();
-        let said = "Changes the type from String to Place. No conversion exists: deletes its values in 1 of 2 records.";
+        let said = "Changes the type from String to Place. No conversion exists: deletes its values in 1 of 2 records. \
+                    The bytes stay until `vivarium schema purge`.";
         assert_eq!(applied.changes[0].description, said);
     });
 }

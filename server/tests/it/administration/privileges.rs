@@ -46,6 +46,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "erasurePreview(collection: 'X', ids: []) { records }",
             "undrop(names: ['X']) { names }",
             "cancelRestore",
+            "purgeRemovedFields { records }",
             "applySchema(sdl: '{') { __typename }",
             "createKey(name: 'new', roles: ['reader']) { first }",
             "rotateKey(name: 'x') { first }",

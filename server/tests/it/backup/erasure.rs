@@ -160,3 +160,15 @@ fn an_erasure_warns_of_a_cascade_whose_history_ends_before_that_of_its_end() {
     let (_, warnings) = cli(&dir, &format!("erase User {} --url {}", create(&server, ANN).0, server.url)).exit(0);
     assert!(warnings.contains("Like keeps its history longer than Post"), "{warnings}");
 }
+
+#[test]
+fn a_scrub_cuts_the_log_of_a_store_without_erasures() {
+    let dir = TestDir::new();
+    let server = serve(&dir);
+    create(&server, ANN);
+    std::fs::create_dir(dir.path("data/store.damaged-1")).unwrap();
+    succeed(&["compact", "--url", &server.url]);
+    assert_eq!(in_folders(&[&dir.text("data/log")]), [4, 0]);
+    assert!(fail(4, &["compact", "--scrub", "--url", &server.url]).contains("is another copy"));
+    assert_eq!(in_folders(&[&dir.text("data/log")]), [0, 0]);
+}

@@ -145,9 +145,9 @@ impl Compactor {
         };
         erasures.release();
         store.sync()?;
-        // A merge keeps the versions that a snapshot from before the erasure reads.
+        // A merge keeps the versions that an older snapshot reads: of an erased record, or of a keyring.
         let begun = tables.newest_view();
-        let is_free = erasures.is_empty() || release_until(store, &|| tables.oldest_view() >= begun)?;
+        let is_free = release_until(store, &|| tables.oldest_view() >= begun)?;
         let mut is_complete = mutant("compact-keeps-journal") || empty_journal(store)?;
         // Each merge makes room for the next. Those with the least to write are not known, so failures get a second try.
         let mut left = Table::ALL.to_vec();

@@ -25,7 +25,7 @@ pub struct Compaction {
     pub is_complete: bool,
     /// The last erasure before it began; 0 if there was none.
     pub last_erasure: Version,
-    /// Whether old snapshots have kept rows or files that may belong to erased records.
+    /// Whether old snapshots have kept rows or files that it would have removed.
     pub is_held: bool,
 }
 

@@ -23,6 +23,8 @@ use vivarium_storage::{
 const COUNTED_MAX: usize = 10_000;
 /// Records read before yielding to other tasks.
 const SCAN_ROWS: usize = 500;
+/// What the removal of a field does not do.
+const BYTES_STAY: &str = "The bytes stay until `vivarium schema purge`.";
 
 /// One difference between two catalogs, independent of the data.
 pub(in crate::database) struct Difference {
@@ -133,7 +135,7 @@ impl DataCounter<'_> {
                 let name = field_of(previous, id, field).map_or("", |field| &field.name);
                 match self.value_count(previous, id, field).await? {
                     ValueCount { with: 0, .. } => format!("Deletes {name}, which no record has."),
-                    value_count => format!("Deletes {name}, set in {value_count}."),
+                    value_count => format!("Deletes {name}, set in {value_count}. {BYTES_STAY}"),
                 }
             }
             Effect::DeletesLinks(links) => match size::entries(self.node, self.database, links).await? {
@@ -154,7 +156,7 @@ impl DataCounter<'_> {
             }
             Effect::EmptiesValues(id, field) => match self.value_count(previous, id, field).await? {
                 ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
-                value_count => format!("No conversion exists: deletes its values in {value_count}."),
+                value_count => format!("No conversion exists: deletes its values in {value_count}. {BYTES_STAY}"),
             },
             Effect::ReplacesValues(id, field) => match self.value_count(previous, id, field).await? {
                 ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),

@@ -11,7 +11,8 @@ impl Differ<'_> {
     pub(super) fn encrypted(&mut self, coordinate: &str, old: &Field, field: &Field) {
         if field.encrypted && !old.encrypted {
             let what = "Encrypts the field; its indexes serve only equality. Earlier values stay in clear in history, \
-                        in files until they are compacted, and in the backups that are made until that history ends.";
+                        in files until they are compacted, and in the backups that are made until that history ends. \
+                        `vivarium encryption status` says when.";
             self.add(coordinate, Safety::NeedsBackfill, what);
         } else if old.encrypted && !field.encrypted {
             self.add(coordinate, Safety::Breaking, "No longer encrypts the field: its values may be stored in clear.");
