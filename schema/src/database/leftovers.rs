@@ -56,7 +56,9 @@ impl Database {
                 })
             });
             let (catalog, mut purged) = (begun.await?, Vec::new());
-            for collection in catalog.collections.iter().filter(|it| has_lost_fields(&catalog, &it.fields, it.next_field)) {
+            for collection in
+                catalog.collections.iter().filter(|it| has_lost_fields(&catalog, &it.fields, it.next_field))
+            {
                 let (mut range, mut records) = (key::documents(self.id(), collection.id), 0);
                 while !range.is_empty() {
                     let (rewritten, next) = self.purge_batch(collection.id, &range).await?;

@@ -29,7 +29,9 @@ impl Database {
             return principal.name.as_str().into();
         }
         match self.inner.compiled_schema.load().catalog.account.zip(principal.user) {
-            Some((account, document)) => format!("user:{}", GlobalId { collection: account.collection, document }).into(),
+            Some((account, document)) => {
+                format!("user:{}", GlobalId { collection: account.collection, document }).into()
+            }
             None => "jwt".into(),
         }
     }

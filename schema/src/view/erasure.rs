@@ -72,7 +72,8 @@ impl<'a> View<'a> {
         for field in self.collection(collection).fields.iter().filter(|field| fields.contains(&field.id)) {
             let FieldKind::ToOne { target, .. } = field.kind else { continue };
             for record in records.iter_mut() {
-                if matches!(record.document().field(field.id), ValueRef::Uuid(id) if self.is_erased_later(target, id)?) {
+                if matches!(record.document().field(field.id), ValueRef::Uuid(id) if self.is_erased_later(target, id)?)
+                {
                     record.clear_fields(std::iter::once(field.id))?;
                 }
             }

@@ -127,7 +127,9 @@ impl<'n> Statistics<'n> {
     ) -> bool {
         let Some(snapshot) = self.snapshot() else { return true };
         match ids {
-            Some(ids) => ids.iter().any(|&id| !matches!(snapshot.erased_at(ErasedRecord { database, collection, id }), Ok(None))),
+            Some(ids) => {
+                ids.iter().any(|&id| !matches!(snapshot.erased_at(ErasedRecord { database, collection, id }), Ok(None)))
+            }
             None => {
                 let cell =
                     snapshot.get_many(Space::Meta, &[ErasedIndexes::key(database, collection)], snapshot.version());

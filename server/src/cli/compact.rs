@@ -53,9 +53,11 @@ impl Compact {
         let advice = "The compaction may still be running. It is safe to run the command again.";
         let client = self.server.client()?;
         let field = if self.scrub { "compact(scrub: true)" } else { "compact" };
-        let ask = |more: &str| client.change(&format!("mutation {{ {field} {{ {SIZES} {more} }} }}"), &json!({}), advice);
+        let ask =
+            |more: &str| client.change(&format!("mutation {{ {field} {{ {SIZES} {more} }} }}"), &json!({}), advice);
         // An older release that lacks a field has done nothing.
-        let lacks = |answer: &Result<Answer, CliError>, name| answer.as_ref().is_err_and(|it| it.message.contains(name));
+        let lacks =
+            |answer: &Result<Answer, CliError>, name| answer.as_ref().is_err_and(|it| it.message.contains(name));
         let mut answer = ask(&format!("{CLEAR_HISTORY} lastErasure remnants"));
         if lacks(&answer, "clearHistory") {
             answer = ask("lastErasure remnants");

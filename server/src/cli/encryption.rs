@@ -96,8 +96,10 @@ impl Encryption {
                 if problems.is_empty() { Ok(()) } else { Err(CliError::new(Exit::Found, problems.join(" "))) }
             }
             Encryption::Rotate { server, rewrite, json } => {
-                let (client, rotate) =
-                    (server.client()?, format!("mutation {{ status: rotateEncryption(rewrite: {rewrite}) {{ {FIELDS} }} }}"));
+                let (client, rotate) = (
+                    server.client()?,
+                    format!("mutation {{ status: rotateEncryption(rewrite: {rewrite}) {{ {FIELDS} }} }}"),
+                );
                 let earlier = Status::fetch(&client)?.needed_keys;
                 let ask = move |client: &Client| client.change(&rotate, &json!({}), LOST_RESPONSE_ADVICE);
                 let Rotated { status } = schema_progress::follow(&client, ask, || client.silent(LOST_RESPONSE_ADVICE))?;
@@ -112,7 +114,8 @@ impl Encryption {
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
             Encryption::Abandon { fingerprint, server } => {
-                let abandon = format!("mutation ($key: String!) {{ abandonMasterKey(fingerprint: $key) {{ {FIELDS} }} }}");
+                let abandon =
+                    format!("mutation ($key: String!) {{ abandonMasterKey(fingerprint: $key) {{ {FIELDS} }} }}");
                 let status: Status = server.client()?.admin_field(&abandon, &json!({ "key": fingerprint }))?;
                 output::data(&status.describe())
             }

@@ -169,7 +169,8 @@ fn warn_of_absent(Count { absent, .. }: &Count) {
 /// As in "1 record of User, 2 records of Post".
 fn by_collection(catalog: &Catalog, ids: &[String]) -> String {
     let mut ids = Vec::from_iter(ids.iter().filter_map(|id| GlobalId::parse(id)));
-    let order = Vec::from_iter(ids.chunk_by(|one, next| one.collection == next.collection).map(|ids| ids[0].collection));
+    let order =
+        Vec::from_iter(ids.chunk_by(|one, next| one.collection == next.collection).map(|ids| ids[0].collection));
     ids.sort_by_key(|id| order.iter().position(|collection| *collection == id.collection));
     let describe = |ids: &[GlobalId]| {
         Some(format!("{} of {}", counted(ids.len(), "record"), catalog.collection(ids[0].collection)?.name))

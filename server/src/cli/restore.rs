@@ -56,6 +56,7 @@ impl Restore {
             contents.summary()
         ));
         describe_jobs(&contents);
+        self.erasures.warn_of_later_ones();
         describe_access(&contents, &self.data);
         Ok(())
     }

@@ -4,7 +4,7 @@
 
 use super::backup::{offline_settings, runtime, warn};
 use crate::backup::Identities;
-use crate::terminal::{CliError, Exit};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -30,6 +30,16 @@ pub(super) struct ErasureArgs {
 pub(super) struct LaterErasures(BTreeMap<DatabaseId, Vec<GlobalId>>);
 
 impl ErasureArgs {
+    /// A backup cannot tell whether records were erased after it.
+    pub(super) fn warn_of_later_ones(&self) {
+        if self.erasures_from.is_none() {
+            output::print_info(
+                "\nRecords that were erased after this backup are back. To keep them erased, restore it with \
+                 --erasures-from and a newer backup.",
+            );
+        }
+    }
+
     /// The erasures after the state of `backup` as of `at`. `None` if there are none, and its log replays none either.
     pub(super) fn find(
         &self,

@@ -81,7 +81,11 @@ fn losses_are_accepted_one_by_one() {
 
     let refused = fail(4, &["schema", "apply", &after, "--accept", "Note.nick", "--url", &server.url]);
     let lines: Vec<&str> = refused.lines().filter(|line| line.starts_with("  ")).collect();
-    assert_eq!(lines, ["  Note.text  Deletes text, set in the only record. The bytes stay until `vivarium schema purge`."], "{refused}");
+    assert_eq!(
+        lines,
+        ["  Note.text  Deletes text, set in the only record. The bytes stay until `vivarium schema purge`."],
+        "{refused}"
+    );
     assert!(refused.contains("--accept Note.text") && refused.contains("--force"), "{refused}");
     let refused = fail(4, &["schema", "apply", &after, "--url", &server.url]);
     assert!(refused.contains("write @rename(from: \"nick\") at handle"), "{refused}");

@@ -278,7 +278,10 @@ fn a_restore_repeats_the_erasure_of_an_encrypted_record_and_warns_of_what_differ
     run("database create other").succeed();
     run("schema apply schema --database other").succeed();
     run("backup --out old").succeed();
-    server.data("mutation { updateNote(by: { n: 1 }, data: { patient: { disconnect: true } }) { __typename } }", json!({}));
+    server.data(
+        "mutation { updateNote(by: { n: 1 }, data: { patient: { disconnect: true } }) { __typename } }",
+        json!({}),
+    );
     let erase = format!("erase Patient {}", note["patient"]["id"].as_str().unwrap());
     assert!(run(&erase).exit(0).1.starts_with("Erased 1 record of Patient."));
     assert!(run(&format!("{erase} --dry-run")).exit(0).1.contains("no current record has this id"));

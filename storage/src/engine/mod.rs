@@ -42,9 +42,9 @@ pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};
 pub use chunks::{Chunk, Chunks, TableRows};
-pub use erasure::{LOADED_MARKERS_MAX, 
-    ERASURE_COUNT_PREFIX, ERASURE_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, OUTCOME_HEADER_BYTES, OUTCOME_PREFIX,
-    Quoted,
+pub use erasure::{
+    ERASURE_COUNT_PREFIX, ERASURE_PREFIX, EntryEnd, ErasedIndexes, ErasedRecord, LOADED_MARKERS_MAX,
+    OUTCOME_HEADER_BYTES, OUTCOME_PREFIX, Quoted,
 };
 pub use feature_level::FeatureLevel;
 pub use fjall::Bytes;

@@ -144,7 +144,9 @@ impl Runtime {
     pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
         let mut bytes = [0; N];
         match self.inner.secrets {
-            SecretSource::OperatingSystem => SysRng.try_fill_bytes(&mut bytes).expect("the system provides random bytes"),
+            SecretSource::OperatingSystem => {
+                SysRng.try_fill_bytes(&mut bytes).expect("the system provides random bytes")
+            }
             SecretSource::Generator => self.with_rng(|rng| rng.generator.fill_bytes(&mut bytes)),
         }
         bytes

@@ -48,7 +48,8 @@ impl Execution<'_> {
 
     /// Logs a fault of the function, and returns the client's error.
     pub(super) fn failed(&self, export: &str, reason: String, stack: Vec<String>) -> ApiError {
-        let LogLine { text, stack, request_id, .. } = self.log_failure(export, &reason, self.database.loggable(&reason), stack);
+        let LogLine { text, stack, request_id, .. } =
+            self.log_failure(export, &reason, self.database.loggable(&reason), stack);
         if self.has_diagnostics {
             return ApiError::new(Code::FunctionFailed, format!("The function {export} failed: {text}"))
                 .with("stack", stack);

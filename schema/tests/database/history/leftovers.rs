@@ -21,7 +21,8 @@ async fn purge(db: &Database) -> Vec<(String, u64)> {
 
 async fn people_without_two_fields() -> Host {
     let host = Host::open(PEOPLE).await;
-    let person = |nth| format!(r#"{{ name: "n{nth}", faith: "canary", homes: [{{ city: "decoy", street: "canary" }}] }}"#);
+    let person =
+        |nth| format!(r#"{{ name: "n{nth}", faith: "canary", homes: [{{ city: "decoy", street: "canary" }}] }}"#);
     write(&host.main, &format!("createPersons(data: [{}])", String::from_iter((0..250).map(person)))).await;
     create(&host.main, "Person", "plain", "").await;
     apply(&host.main, &PEOPLE.replace("faith: String @index", "").replace("street: String", "")).await;
@@ -60,7 +61,9 @@ async fn clear_history_is_reported_for_as_long_as_it_is_kept() {
     let Host { main: db, .. } = &Host::open(PEOPLE).await;
     create(db, "Person", "ann", r#"homes: [{ street: "person-canary" }]"#).await;
     let created = create(db, "Pet", "pet-canary", "").await;
-    let encrypted = PEOPLE.replace("street: String", "street: String @encrypted").replace("@unique person", "@unique @encrypted person");
+    let encrypted = PEOPLE
+        .replace("street: String", "street: String @encrypted")
+        .replace("@unique person", "@unique @encrypted person");
     apply(db, &encrypted).await;
     let clear = async || {
         let names = Vec::from_iter(db.clear_history().await.unwrap().into_iter().map(|clear| clear.collection));

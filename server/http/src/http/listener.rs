@@ -102,7 +102,12 @@ impl Listener {
 
     /// Awaits `opening`. If that takes long, as when a node without its log waits for peers, requests get 503
     /// with `message` meanwhile.
-    pub async fn refuse_during<T>(&mut self, opening: impl Future<Output = T>, message: &'static str, settings: &HttpSettings) -> T {
+    pub async fn refuse_during<T>(
+        &mut self,
+        opening: impl Future<Output = T>,
+        message: &'static str,
+        settings: &HttpSettings,
+    ) -> T {
         let mut opening = pin!(opening);
         if let Ok(opened) = timeout(OPENING_WAIT_MAX, &mut opening).await {
             return opened;
@@ -118,7 +123,11 @@ impl Listener {
     }
 
     /// Refuses the connections sent to the first sender, until the second is dropped.
-    fn start_refusing(&self, message: &'static str, settings: &HttpSettings) -> (mpsc::Sender<AcceptedConnection>, oneshot::Sender<()>) {
+    fn start_refusing(
+        &self,
+        message: &'static str,
+        settings: &HttpSettings,
+    ) -> (mpsc::Sender<AcceptedConnection>, oneshot::Sender<()>) {
         let (refused, incoming) = mpsc::channel(BACKLOG_MAX);
         let (while_opening, opened) = oneshot::channel();
         tokio::spawn(refuse_requests(short_connections(incoming, self.address, settings), message, opened));

@@ -85,6 +85,7 @@ fn an_erased_user_is_in_no_file_no_new_backup_and_no_restore() {
     assert_eq!(serve(&dir).data(&format!("query @asOf(version: {then:?}) {NAMES}"), json!({})), only_bob());
 
     assert!(fail(2, &["restore", &new, "--erasures-from", &old, "--data", &copy]).contains("is older than"));
+    assert!(cli(&dir, "restore old --data whole").exit(0).1.contains("erased after this backup are back"));
     succeed(&["restore", &old, "--erasures-from", &new, "--data", &copy]);
     assert_eq!(in_folders(&[&copy]), [0, 4]);
     succeed(&["check", "--data", &copy]);
@@ -140,7 +141,10 @@ fn long_more_deleted_records_than_one_commit_takes_along_are_erased_in_steps() {
     let ((ann, _), _) = (create(&server, ANN), create(&server, BOB));
     let posts = vec![json!({ "text": ANN[3], "author": { "connect": { "id": ann } } }); 1_000];
     let create = "mutation ($posts: [PostCreate!]!) { createPosts(data: $posts) { affectedCount } }";
-    let delete = format!("mutation {{ deletePosts(where: {{ text: {{ eq: {:?} }} }}, limit: 2000) {{ affectedCount }} }}", ANN[3]);
+    let delete = format!(
+        "mutation {{ deletePosts(where: {{ text: {{ eq: {:?} }} }}, maxAffected: 2000) {{ affectedCount }} }}",
+        ANN[3]
+    );
     for _ in 0..11 {
         server.data(create, json!({ "posts": posts }));
         server.data(&delete, json!({}));

@@ -400,11 +400,14 @@ mod tests {
     fn a_store_with_too_many_markers_compacts_itself_and_then_reads_them_from_disk() {
         let dir = scratch();
         let open = || Store::open(&dir.path().join("store"), StoreOptions { workers: 0, ..StoreOptions::default() });
-        let record = |id| ErasedRecord { database: DatabaseId(1), collection: CollectionId(1), id: DocumentId([id; 16]) };
+        let record =
+            |id| ErasedRecord { database: DatabaseId(1), collection: CollectionId(1), id: DocumentId([id; 16]) };
         let write = |store: &Store, key: Key, is_put: bool| {
             let index = store.position().index + 1;
             let mutations = &[Mutation { space: Space::Meta, key, value: is_put.then(Default::default) }];
-            store.apply(&[Apply { position: Position { index, term: 1, version: Version(index) }, mutations }]).unwrap();
+            store
+                .apply(&[Apply { position: Position { index, term: 1, version: Version(index) }, mutations }])
+                .unwrap();
         };
         let (store, mut compactor) = (open().unwrap(), Compactor::default());
         let pending = Key::from([MetaKind::PendingChange as u8, 0, 0, 0, 1]);

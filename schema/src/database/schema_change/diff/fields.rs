@@ -20,7 +20,10 @@ impl Differ<'_> {
                 let (what, effect) = match before.records {
                     _ if self.related().stays(old) => ("Removes the field. Related records are kept.", Effect::None),
                     Some(id) if old.is_stored() => ("", Effect::DeletesValues(id, old.id)),
-                    None if old.is_stored() => ("Deletes the field and its values. The bytes stay until `vivarium schema purge`.", Effect::None),
+                    None if old.is_stored() => (
+                        "Deletes the field and its values. The bytes stay until `vivarium schema purge`.",
+                        Effect::None,
+                    ),
                     _ => ("Removes the field.", self.related().unlinks(old)),
                 };
                 let opposite =
