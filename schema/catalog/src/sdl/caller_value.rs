@@ -2,7 +2,7 @@
 
 use super::report::Report;
 use super::shape::Shapes;
-use super::{Origin, compile, default, document, outline};
+use super::{Origin, compile, default, document, outline, without_extensions};
 use crate::Input;
 use crate::access::Parameter;
 use crate::catalog::{Catalog, Default, Field};
@@ -39,6 +39,28 @@ pub fn stored_warnings(catalog: &Catalog) -> Vec<String> {
         ));
     }
     warnings
+}
+
+/// One warning for each default that has lost a `$` of its text. Earlier releases stored it as it is written.
+pub fn escape_warnings(catalog: &Catalog) -> Vec<String> {
+    let has_dollar = |value: &Input| find_string(value, &|text| text.starts_with('$')).is_some();
+    let stored = Vec::from_iter(defaults(catalog).filter(|(_, value)| has_dollar(value)));
+    if stored.is_empty() {
+        return Vec::new();
+    }
+    let outline = outline::Outline::parse(&without_extensions(&catalog.sdl)).unwrap_or_default();
+    let warning = |(coordinate, value): (String, &Input)| {
+        let (owner, field) = coordinate.split_once('.')?;
+        let members = &outline.definitions.iter().find(|item| item.name == owner)?.members;
+        let written = members.iter().find(|member| member.name == field)?.argument("default", "value")?;
+        let text = find_string(written, &|text| text.starts_with("$$")).filter(|_| written != value)?;
+        Some(format!(
+            "Warning: \"{text}\" in the default of {coordinate} is stored as \"{}\", because a text that begins with \
+             $$ loses one $. To store \"{text}\", write \"${text}\".",
+            &text[1..]
+        ))
+    };
+    stored.into_iter().filter_map(warning).collect()
 }
 
 /// The text from which an edit of a stored catalog begins. Defaults that an earlier release took literally are escaped,

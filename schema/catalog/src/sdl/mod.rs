@@ -43,7 +43,7 @@ mod table;
 
 pub use crate::catalog::feature_level::is_extended;
 pub use annotation::is_annotated;
-pub use caller_value::{editable_text, escaped, stored_warnings, unescaped};
+pub use caller_value::{editable_text, escape_warnings, escaped, stored_warnings, unescaped};
 pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
 

@@ -187,3 +187,19 @@ async fn sessions_stay_ended_when_the_account_returns() {
         assert!(host.accepts(&session).await && !host.accepts(&old).await);
     }
 }
+
+#[tokio::test]
+async fn a_plan_names_once_each_default_that_loses_a_dollar() {
+    let Host { main: db, .. } = &Host::open(TASKS).await;
+    let inns = format!(
+        r#"{TASKS} type Inn @collection {{ id: ID! price: String! @default(value: "$$") fee: String @default(value: "$5") }}
+           extend type Inn {{ signs: [String!] @default(value: ["a$$", "$$x$$"]) }}"#
+    );
+    assert_snapshot!(plan(db, &inns).await, @r#"
+    Safe Inn: Adds the collection.
+    Safe schema: Warning: "$$" in the default of Inn.price is stored as "$", because a text that begins with $$ loses one $. To store "$$", write "$$$".
+    Safe schema: Warning: "$$x$$" in the default of Inn.signs is stored as "$x$$", because a text that begins with $$ loses one $. To store "$$x$$", write "$$$x$$".
+    "#);
+    apply(db, &inns).await;
+    assert!(!plan(db, &inns.replace("fee: String", "size: Int fee: String")).await.contains("Warning"));
+}
