@@ -201,6 +201,8 @@ impl Schema {
             }
             ColumnOption::DialectSpecific(tokens) if tokens.iter().any(|it| it.to_string().ends_with("INCREMENT")) => {
                 self.number(table, column, numbering)?;
+                // As in MySQL, it continues after the numbers that rows are given. A `@sequence` would not.
+                self.member(table, field).remove_directive("sequence");
             }
             ColumnOption::OnUpdate(value) if super::default::is_now(value) && self.is_timestamp(table, column) => {
                 drop_default(self.member(table, field));

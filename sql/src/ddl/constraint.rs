@@ -49,7 +49,11 @@ impl Schema {
             TableConstraint::Unique(key) if key.nulls_distinct != ast::NullsDistinctOption::NotDistinct => {
                 let name = name(&key.name).or_else(|| name(&key.index_name));
                 let index = NewIndex::key(IndexKind::Unique, name, deferral(key.characteristics.as_ref())?);
-                self.add_index(table, NewIndex { elements: &key.columns, include: &key.include, ..index })
+                self.add_index(table, NewIndex { elements: &key.columns, include: &key.include, ..index })?;
+                if key.index_name.is_some() || key.index_type_display != ast::KeyOrIndexDisplay::None {
+                    self.leave_last_key_unstated(table);
+                }
+                Ok(())
             }
             TableConstraint::Unique(_) => Err(Error::unsupported("NULLS NOT DISTINCT")),
             TableConstraint::PrimaryKeyUsingIndex(key) => self.adopt_index(table, key, IndexKind::Primary),

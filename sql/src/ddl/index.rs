@@ -163,6 +163,32 @@ impl Schema {
         Ok(())
     }
 
+    /// MySQL's `DROP INDEX ... ON table`, which drops a unique constraint too.
+    pub(super) fn drop_indexes_on(&mut self, table: &ObjectName, names: &[ObjectName], options: Dropping) -> Result<()> {
+        let table = self.relation_key(table)?;
+        self.table(&table)?;
+        for name in names {
+            let name = own_name(name)?;
+            match self.find_index(&beside(&table, &name)).ok().filter(|(owner, _)| *owner == table) {
+                Some((_, name)) => self.drop_index(&table, &name, options)?,
+                None if options.if_exists => self.notices.push(format!("index \"{name}\" does not exist, skipping")),
+                None => {
+                    let message = format!("index \"{name}\" of relation \"{table}\" does not exist");
+                    return Err(Error::new(SqlState::UNDEFINED_OBJECT, message));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the key that was just added be dropped as a constraint or as an index: MySQL's `UNIQUE KEY` is both.
+    pub(super) fn leave_last_key_unstated(&mut self, table: &str) {
+        let index = self.tables[table].indexes.last().expect("a key was added").clone();
+        if let Some((directives, at)) = self.index_directive(table, &index) {
+            directives[at].set("constraint", None);
+        }
+    }
+
     /// Drops an index or a key that is known to exist.
     pub(super) fn drop_index(&mut self, table: &str, name: &str, options: Dropping) -> Result<()> {
         let index = self.records(table)?.index(name).expect("the index was looked up").clone();
@@ -378,7 +404,7 @@ impl Schema {
         to.set(if is_free && !needs_sql { "name" } else { "sql" }, Some(Input::String(name.clone())));
     }
 
-    /// A `@unique` that does not say what it is may have been created as an index, by an earlier release.
+    /// A `@unique` that does not say what it is is MySQL's, or may be an index of an earlier release.
     fn refuse_constraint_index(&mut self, table: &str, name: &str) -> Result<()> {
         let index = self.tables[table].index(name).expect("the index was looked up").clone();
         let found = self.index_directive(table, &index);

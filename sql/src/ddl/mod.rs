@@ -198,10 +198,13 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
         Statement::Comment { object_type, object_name, comment, .. } => {
             schema.comment(object_type, object_name, comment.as_deref()).map(|()| "COMMENT")
         }
-        Statement::Drop { object_type, if_exists, names, cascade, .. } => {
+        Statement::Drop { object_type, if_exists, names, cascade, table, .. } => {
             let options = Dropping { if_exists: *if_exists, cascade: *cascade };
             match object_type {
                 ObjectType::Table => schema.drop_tables(names, options).map(|()| "DROP TABLE"),
+                ObjectType::Index if let Some(table) = table => {
+                    schema.drop_indexes_on(table, names, options).map(|()| "DROP INDEX")
+                }
                 ObjectType::Index => schema.drop_indexes(names, options).map(|()| "DROP INDEX"),
                 ObjectType::Type => schema.drop_types(names, options).map(|()| "DROP TYPE"),
                 ObjectType::Schema => schema.drop_namespaces(names, options).map(|()| "DROP SCHEMA"),

@@ -24,6 +24,26 @@ fn statements_have_the_answers_of_postgresql() {
 }
 
 #[test]
+fn the_forms_of_mysql_have_its_meaning() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE users (id INT AUTO_INCREMENT PRIMARY KEY, a INT, b INT, c INT, d INT UNIQUE,
+            UNIQUE KEY by_a (a), UNIQUE INDEX by_b (b), UNIQUE KEY by_c (c))",
+    );
+    session.run("CREATE TABLE others (a int); INSERT INTO users (id) VALUES (1), (7)");
+    assert_eq!(session.rows("INSERT INTO users VALUES (DEFAULT, 1, 1, 1, 1) RETURNING id > 7"), "t");
+    session.fails("DROP INDEX by_a ON others", "42704");
+    session.fails("DROP INDEX users_d_key", "2BP01");
+    for statement in
+        ["DROP INDEX by_a ON users", "DROP INDEX by_b", "ALTER TABLE users DROP CONSTRAINT by_c", "DROP INDEX users_d_key ON users"]
+    {
+        session.fails("INSERT INTO users VALUES (DEFAULT, 1, 1, 1, 1)", "23505");
+        session.run(statement);
+    }
+    session.run("INSERT INTO users VALUES (DEFAULT, 1, 1, 1, 1)");
+}
+
+#[test]
 fn a_default_at_midnight_is_never_taken_for_the_current_time() {
     let server = SqlServer::start();
     let mut session = server.session("CREATE TABLE dues (n int); INSERT INTO dues VALUES (1)");
