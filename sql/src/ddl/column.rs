@@ -232,6 +232,7 @@ impl Schema {
 
     /// Records whether a table's existing rows get values in a new column.
     fn note_values(&mut self, table: &str, column: &str, field: &str) {
+        let is_in_utc = self.declared_default(table, column).is_some_and(|it| self.is_clock_in_utc(table, &it));
         let member = self.member(table, field);
         let has_default = member.directive("default").is_some();
         let is_now = member.argument("default", "now").is_some();
@@ -239,7 +240,8 @@ impl Schema {
         let is_drawn =
             member.directive("default").is_some_and(is_sql_only) || member.directive("autoIncrement").is_some();
         // A schema change takes the local time in UTC.
-        let is_local = is_later || is_now && self.slot(table, column).sql.ty != engine::Type::TimestampTz;
+        let is_instant = self.slot(table, column).sql.ty == engine::Type::TimestampTz;
+        let is_local = is_now && if is_instant { is_later || is_in_utc } else { !is_in_utc };
         if is_drawn || is_local && self.zone.is_some() {
             let hint = "Add a plain column, fill it with UPDATE, and then set its default.";
             self.require_empty(table, "adding a column with this default", hint);

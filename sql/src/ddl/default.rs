@@ -121,6 +121,17 @@ impl Schema {
         value::to_input(Type::Interval, &Value::Interval(signed)).ok()
     }
 
+    /// Whether a default of the current time reads it as `now() AT TIME ZONE 'utc'` does, in every session alike.
+    pub(super) fn is_clock_in_utc(&self, table: &str, default: &Expr) -> bool {
+        let clock = match bare(default) {
+            Expr::BinaryOp { left, right, .. } => bare(if is_now(left) { left } else { right }),
+            clock => clock,
+        };
+        let names_zone =
+            matches!(clock, Expr::AtTimeZone { .. }) || call(clock).is_some_and(|(name, _)| name == "timezone");
+        names_zone && self.deparse(table, clock).is_some_and(|shown| shown.ty() == Type::Timestamp)
+    }
+
     /// The default of a column that is not numbered, for [`Schema::set_default`] once its field has changed.
     pub(super) fn declared_default(&mut self, table: &str, column: &str) -> Option<Expr> {
         let (field, ty) = (self.own_field(table, column).ok()?, self.column(table, column).ok()?.sql.ty);

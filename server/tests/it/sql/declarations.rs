@@ -44,6 +44,25 @@ fn the_forms_of_mysql_have_its_meaning() {
 }
 
 #[test]
+fn a_default_in_utc_fills_rows_in_every_time_zone() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (n int); INSERT INTO t VALUES (1)");
+    session.run("SET TIME ZONE 'Asia/Tokyo'");
+    session.run("ALTER TABLE t ADD a timestamp NOT NULL DEFAULT (now() AT TIME ZONE 'utc')");
+    session.run("ALTER TABLE t ADD b timestamp DEFAULT timezone('UTC', CURRENT_TIMESTAMP) + interval '1 day'");
+    session.run("ALTER TABLE t ADD c date DEFAULT (now() AT TIME ZONE 'utc')::date; INSERT INTO t VALUES (2)");
+    let hours = |column: &str| format!("round(extract(epoch FROM {column} - (now() AT TIME ZONE 'utc')) / 3600)::int");
+    assert_eq!(session.rows(&format!("SELECT {}, {} FROM t", hours("a"), hours("b"))), "0|24 0|24");
+    for local in [
+        "timestamp DEFAULT now()",
+        "timestamp DEFAULT (localtimestamp AT TIME ZONE 'utc')",
+        "timestamptz DEFAULT (now() AT TIME ZONE 'utc')",
+    ] {
+        session.fails(&format!("ALTER TABLE t ADD d {local}"), "0A000");
+    }
+}
+
+#[test]
 fn a_default_at_midnight_is_never_taken_for_the_current_time() {
     let server = SqlServer::start();
     let mut session = server.session("CREATE TABLE dues (n int); INSERT INTO dues VALUES (1)");
