@@ -61,27 +61,11 @@ impl Schema {
                 add_value(item, at, &add.value.value)?;
             }
             AlterTypeOperation::RenameValue(rename) => {
-                self.refuse_spelled_label(&type_name, &rename.from.value)?;
                 let item = self.definition_mut(&type_name);
                 let at = position(item, &rename.from.value)?;
                 refuse_label(item, &rename.to.value)?;
                 name_value(&mut item.members[at], &rename.to.value);
-            }
-        }
-        Ok(())
-    }
-
-    /// The SQL that checks and indexes hold as text would keep the old label.
-    fn refuse_spelled_label(&self, type_name: &str, label: &str) -> Result<()> {
-        let literal = format!("'{}'", label.replace('\'', "''"));
-        for (table, _) in self.columns_of(type_name) {
-            let Some(item) = self.definition(&self.tables[&table].type_name) else { continue };
-            let directives = item.directives.iter().chain(item.members.iter().flat_map(|it| &it.directives));
-            let mut spelled = directives
-                .flat_map(|it| ["condition", "predicate", "expressions"].map(|name| texts(it.argument(name))).concat());
-            if spelled.any(|text| text.contains(&literal)) {
-                let what = format!("renaming a label that a check or an index of \"{table}\" names");
-                return Err(Error::unsupported(what).with_hint("Drop it, rename the label, and add it again."));
+                self.relabel(&type_name, &rename.from.value, &rename.to.value)?;
             }
         }
         Ok(())

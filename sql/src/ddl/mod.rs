@@ -21,6 +21,7 @@ mod passes;
 mod print;
 mod protection;
 mod reference_fields;
+mod relabel;
 mod retype;
 mod schema;
 mod sequence;

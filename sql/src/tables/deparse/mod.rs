@@ -144,7 +144,7 @@ pub(crate) fn parse_expression(source: &str) -> Option<Expr> {
 }
 
 /// The operands of each kind of expression that [`deparse`] knows.
-fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
+pub(crate) fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
     match expr {
         Expr::Nested(expr)
         | Expr::Cast { expr, .. }
