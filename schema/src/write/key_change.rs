@@ -24,7 +24,9 @@ pub(super) struct Cleared {
 /// Whether a change of a field of the collection needs more than that references follow.
 pub(super) fn is_guarded(catalog: &Catalog, collection: CollectionId, changed: &[FieldId]) -> bool {
     referring(catalog, collection, changed).any(|(key, field)| {
-        field.on_update() != ReferentialAction::Cascade || is_guarded(catalog, key.collection.id, &[field.id])
+        field.on_update() != ReferentialAction::Cascade
+            || is_typed_chain(catalog, field)
+            || is_guarded(catalog, key.collection.id, &[field.id])
     })
 }
 
@@ -48,8 +50,10 @@ pub(super) async fn check_connected(
     for (field, target, id) in revision.connected.iter().copied() {
         let is_itself = (target, id) == (revision.collection.id, revision.id);
         let cell = if is_itself { Some(revision.cell()) } else { working_set.document(target, id).await? };
-        let target = working_set.collection(target);
-        if cell.is_some_and(|cell| !is_fit(working_set, field, Document::trusted(&cell.value))) {
+        if cell.is_some_and(|cell| !is_fit(working_set, field, Document::trusted(&cell.value)))
+            || !holds_chain(working_set, revision, field, (target, id)).await?
+        {
+            let target = working_set.collection(target);
             return Err(path.blame(violation::unfit_key(revision.collection, field, target)).into());
         }
     }
@@ -67,17 +71,59 @@ fn can_show(catalog: &Catalog, field: &Field, record: Document<'_>) -> bool {
     let (key, types) = (field.referenced_key(catalog), own_types(field));
     key.iter().enumerate().all(|(at, id)| {
         let ty = if types.len() == key.len() { types[at].as_str() } else { "" };
-        match (record.field(*id), ty) {
-            (ValueRef::Null, _) => false,
-            (ValueRef::Int(number), "smallint") => i16::try_from(number).is_ok(),
-            (ValueRef::Int(number), "integer") => i32::try_from(number).is_ok(),
-            (ValueRef::String(text), _) => {
-                let length = ty.strip_suffix(')').and_then(|ty| ty.split_once('(')?.1.parse::<usize>().ok());
-                !ty.starts_with("char") || length.is_none_or(|most| text.trim_end_matches(' ').chars().count() <= most)
-            }
-            _ => true,
-        }
+        !record.field(*id).is_null() && holds(ty, record.field(*id))
     })
+}
+
+/// Whether the columns of a reference have types of their own, and show values that further records store.
+fn is_typed_chain(catalog: &Catalog, field: &Field) -> bool {
+    let target = field.relation().and_then(|(target, _)| catalog.collection(target));
+    let is_reference = |id: &FieldId| target.and_then(|target| target.field(*id)?.relation()).is_some();
+    !own_types(field).is_empty() && field.referenced_key(catalog).iter().any(is_reference)
+}
+
+/// Whether the columns of such a reference hold the key of a record, once the revision is written.
+async fn holds_chain(
+    working_set: &mut WorkingSet<'_>,
+    revision: &Revision<'_>,
+    field: &Field,
+    record: (CollectionId, DocumentId),
+) -> Result<bool, TransactionError> {
+    let catalog = working_set.catalog;
+    if !is_typed_chain(catalog, field) {
+        return Ok(true);
+    }
+    let mut types = own_types(field).iter();
+    let mut pending = Vec::from_iter(field.referenced_key(catalog).iter().rev().map(|part| (record, *part)));
+    while let Some(((collection, id), part)) = pending.pop() {
+        let is_itself = (collection, id) == (revision.collection.id, revision.id);
+        let cell = if is_itself { Some(revision.cell()) } else { working_set.document(collection, id).await? };
+        // A deferred foreign key has no record yet.
+        let Some(cell) = cell else { return Ok(true) };
+        let value = Document::trusted(&cell.value).field(part);
+        let part = catalog.collection(collection).and_then(|collection| collection.field(part));
+        match (part.and_then(|part| Some((part.relation()?.0, part.referenced_key(catalog)))), value) {
+            (Some((target, key @ [_, ..])), ValueRef::Uuid(to)) => {
+                pending.extend(key.iter().rev().map(|part| ((target, to), *part)));
+            }
+            _ if types.next().is_some_and(|ty| !holds(ty, value)) => return Ok(false),
+            _ => {}
+        }
+    }
+    Ok(true)
+}
+
+/// Whether a column of this SQL type is wide enough for a value.
+fn holds(ty: &str, value: ValueRef<'_>) -> bool {
+    match (value, ty) {
+        (ValueRef::Int(number), "smallint") => i16::try_from(number).is_ok(),
+        (ValueRef::Int(number), "integer") => i32::try_from(number).is_ok(),
+        (ValueRef::String(text), _) => {
+            let length = ty.strip_suffix(')').and_then(|ty| ty.split_once('(')?.1.parse::<usize>().ok());
+            !ty.starts_with("char") || length.is_none_or(|most| text.trim_end_matches(' ').chars().count() <= most)
+        }
+        _ => true,
+    }
 }
 
 fn own_types(field: &Field) -> &[String] {
@@ -111,6 +157,9 @@ pub(super) fn plan<'f>(
                     ReferentialAction::Cascade if loses_key => ReferentialAction::Restrict,
                     action => action,
                 };
+                if action == ReferentialAction::Cascade {
+                    refuse_too_wide(working_set, revision, (&key, field), &ids, path).await?;
+                }
                 if action == ReferentialAction::Cascade && !is_guarded(catalog, holder, &[field.id]) {
                     continue;
                 }
@@ -138,6 +187,27 @@ pub(super) fn plan<'f>(
         }
         Ok(cleared)
     })
+}
+
+/// Refuses a cascade through a chain of keys if a reference to one of these records cannot hold its new key.
+async fn refuse_too_wide(
+    working_set: &mut WorkingSet<'_>,
+    revision: &Revision<'_>,
+    (key, field): (&ForeignKey<'_>, &Field),
+    ids: &[DocumentId],
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    for id in ids {
+        if holds_chain(working_set, revision, field, (key.target, *id)).await? {
+            continue;
+        }
+        let index = IndexRef::new(key.index.id, key.collection.id);
+        let holders = working_set.view.without_rules().relatives(index, std::slice::from_ref(id), 1).await?;
+        if holders.iter().any(|holders| !holders.is_empty()) {
+            return Err(path.blame(refusal(working_set, (key.target, *id), key.collection, field)).into());
+        }
+    }
+    Ok(())
 }
 
 /// Sets references to null, regardless of the caller's rights on their records.

@@ -15,7 +15,6 @@ impl Schema {
     pub(super) fn add_foreign_key(&mut self, table: &str, constraint: &ForeignKeyConstraint) -> Result<()> {
         let key = self.reference(table, constraint)?;
         self.refuse_constraint(table, &key.name)?;
-        self.refuse_narrow_chain(table, &key)?;
         let has_values = self.begin_replacement(table, &key.columns)?;
         let checks = self.take_checks(table, &key.columns);
         let fields = self.replaced_fields(table, &key)?;
@@ -106,19 +105,6 @@ impl Schema {
                 set_foreign_key_argument(self.member(&from, &field), "types", Some(one_or_list(&types)));
             }
         }
-    }
-
-    /// Writes check the width of a key only where it is stored, and a key that is itself a foreign key is not.
-    fn refuse_narrow_chain(&self, table: &str, key: &ReferenceEntry) -> Result<()> {
-        for (column, target_column) in key.columns.iter().zip(&key.target_columns) {
-            let (here, there) = (&self.column(table, column)?.sql, &self.column(&key.target, target_column)?.sql);
-            let is_narrower = !holds((here.ty, here.modifier), (there.ty, there.modifier));
-            if is_narrower && self.tables[&key.target].foreign_key(target_column).is_some() {
-                return Err(Error::unsupported("a foreign key to a foreign key of a wider type")
-                    .with_hint(format!("Give \"{column}\" the type of \"{target_column}\".")));
-            }
-        }
-        Ok(())
     }
 
     /// `None` where the reference says it all.

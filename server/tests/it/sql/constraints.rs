@@ -129,7 +129,25 @@ fn a_key_that_is_a_foreign_key_stays_one_that_can_be_shown() {
          INSERT INTO a VALUES (1); INSERT INTO b VALUES (1); INSERT INTO c VALUES (1)",
     );
     session.fails("UPDATE b SET n = NULL", "23503");
-    session.fails("CREATE TABLE d (n int REFERENCES b (n))", "0A000");
+}
+
+#[test]
+fn a_narrow_foreign_key_to_a_foreign_key_holds_only_keys_that_fit() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE users (n bigint PRIMARY KEY);
+         CREATE TABLE profiles (user_id bigint PRIMARY KEY REFERENCES users ON UPDATE CASCADE, tag text UNIQUE);
+         CREATE TABLE photos (profile_id smallint REFERENCES profiles ON UPDATE CASCADE);
+         INSERT INTO users VALUES (1), (2), (70000), (80000);
+         INSERT INTO profiles VALUES (1, 'small'), (2, 'unused'), (70000, 'large'); INSERT INTO photos VALUES (1)",
+    );
+    session.fails("INSERT INTO photos VALUES (3)", "23503");
+    let create = |tag: &str| code(&server, &format!("createPhoto(data: {{ profile: {{ connect: {{ tag: {tag:?} }} }} }})"));
+    assert_eq!([create("small"), create("large")], ["", "REFERENCE_VIOLATION"]);
+    session.fails("UPDATE users SET n = 90000 WHERE n = 1", "23503");
+    session.fails("UPDATE profiles SET user_id = 80000 WHERE user_id = 1", "23503");
+    session.run("UPDATE users SET n = 90000 WHERE n = 2; UPDATE users SET n = 5 WHERE n = 1");
+    assert_eq!(session.rows("SELECT profile_id, pg_typeof(profile_id) FROM photos"), "5|smallint 5|smallint");
 }
 
 #[test]
