@@ -81,6 +81,11 @@ pub trait DataSource: Session + Send + Sync {
         None
     }
 
+    /// Returns whether it refuses a scan with a filter that no index serves. Joins are then ordered to need none.
+    fn refuses_scans(&self) -> bool {
+        false
+    }
+
     /// Returns how many rows and index entries its scans have read so far, also those that their filters skipped.
     /// An operator that keeps searching an index tells from this when reading the table once is cheaper.
     fn rows_read(&self) -> u64 {

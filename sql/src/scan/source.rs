@@ -240,6 +240,10 @@ impl DataSource for TableSource {
         self.schema.size(collection, || self.with(|transaction| Ok(transaction.estimate(collection))).ok()?)
     }
 
+    fn refuses_scans(&self) -> bool {
+        self.context.database.limits().refuse_scans
+    }
+
     fn random(&self) -> u64 {
         self.context.port.runtime.random()
     }

@@ -147,6 +147,30 @@ fn the_limits_of_operations_hold() {
 }
 
 #[test]
+fn a_refused_scan_rules_out_an_order_of_a_join_and_not_the_join() {
+    let schema = "type Customer @collection { id: ID! number: Int! @unique country: String }
+        type Purchase @collection { id: ID! day: Int! @index note: String customer: Customer! }";
+    let server = SqlServer::with(schema, "[limits]\nrefuse_scans = true");
+    let mut session = server.session(
+        "INSERT INTO customers (number, country) SELECT n, CASE WHEN n > 10 THEN 'NZ' END FROM generate_series(1, 20) n;
+         INSERT INTO purchases (day, note, customer_id) SELECT n, 'a', id FROM customers, generate_series(1, 20) n",
+    );
+    for tables in ["purchases p, customers c", "customers c, purchases p"] {
+        let count = |filter: &str| format!("SELECT count(*) FROM {tables} WHERE c.id = p.customer_id AND {filter}");
+        for (filter, rows) in [
+            ("p.day >= 2 AND c.country = 'NZ'", "190"),
+            ("p.day BETWEEN 2 AND 3 AND c.country LIKE 'N%'", "20"),
+            ("c.country = 'NZ'", "200"),
+            ("upper(p.note) = 'A' AND c.country IN ('NZ', 'AU')", "200"),
+            ("c.number > 0 AND p.note = 'a'", "400"),
+        ] {
+            assert_eq!(session.rows(&count(filter)), rows, "{tables}: {filter}");
+        }
+        session.fails(&count("p.note = 'a' AND c.country = 'NZ'"), "54000");
+    }
+}
+
+#[test]
 fn an_expired_record_is_no_row() {
     let schema = r#"type Offer @collection @ttl(field: "until") { id: ID! name: String! until: DateTime }"#;
     let server = SqlServer::with(schema, "");

@@ -65,6 +65,43 @@ pub(super) fn listed(condition: &Expr) -> Option<(usize, f64)> {
     rest.iter().all(Expr::is_fixed).then_some((first.as_column()?, count))
 }
 
+/// How a source finds the rows of a table that satisfy a condition, from the best way to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Access {
+    Index,
+    /// It tests every row.
+    Scan,
+    /// It is not told of the condition.
+    Unfiltered,
+}
+
+/// Predicts that for a table with indexes on these slots.
+pub(super) fn access(condition: &Expr, indexed: &Slots) -> Access {
+    let of = |operand: &Expr| match operand.as_column() {
+        Some(slot) if indexed.contains(&slot) => Access::Index,
+        Some(_) => Access::Scan,
+        None => Access::Unfiltered,
+    };
+    let inner = || condition.args.iter().map(|operand| access(operand, indexed));
+    crate::deeper(|| match (&condition.op, &condition.args[..]) {
+        (Op::And, _) => inner().min().unwrap_or(Access::Unfiltered),
+        (Op::Or, _) => inner().max().unwrap_or(Access::Unfiltered),
+        (Op::Not, [operand]) => access(operand, indexed).max(Access::Scan),
+        (Op::Slot(_), _) => of(condition),
+        (Op::Compare(comparison), [operand, value] | [value, operand]) if value.is_fixed() => {
+            of(operand).max(if *comparison == Comparison::NotEqual { Access::Scan } else { Access::Index })
+        }
+        (Op::IsNull | Op::IsNotNull | Op::In(_) | Op::Quantified(_), [operand, ..]) => of(operand),
+        (Op::Subquery(subquery), [operand, ..]) if subquery.is_set() => of(operand),
+        (Op::Call(callee), [text, pattern]) if matches!(callee.name.as_str(), "~~" | "~~*") => {
+            let is_open = pattern.as_constant().is_some_and(|it| it.as_text().is_ok_and(|it| it.starts_with(['%', '_'])));
+            of(text).max(if is_open || callee.name == "~~*" { Access::Scan } else { Access::Index })
+        }
+        (Op::Call(callee), _) if callee.name == "@@" => Access::Index,
+        _ => Access::Unfiltered,
+    })
+}
+
 /// Estimates the rows with one value of an indexed column that is not a key.
 pub(super) fn rows_per_value(rows: f64) -> f64 {
     (rows * INDEXED_SHARE).max(1.0)

@@ -5,7 +5,7 @@ use std::{ops::Range, sync::Arc};
 
 use super::{
     Expr, JoinKind, Node, Plan, Slots,
-    condition::{implied, normalize},
+    condition::{Access, access, implied, normalize},
     order::{Graph, Step, bit},
     part::Part,
     search::Term,
@@ -50,7 +50,13 @@ impl Planner<'_> {
 
     fn part(&self, from: From, mut conditions: Vec<Expr>) -> Part {
         deeper(|| match from {
-            From::Leaf(leaf, fields) => self.leaf(leaf, fields).restricted(conditions),
+            From::Leaf(leaf, fields) => {
+                let may_be_refused = matches!(leaf, Leaf::Table(_)) && self.sizes.is_some_and(|it| it.refuses_scans());
+                let part = self.leaf(leaf, fields);
+                let ways = conditions.iter().map(|condition| access(condition, &part.indexed));
+                let is_refused = may_be_refused && ways.min() == Some(Access::Scan);
+                Part { is_refused, ..part }.restricted(conditions)
+            }
             From::Inner(mut pending, on) => {
                 conditions.extend(normalize(on));
                 let mut items = Vec::new();

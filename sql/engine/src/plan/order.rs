@@ -1,7 +1,7 @@
 //! Chooses the order of inner joins, by a beam search over estimated costs. A cost of 1 is that of one scanned row.
 //! Nothing is known about values but the sizes of tables and their keys, so a join is taken to follow a foreign key.
 
-use std::collections::BTreeMap;
+use std::{cmp::Ordering, collections::BTreeMap};
 
 use super::{
     Expr, Op, Slots,
@@ -75,6 +75,8 @@ pub(super) struct Step {
     /// The rows and the cost of all steps up to this one.
     pub rows: f64,
     pub cost: f64,
+    /// How many of them read a part in a way that the source refuses. It counts before any cost.
+    refusals: usize,
     /// The slot in which to look up keys, and whether that is likely to be cheaper than reading the whole part.
     pub lookup: Option<(usize, bool)>,
     /// 2 if the matches of a left row are found without trying all rows, 1 if any condition applies, else 0.
@@ -113,7 +115,6 @@ impl<'a> Graph<'a> {
 
     /// Returns the cheapest order that was found. `first` is as in [`Planner`](super::Planner).
     pub fn order(&self, first: Option<usize>) -> Vec<Step> {
-        let count = self.parts.len();
         let rank = |at: &usize| match &self.parts[*at] {
             // It is read anew for each outer row in any order, whereas a search can keep the other parts.
             part if part.is_correlated && part.indexed.is_empty() => 0,
@@ -121,25 +122,37 @@ impl<'a> Graph<'a> {
             part if first.is_some_and(|slot| part.indexed.contains(&slot)) => 1,
             _ => 2,
         };
-        let mut starts: Vec<usize> = (0..count).filter(|at| self.needs[*at] == 0).collect();
+        let possible = || (0..self.parts.len()).filter(|at| self.needs[*at] == 0);
+        let mut starts: Vec<usize> = possible().collect();
         let best = starts.iter().map(rank).min();
         starts.retain(|at| Some(rank(at)) == best);
         if self.classes.is_empty() && self.links.iter().all(Vec::is_empty) {
             starts.truncate(1);
         }
+        let preferred = self.cheapest(starts);
+        if preferred.last().is_none_or(|last| last.refusals == 0) {
+            return preferred;
+        }
+        let allowed = self.cheapest(possible().collect());
+        if allowed.last().is_some_and(|last| last.refusals == 0) { allowed } else { preferred }
+    }
+
+    /// Returns the cheapest order that was found among those that begin with one of these parts.
+    fn cheapest(&self, starts: Vec<usize>) -> Vec<Step> {
+        let count = self.parts.len();
         let mut beam: Vec<(Mask, Vec<Step>)> = starts.into_iter().map(|at| (bit(at), vec![self.start(at)])).collect();
         for length in 1..count {
             let mut cheapest: BTreeMap<Mask, (usize, Step)> = BTreeMap::new();
             for (from, (joined, steps)) in beam.iter().enumerate() {
                 for step in self.choices(*joined, &steps[length - 1]) {
                     let known = cheapest.entry(joined | bit(step.part)).or_insert((from, step));
-                    if step.cost < known.1.cost {
+                    if step.compare(&known.1).is_lt() {
                         *known = (from, step);
                     }
                 }
             }
             let mut kept = Vec::from_iter(cheapest);
-            kept.sort_by(|(_, (_, left)), (_, (_, right))| left.cost.total_cmp(&right.cost));
+            kept.sort_by(|(_, (_, left)), (_, (_, right))| left.compare(right));
             kept.truncate(BEAM_RELATIONS_MAX / count);
             let longer =
                 |(joined, (from, step)): (Mask, (usize, Step))| (joined, [&beam[from].1[..], &[step]].concat());
@@ -149,7 +162,8 @@ impl<'a> Graph<'a> {
     }
 
     pub fn start(&self, at: usize) -> Step {
-        Step { part: at, rows: self.parts[at].plan.rows, cost: self.parts[at].cost, lookup: None, linkage: 0 }
+        let part = &self.parts[at];
+        Step { part: at, rows: part.plan.rows, cost: part.cost, refusals: part.is_refused.into(), lookup: None, linkage: 0 }
     }
 
     /// Estimates the join of the parts in `joined`, which ended with `last`, with one more.
@@ -189,6 +203,7 @@ impl<'a> Graph<'a> {
             part: next,
             rows: (pairs * share).clamp(1.0, super::ROWS_MAX),
             cost: last.cost + found + (last.rows + pairs) * PASS_COST + tested,
+            refusals: last.refusals + usize::from(part.is_refused && lookup.is_none() && searched.is_none()),
             lookup: lookup.map(|(slot, cost)| (slot, cost < read)),
             linkage: if is_direct { 2 } else { u8::from(!applied.is_empty()) },
         }
@@ -228,6 +243,13 @@ impl<'a> Graph<'a> {
             class.parts |= known.parts;
         }
         self.classes.push(class);
+    }
+}
+
+impl Step {
+    /// Orders the last steps of two orders, the better first.
+    fn compare(&self, other: &Step) -> Ordering {
+        self.refusals.cmp(&other.refusals).then(self.cost.total_cmp(&other.cost))
     }
 }
 

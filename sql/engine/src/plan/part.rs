@@ -30,13 +30,26 @@ pub(super) struct Part {
     pub is_narrowed: bool,
     /// Whether its rows depend on a query around this one.
     pub is_correlated: bool,
+    /// Whether the source would refuse to read it, unless it is looked up by an index.
+    pub is_refused: bool,
 }
 
 impl Part {
     /// Returns a part of which only the estimate of its plan is known.
     pub fn new(plan: Plan, slots: Slots) -> Self {
         let (needs, indexed, size) = (Slots::new(), Slots::new(), plan.rows);
-        Self { plan, slots, needs, indexed, key: None, size, cost: size, is_narrowed: false, is_correlated: false }
+        Self {
+            plan,
+            slots,
+            needs,
+            indexed,
+            key: None,
+            size,
+            cost: size,
+            is_narrowed: false,
+            is_correlated: false,
+            is_refused: false,
+        }
     }
 
     /// Applies conditions on its own slots.
