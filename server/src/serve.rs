@@ -72,6 +72,9 @@ pub fn run(
     }
     crate::logging::install(&settings.log)?;
     crate::build_kind::warn();
+    for warning in settings.http.ignored_entries() {
+        tracing::warn!("{warning}");
+    }
     crate::ip_family::fit(&mut settings);
     Resources::detect(&settings).apply_limits(&mut settings);
     let build = |builder: &mut tokio::runtime::Builder| {

@@ -21,6 +21,16 @@ pub(super) fn is_origin(entry: &str) -> bool {
     is_name(scheme) && !scheme.contains('*') && fits_name && fits_port && !is_default
 }
 
+/// Whether an entry of `http.origins` has a scheme, and no path, wildcard or default port. Earlier releases started with it.
+pub(super) fn resembles_origin(entry: &str) -> bool {
+    let is_plain =
+        |part: &str| !part.is_empty() && part.chars().all(|it| it.is_ascii_alphanumeric() || "-_.:[]".contains(it));
+    entry.split_once("://").is_some_and(|(scheme, authority)| {
+        let is_default = matches!((scheme, split_port(authority).1), ("http", Some("80")) | ("https", Some("443")));
+        is_plain(scheme) && is_plain(authority) && !is_default
+    })
+}
+
 /// Whether an entry of `http.hosts` allows the host and port of a request. An entry without a port allows all.
 pub(crate) fn matches_host(entry: &str, authority: &str) -> bool {
     if mutant("hosts-are-compared-as-text") {
@@ -35,6 +45,7 @@ pub(crate) fn matches_host(entry: &str, authority: &str) -> bool {
             // "db.example." is the fully qualified form of the same name.
             None => matches(allowed.strip_suffix('.').unwrap_or(allowed), name.strip_suffix('.').unwrap_or(name)),
         }
+        && is_host(entry)
 }
 
 /// Whether a text is the entry in any letter case, with at least one character of a label in place of its `*`.
@@ -94,6 +105,7 @@ mod tests {
         }
         for entry in ["*", "https://db.example", "db.example/", "a.*.org", "**.org", "db:http", "db:0", "db:", "[db]"] {
             assert!(!is_host(entry), "{entry}");
+            ["db", "db.example", "a.b.org", "a*.org"].iter().for_each(|host| assert!(!matches_host(entry, host), "{entry}"));
         }
     }
 
