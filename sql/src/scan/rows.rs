@@ -7,10 +7,10 @@ use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use vivarium_schema::catalog::{Field, FieldKind};
+use vivarium_schema::catalog::{Expression, Field, FieldKind, Function};
 use vivarium_schema::interactive;
 use vivarium_schema::view::Record;
-use vivarium_sql_engine::{Explained, Result, Row, Scan, Value};
+use vivarium_sql_engine::{Explained, Result, Row, Scan, Type, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
 /// The records that are held in memory at once to tell whether references to them are visible.
@@ -206,11 +206,27 @@ fn respell<'r>(rows: &mut [Row], column: &Column, records: impl Iterator<Item = 
     if !spelling::is_spelled(column.sql.ty) {
         return;
     }
+    let computed = match &column.content {
+        Content::Value(field) if column.sql.ty == Type::Interval => field.computed.as_ref(),
+        _ => None,
+    };
     for (row, record) in rows.iter_mut().zip(records) {
-        let text = record.and_then(|record| vivarium_schema::spelling::get(record.document(), path));
+        let text = record.and_then(|record| {
+            let path = computed.and_then(|computed| passed_on(&computed.expression, record)).unwrap_or(path);
+            vivarium_schema::spelling::get(record.document(), path)
+        });
         if let Some((value, text)) = row.last_mut().zip(text) {
             *value = spelling::applied(column.sql.ty, std::mem::take(value), text);
         }
+    }
+}
+
+/// The field whose value an expression has in a record, if it only chooses among fields.
+fn passed_on<'e>(expression: &'e Expression, record: &Record) -> Option<&'e [FieldId]> {
+    match expression {
+        Expression::Field(path) if !value_at(record, path).is_null() => Some(path),
+        Expression::Apply(Function::Coalesce, operands) => operands.iter().find_map(|each| passed_on(each, record)),
+        _ => None,
     }
 }
 

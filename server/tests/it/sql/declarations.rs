@@ -77,28 +77,17 @@ fn a_default_at_midnight_is_never_taken_for_the_current_time() {
 }
 
 #[test]
-fn a_generated_column_refuses_operands_that_it_would_misread() {
-    let server = SqlServer::start();
-    let mut session =
-        server.session("CREATE TABLE t (i interval, r real, twice real GENERATED ALWAYS AS (r * 2) STORED)");
-    session.fails("ALTER TABLE t ADD g interval GENERATED ALWAYS AS (i) STORED", "0A000");
-    session.fails("ALTER TABLE t ADD g float8 GENERATED ALWAYS AS (r * 2) STORED", "0A000");
-    assert_eq!(session.rows("INSERT INTO t (r) VALUES (0.1) RETURNING twice"), "0.2");
-}
-
-#[test]
 fn a_generated_column_is_refused_if_a_row_could_get_another_value_than_in_postgresql() {
     let server = SqlServer::start();
     let mut session = server.session("CREATE TABLE t (a int, n numeric, f float8, r real, c char(2), i interval)");
     for (ty, expression) in [
         ("int", "a || a"),
-        ("int", "round(n::float8)"),
-        ("float8", "round(coalesce(f, 2.5))"),
-        ("real", "round(r * 5)"),
-        ("float8", "f::numeric"),
-        ("text", "n::float8 || 'x'"),
+        ("text", "f || 'x'"),
+        ("text", "n::float8 * a || 'x'"),
+        ("text", "r || 'x'"),
+        ("boolean", "r * 2 > 1"),
         ("boolean", "c = 'a '"),
-        ("interval", "coalesce(i, i)"),
+        ("interval", "coalesce(i, '1 mon')"),
     ] {
         session.fails(&format!("ALTER TABLE t ADD g {ty} GENERATED ALWAYS AS ({expression}) STORED"), "0A000");
     }

@@ -4,6 +4,8 @@
 //! Invariant: a formula has the value of its SQL expression for every row, or the expression is refused. Only the last
 //! digits of a float in a generated column may differ.
 
+mod float;
+
 use super::check::unnested;
 use super::default::{DEPTH_MAX, call};
 use super::naming::camel_case;
@@ -17,10 +19,6 @@ use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type, Utc, Value
 
 /// More than the SDL takes. `IS NULL` and `IN` repeat their operand, so a text could grow exponentially.
 const TEXT_BYTES_MAX: usize = 4_000;
-/// 2^52. From here on a double has no fraction, so a sum that gets there is rounded, halves to even.
-const DOUBLE_WHOLE_MIN: u64 = 1 << 52;
-/// 2^29 + 1, with which Veltkamp's splitting rounds the 53 bits of a double to the 24 of a `real`.
-const REAL_SPLITTER: u64 = (1 << 29) + 1;
 /// The functions that mean the same in both languages, by their names in SQL and in the SDL.
 const FUNCTIONS: [(&str, &str); 7] = [
     ("lower", "lower"),
@@ -97,7 +95,7 @@ impl Schema {
 
     fn translate(&self, table: &str, expr: &Expr, shown_as: Option<Type>) -> Result<Formula> {
         let mut translator = Translator { schema: self, table, shown_as, fields: Vec::new(), references: Vec::new() };
-        let text = translator.term(expr, DEPTH_MAX)?;
+        let text = translator.assigned(expr, DEPTH_MAX)?;
         Ok(Formula { text, fields: translator.fields, references: translator.references })
     }
 }
@@ -163,14 +161,14 @@ impl Translator<'_> {
             Type::Float4 => self.shown_as != Some(ty),
             // As a text, which compares differently with a literal.
             Type::Bpchar | Type::Time => self.shown_as.is_none(),
-            // As its length, without the months and days that SQL shows.
-            Type::Interval => self.shown_as.is_some(),
+            // As its length. Only an interval that is passed on is shown with the months and days of its column.
+            Type::Interval => self.shown_as.is_some_and(|shown_as| shown_as != ty),
             Type::Json | Type::Jsonb => true,
             _ => false,
         }
     }
 
-    /// A cast that changes no value, such as those that `pg_dump` adds, or that prints an exact number.
+    /// A cast that changes no value, such as those that `pg_dump` adds, that prints a number, or that makes a float exact.
     fn cast(&mut self, operand: &Expr, data_type: &ast::DataType, depth: usize) -> Result<String> {
         let to = match Type::from_ast(data_type) {
             Ok((to, NO_MODIFIER)) => to,
@@ -182,7 +180,9 @@ impl Translator<'_> {
             Type::Text | Type::Varchar if self.is_exact(operand) => {
                 return Ok(format!("('' + {})", self.term(operand, depth)?));
             }
+            Type::Text | Type::Varchar if from == Type::Float8 => return self.printed(operand, depth),
             Type::Text | Type::Varchar => is_text(from),
+            Type::Numeric if self.is_inexact(operand) => return self.decimal(operand, depth),
             Type::Int8 => from.is_integer(),
             Type::Numeric => self.is_exact(operand),
             Type::Float8 if self.shown_as.is_some() => from.category() == 'N',
@@ -200,7 +200,7 @@ impl Translator<'_> {
                 Ok(format!("({})", counts.collect::<Result<Vec<_>>>()?.join(" + ")))
             }
             ("round", [number]) if self.is_exact(number) => Ok(format!("round({})", self.term(number, depth)?)),
-            ("round", [number]) => self.round_float(number, depth),
+            ("round", [number]) => Ok(format!("rint({})", self.double(number, depth)?)),
             ("round", [number, scale]) if self.is_exact(number) => {
                 let scale = usize::from(self.term(scale, depth)?.parse::<u8>().map_err(|_| unsupported())?);
                 // The sum has all those digits after the point, as in SQL.
@@ -226,30 +226,6 @@ impl Translator<'_> {
             Some(Type::Bpchar) => literal(text.trim_end_matches(' ')),
             _ => literal(text),
         })
-    }
-
-    /// SQL rounds the halves of a float to even. The SDL has no such function, but the arithmetic of doubles does it.
-    fn round_float(&mut self, number: &Expr, depth: usize) -> Result<String> {
-        let number = match unnested(number) {
-            Expr::Cast { expr, .. } if self.type_of(number) == Some(Type::Float8) => unnested(expr),
-            number => number,
-        };
-        let value = match number {
-            Expr::Identifier(name) if self.type_of(number) == Some(Type::Float4) => {
-                let field = self.field(name)?;
-                format!("({field} * {REAL_SPLITTER} - ({field} * {REAL_SPLITTER} - {field}))")
-            }
-            _ if self.is_double(number, depth) => {
-                let shown_as = self.shown_as.take();
-                let value = self.term(number, depth);
-                self.shown_as = shown_as;
-                value?
-            }
-            _ => return Err(unsupported()),
-        };
-        let whole = DOUBLE_WHOLE_MIN;
-        let rounded = format!("if({value} < 0, {value} - {whole} + {whole}, {value} + {whole} - {whole})");
-        bounded(format!("if(abs({value}) < {whole}, {rounded}, {value})"))
     }
 
     /// `IS NOT NULL`: only null does not equal itself.
@@ -288,9 +264,14 @@ impl Translator<'_> {
             _ if one != other && one.is_some_and(|ty| ty.category() == 'D') && symbol != "+" => {
                 return Err(unsupported());
             }
+            _ if *operator == Operator::StringConcat => (self.concatenated(left, depth)?, self.concatenated(right, depth)?),
             _ => (self.term(left, depth)?, self.term(right, depth)?),
         };
         bounded(format!("({left} {symbol} {right})"))
+    }
+
+    fn concatenated(&mut self, operand: &Expr, depth: usize) -> Result<String> {
+        if self.is_inexact(operand) { self.printed(operand, depth) } else { self.term(operand, depth) }
     }
 
     fn field(&mut self, column: &ast::Ident) -> Result<String> {
@@ -326,12 +307,13 @@ impl Translator<'_> {
         self.schema.deparse(self.table, expr).map(|shown| shown.ty())
     }
 
-    /// Whether the operands are two texts, or a text and a number that both languages print alike.
+    /// Whether the operands are two texts, or a text and a number that can be printed as SQL prints it.
     fn can_concatenate(&self, left: &Expr, right: &Expr) -> bool {
+        let is_printed = |operand| self.is_exact(operand) || self.type_of(operand) == Some(Type::Float8);
         match [left, right].map(|operand| self.type_of(operand).is_some_and(is_text)) {
             [true, true] => true,
-            [true, false] => self.is_exact(right),
-            [false, true] => self.is_exact(left),
+            [true, false] => is_printed(right),
+            [false, true] => is_printed(left),
             [false, false] => false,
         }
     }
@@ -356,17 +338,6 @@ impl Translator<'_> {
             }
         }
         true
-    }
-
-    /// Whether `@computed` has it as a double for every row. It converts an exact number only where that meets a double.
-    fn is_double(&self, expr: &Expr, depth: usize) -> bool {
-        let Some(depth) = depth.checked_sub(1) else { return false };
-        match unnested(expr) {
-            Expr::Identifier(_) => self.type_of(expr) == Some(Type::Float8),
-            Expr::Cast { expr, .. } | Expr::UnaryOp { expr, .. } => self.is_double(expr, depth),
-            Expr::BinaryOp { left, right, .. } => self.is_double(left, depth) || self.is_double(right, depth),
-            other => call(other).is_some_and(|(_, arguments)| arguments.iter().all(|it| self.is_double(it, depth))),
-        }
     }
 }
 
