@@ -15,7 +15,16 @@ const SASL: u32 = 10;
 const SASL_CONTINUE: u32 = 11;
 const SASL_FINAL: u32 = 12;
 
-/// Runs the exchange. Returns the token that the client has proved it holds, if any.
+/// What a client has proved.
+pub(super) enum Proof {
+    /// That it holds this token.
+    Of(Token),
+    /// That the holder of a token sees another certificate. Whoever is in between has relayed the proof.
+    Relayed,
+    None,
+}
+
+/// Runs the exchange.
 ///
 /// `end_point` is the hash of the certificate, if the connection can be bound to it.
 pub(super) fn exchange(
@@ -24,7 +33,7 @@ pub(super) fn exchange(
     end_point: Option<&[u8]>,
     runtime: &Runtime,
     deadline: Instant,
-) -> Result<Option<Token>, SessionError> {
+) -> Result<Proof, SessionError> {
     let malformed = || violation("malformed SCRAM message");
     let bound = end_point.map(|_| format!("{BOUND_MECHANISM}\0")).unwrap_or_default();
     wire.output.authentication(SASL, format!("{bound}{MECHANISM}\0\0").as_bytes());
@@ -54,16 +63,18 @@ pub(super) fn exchange(
     let last = wire.read_password(deadline)?;
     let (last, proof) = utf8(&last)?.rsplit_once(",p=").ok_or_else(malformed)?;
     let proof = BASE64_STANDARD.decode(proof).ok().and_then(|proof| proof.try_into().ok()).ok_or_else(malformed)?;
-    if !last
-        .split(',')
-        .take(2)
-        .eq([format!("c={}", BASE64_STANDARD.encode([header.as_bytes(), binding].concat())), format!("r={nonce}")])
-    {
+    let mut parts = last.split(',');
+    let channel = parts.next().and_then(|part| BASE64_STANDARD.decode(part.strip_prefix("c=")?).ok());
+    let seen = channel.as_deref().and_then(|channel| channel.strip_prefix(header.as_bytes())).ok_or_else(malformed)?;
+    if parts.next() != Some(&format!("r={nonce}")) || binding.is_empty() && !seen.is_empty() {
         return Err(malformed());
     }
-    let proven = challenge.verify_proof(format!("{first},{answer},{last}").as_bytes(), proof);
-    Ok(proven.map(|proven| {
-        wire.output.authentication(SASL_FINAL, format!("v={}", BASE64_STANDARD.encode(proven.signature)).as_bytes());
-        proven.token
-    }))
+    let Some(proven) = challenge.verify_proof(format!("{first},{answer},{last}").as_bytes(), proof) else {
+        return Ok(Proof::None);
+    };
+    if seen != binding {
+        return Ok(Proof::Relayed);
+    }
+    wire.output.authentication(SASL_FINAL, format!("v={}", BASE64_STANDARD.encode(proven.signature)).as_bytes());
+    Ok(Proof::Of(proven.token))
 }

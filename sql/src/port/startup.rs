@@ -3,13 +3,15 @@
 //! Invariant: only a caller with rights on the whole cluster learns whether a database or a key exists.
 
 use super::message::Fields;
+use super::scram::Proof;
 use super::wire::{SessionError, Wire, violation};
 use super::{Backend, Guard, Port, scram, shutting_down, too_many};
 use crate::session::sqlstate::{of_abort, of_failure};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::auth::{Secret, backup_only};
+use vivarium_schema::auth::scram::Challenge;
+use vivarium_schema::auth::{Secret, Token, backup_only};
 use vivarium_schema::control::Keys;
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, Session};
@@ -202,17 +204,30 @@ impl SignIn<'_> {
             return Ok(session);
         }
         let token = if challenge.takes_scram() {
-            scram::exchange(self.wire, &challenge, self.end_point.as_deref(), &self.port.runtime, self.deadline)?
+            match scram::exchange(self.wire, &challenge, self.end_point.as_deref(), &self.port.runtime, self.deadline)? {
+                Proof::Of(token) => Some(token),
+                Proof::None => None,
+                // A client that requires channel binding refuses this. Any other would answer the proxy's own request too.
+                Proof::Relayed => {
+                    tracing::warn!("a client sees another certificate: if a proxy terminates TLS, set sql.behind_proxy");
+                    self.ask_for_token(&challenge)?
+                }
+            }
         } else {
-            self.wire.output.authentication(CLEARTEXT_PASSWORD, &[]);
-            self.wire.flush(self.deadline)?;
-            let password = self.wire.read_password(self.deadline)?;
-            challenge.verify_token(&Secret::new(Fields(&password).text()?.to_owned()))
+            self.ask_for_token(&challenge)?
         };
         // The name is not logged: it may be a token that was typed in the wrong place.
         let reason =
             if challenge.has_key() { "the password is not the key's token" } else { "no valid key has this name" };
         token.map(Session::token).ok_or_else(|| self.reject(startup, reason))
+    }
+
+    /// Asks for the token as a cleartext password.
+    fn ask_for_token(&mut self, challenge: &Challenge) -> Result<Option<Token>, SessionError> {
+        self.wire.output.authentication(CLEARTEXT_PASSWORD, &[]);
+        self.wire.flush(self.deadline)?;
+        let password = self.wire.read_password(self.deadline)?;
+        Ok(challenge.verify_token(&Secret::new(Fields(&password).text()?.to_owned())))
     }
 
     fn reject(&self, startup: &Startup, reason: &str) -> SessionError {

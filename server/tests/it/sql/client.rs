@@ -34,6 +34,8 @@ pub struct Client {
     pub cancel_key: Vec<u8>,
     /// The header of SCRAM, and the hash of the certificate that it binds the sign-in to.
     pub binding: (&'static str, Vec<u8>),
+    /// As `channel_binding=require`: it gives no cleartext password.
+    pub requires_binding: bool,
 }
 
 /// The messages up to a `ReadyForQuery`, or up to the end of the connection.
@@ -50,6 +52,7 @@ impl Client {
             address: address.to_owned(),
             cancel_key: Vec::new(),
             binding: ("n,,", Vec::new()),
+            requires_binding: false,
         }
     }
 
@@ -73,7 +76,11 @@ impl Client {
             let (tag, body) = self.receive().ok_or("closed")?;
             match (tag, body.split_at(4.min(body.len()))) {
                 (b'E', _) => return Err(field(&body, b'C')),
-                (b'R', ([.., 3], _)) => self.send(b'p', &[password.as_bytes(), &[0]]),
+                (b'R', ([.., 3], _)) if self.requires_binding => return Err("cleartext".to_owned()),
+                (b'R', ([.., 3], _)) => {
+                    signature.clear();
+                    self.send(b'p', &[password.as_bytes(), &[0]]);
+                }
                 (b'R', ([.., 10], _)) => {
                     let (header, plus) = (self.binding.0, if self.binding.1.is_empty() { "" } else { "-PLUS" });
                     let mechanism = format!("SCRAM-SHA-256{plus}\0");

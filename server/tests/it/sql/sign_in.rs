@@ -57,11 +57,20 @@ fn tls_may_begin_at_once_and_bind_the_sign_in() {
     let sign_in = |binding| {
         let mut client = Client::connect(&server.address).directly_encrypted(config.clone());
         client.binding = binding;
+        client.requires_binding = true;
         client.sign_in(&[("user", "admin")], &token).map(|mut session| session.rows("SELECT 1"))
     };
     assert_eq!(sign_in(("p=tls-server-end-point,,", hash)).unwrap(), "1");
-    assert_eq!(sign_in(("p=tls-server-end-point,,", vec![7; 32])).unwrap_err(), "08P01", "another certificate");
+    assert_eq!(sign_in(("p=tls-server-end-point,,", vec![7; 32])).unwrap_err(), "cleartext", "another certificate");
     assert_eq!(sign_in(("y,,", Vec::new())).unwrap_err(), "08P01", "the offer was removed on the way");
+
+    let behind_proxy = |password: &str| {
+        let mut client = Client::connect(&server.address).directly_encrypted(config.clone());
+        client.binding = ("p=tls-server-end-point,,", vec![7; 32]);
+        client.sign_in(&[("user", "admin")], password).map(|mut session| session.rows("SELECT 1"))
+    };
+    assert_eq!(behind_proxy(&token).unwrap(), "1", "a client that only prefers channel binding");
+    assert_eq!(behind_proxy("wrong").unwrap_err(), "28P01");
 }
 
 #[test]
