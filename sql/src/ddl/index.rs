@@ -164,7 +164,12 @@ impl Schema {
     }
 
     /// MySQL's `DROP INDEX ... ON table`, which drops a unique constraint too.
-    pub(super) fn drop_indexes_on(&mut self, table: &ObjectName, names: &[ObjectName], options: Dropping) -> Result<()> {
+    pub(super) fn drop_indexes_on(
+        &mut self,
+        table: &ObjectName,
+        names: &[ObjectName],
+        options: Dropping,
+    ) -> Result<()> {
         let table = self.relation_key(table)?;
         self.table(&table)?;
         for name in names {

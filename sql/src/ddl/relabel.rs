@@ -35,10 +35,13 @@ impl Schema {
                 continue;
             }
             let item = self.item(&table);
-            for directive in item.directives.iter_mut().chain(item.members.iter_mut().flat_map(|it| &mut it.directives)) {
+            for directive in item.directives.iter_mut().chain(item.members.iter_mut().flat_map(|it| &mut it.directives))
+            {
                 if texts(directive.argument("condition")).iter().any(|text| relabeling.is_compared_as_text(text)) {
                     let what = format!("renaming a label that a check of \"{table}\" compares as text");
-                    return Err(Error::unsupported(what).with_hint("Drop the check, rename the label, and add it again."));
+                    return Err(
+                        Error::unsupported(what).with_hint("Drop the check, rename the label, and add it again.")
+                    );
                 }
                 relabeling.edit(directive);
             }

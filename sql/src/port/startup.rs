@@ -204,12 +204,15 @@ impl SignIn<'_> {
             return Ok(session);
         }
         let token = if challenge.takes_scram() {
-            match scram::exchange(self.wire, &challenge, self.end_point.as_deref(), &self.port.runtime, self.deadline)? {
+            match scram::exchange(self.wire, &challenge, self.end_point.as_deref(), &self.port.runtime, self.deadline)?
+            {
                 Proof::Of(token) => Some(token),
                 Proof::None => None,
                 // A client that requires channel binding refuses this. Any other would answer the proxy's own request too.
                 Proof::Relayed => {
-                    tracing::warn!("a client sees another certificate: if a proxy terminates TLS, set sql.behind_proxy");
+                    tracing::warn!(
+                        "a client sees another certificate: if a proxy terminates TLS, set sql.behind_proxy"
+                    );
                     self.ask_for_token(&challenge)?
                 }
             }

@@ -105,7 +105,9 @@ mod tests {
         }
         for entry in ["*", "https://db.example", "db.example/", "a.*.org", "**.org", "db:http", "db:0", "db:", "[db]"] {
             assert!(!is_host(entry), "{entry}");
-            ["db", "db.example", "a.b.org", "a*.org"].iter().for_each(|host| assert!(!matches_host(entry, host), "{entry}"));
+            ["db", "db.example", "a.b.org", "a*.org"]
+                .iter()
+                .for_each(|host| assert!(!matches_host(entry, host), "{entry}"));
         }
     }
 

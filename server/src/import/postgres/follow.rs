@@ -64,12 +64,11 @@ pub fn follow(
 }
 
 impl<'a> Follower<'a> {
-    /// Another connection to the source, which can stream.
-    ///
-    /// # Errors
-    /// When it cannot be opened.
-    pub fn open_connection(&mut self) -> Result<Connection, CliError> {
-        Connection::open(self.url, &Parameters::of(self.url, &mut self.psql)?)
+    /// Another connection to the source, which can stream. Says why if there is none.
+    pub fn open_connection(&mut self) -> Option<Connection> {
+        let opened = Parameters::of(self.url, &mut self.psql).and_then(|it| Connection::open(self.url, &it));
+        let advice = "The follower polls through psql instead, which makes the source read its log more often.";
+        opened.inspect_err(|failure| output::print_info(&format!("{failure}\n{advice}"))).ok()
     }
 
     fn connect(

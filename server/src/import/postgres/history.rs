@@ -2,7 +2,7 @@
 //! keeps its slot, and writes other transactions at the same positions.
 
 use super::psql::unexpected;
-use super::replication::Connection;
+use super::replication::Session;
 use super::slot;
 use crate::terminal::{CliError, Exit};
 use serde::{Deserialize, Serialize};
@@ -40,9 +40,8 @@ impl History {
     ///
     /// # Errors
     /// When the connection fails.
-    pub fn read(connection: &mut Connection) -> Result<(History, Lsn), CliError> {
-        let identity = connection.query("IDENTIFY_SYSTEM")?.pop();
-        let [system, timeline, end, _] = identity.ok_or_else(|| unexpected("no system"))?;
+    pub fn read(session: &mut Session<'_>) -> Result<(History, Lsn), CliError> {
+        let [system, timeline, end, _] = session.identify()?;
         Ok((History { system, timeline, last: None }, slot::lsn(&end)?))
     }
 
@@ -50,12 +49,8 @@ impl History {
     ///
     /// # Errors
     /// When it does not, or the connection fails.
-    pub fn continuing(
-        earlier: Option<History>,
-        applied: Lsn,
-        connection: &mut Connection,
-    ) -> Result<History, CliError> {
-        let (now, end) = History::read(connection)?;
+    pub fn continuing(earlier: Option<History>, applied: Lsn, session: &mut Session<'_>) -> Result<History, CliError> {
+        let (now, end) = History::read(session)?;
         let earlier = earlier.unwrap_or_else(|| now.clone());
         let needed = earlier.last.as_ref().map_or(applied, |last| last.lsn.max(applied));
         if earlier.system != now.system {
@@ -64,7 +59,7 @@ impl History {
         if end < needed {
             return Err(went_back(&format!("its log ends at {end}, before {needed}")));
         }
-        if earlier.timeline != now.timeline && now.branch(&earlier.timeline, connection)?.is_none_or(|at| at < needed) {
+        if earlier.timeline != now.timeline && now.branch(&earlier.timeline, session)?.is_none_or(|at| at < needed) {
             return Err(went_back(&format!("its timeline {} lacks the log up to {needed}", now.timeline)));
         }
         Ok(History { last: earlier.last, ..now })
@@ -76,12 +71,12 @@ impl History {
     }
 
     /// Where this history has left an earlier timeline, if it comes from it.
-    fn branch(&self, timeline: &str, connection: &mut Connection) -> Result<Option<Lsn>, CliError> {
+    fn branch(&self, timeline: &str, session: &mut Session<'_>) -> Result<Option<Lsn>, CliError> {
         let number: u32 = self.timeline.parse().map_err(|_| unexpected(&self.timeline))?;
         if number == 1 {
             return Ok(None);
         }
-        let [_, file] = connection.query::<2>(&format!("TIMELINE_HISTORY {number}"))?.pop().unwrap_or_default();
+        let file = session.timeline_history(number)?;
         let at = file.lines().find_map(|line| line.strip_prefix(timeline)?.strip_prefix('\t')?.split('\t').next());
         Ok(at.and_then(Lsn::parse))
     }

@@ -77,17 +77,44 @@ impl Psql {
 
     /// Runs a statement whose values have no tabs, line ends or backslashes, unless it is a `COPY`.
     pub fn command<const COLUMNS: usize>(&mut self, statement: &str) -> Result<Vec<[String; COLUMNS]>, CliError> {
+        let mut rows = Vec::new();
+        self.each_row(statement, |row| {
+            rows.push(row);
+            Ok(())
+        })?;
+        Ok(rows)
+    }
+
+    /// As [`Psql::command`], without keeping the rows.
+    pub fn each_row<const COLUMNS: usize>(
+        &mut self,
+        statement: &str,
+        mut take: impl FnMut([String; COLUMNS]) -> Result<(), CliError>,
+    ) -> Result<(), CliError> {
+        self.each_line(statement, |line| {
+            let cells: Cells = copy::read(line).map_err(unexpected)?;
+            let cells = Vec::from_iter(cells.into_iter().map(Option::unwrap_or_default));
+            take(cells.try_into().map_err(|_| unexpected("other columns"))?)
+        })
+    }
+
+    /// Passes each line that psql prints for a statement to `take`.
+    pub fn each_line(
+        &mut self,
+        statement: &str,
+        mut take: impl FnMut(&[u8]) -> Result<(), CliError>,
+    ) -> Result<(), CliError> {
         // `COPY` never writes the line that ends its data.
         if self.input.write_all(format!("{statement};\n\\echo '\\\\.'\n").as_bytes()).is_err() {
             return Err(self.ended());
         }
-        let (mut rows, mut line) = (Vec::new(), Vec::new());
+        let mut line = Vec::new();
         loop {
             line.clear();
             let read = (&mut self.output).take(ITEM_BYTES_MAX as u64).read_until(b'\n', &mut line);
-            let cells: Cells = match line.strip_suffix(b"\n") {
-                Some(b"\\.") => return Ok(rows),
-                Some(row) => copy::read(row).map_err(unexpected)?,
+            match line.strip_suffix(b"\n") {
+                Some(b"\\.") => return Ok(()),
+                Some(line) => take(line)?,
                 None if read.is_ok_and(|bytes| bytes == ITEM_BYTES_MAX) => {
                     return Err(CliError::new(
                         Exit::Refused,
@@ -95,9 +122,7 @@ impl Psql {
                     ));
                 }
                 None => return Err(self.ended()),
-            };
-            let cells = Vec::from_iter(cells.into_iter().map(Option::unwrap_or_default));
-            rows.push(cells.try_into().map_err(|_| unexpected("other columns"))?);
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use super::layout::Survey;
 use super::position::{self, FollowState};
 use super::psql::{Psql, unexpected};
 use super::recount::Schedule;
-use super::replication::{Stream, Transaction};
+use super::replication::{Feed, Poll, Session, Stream, Transaction};
 use super::slot;
 use crate::import::send::SendError;
 use crate::terminal::{CliError, Exit, output};
@@ -27,7 +27,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 /// Short transactions are grouped into one commit of up to this many changes.
 const GROUP_CHANGES: usize = 1_000;
 
-/// A follower that streams.
+/// A follower that reads its slot.
 pub struct Replay<'a> {
     pub(super) follower: Follower<'a>,
     pub(super) mapping: Mapping,
@@ -37,10 +37,10 @@ pub struct Replay<'a> {
     pub(super) recounts: Schedule,
     /// The last report of the source's declarations that the schema here lacks.
     lacks: Option<String>,
-    stream: Stream,
+    feed: Feed,
     history: History,
     overlap: Overlap,
-    /// The source's, unless it is UTF-8. A stream is not converted to the client's.
+    /// That of the feed, unless it is UTF-8.
     encoding: Option<String>,
     /// Everything in the WAL up to here is applied. May be ahead of the stored position.
     seen: Lsn,
@@ -57,14 +57,20 @@ impl<'a> Replay<'a> {
     pub fn start(mut follower: Follower<'a>) -> Result<Replay<'a>, CliError> {
         let FollowState { lsn, history, .. } = follower.position.state();
         let confirmed = follower.slot.check(&mut follower.psql, lsn)?;
-        let mut connection = follower.open_connection()?;
-        let history = History::continuing(history, lsn, &mut connection)?;
+        let mut connection = follower.open_connection();
+        let mut session = connection.as_mut().map_or(Session::Psql(&mut follower.psql), Session::Own);
+        let history = History::continuing(history, lsn, &mut session)?;
         let survey = follower.first_survey()?;
         let (mapping, lacks) = follower.mapping()?;
         lacks.iter().for_each(|report| output::print_info(report));
         let [encoding] = follower.psql.row("SELECT current_setting('server_encoding')")?;
+        let encoding = Some(encoding).filter(|name| connection.is_some() && name != "UTF8" && name != "SQL_ASCII");
+        let feed = match connection {
+            Some(connection) => Feed::Stream(Stream::start(connection, follower.slot.name())?),
+            None => Feed::Poll(Poll::new(follower.slot.name())),
+        };
         Ok(Replay {
-            stream: Stream::start(connection, follower.slot.name())?,
+            feed,
             follower,
             mapping,
             survey,
@@ -73,7 +79,7 @@ impl<'a> Replay<'a> {
             recounts: Schedule::new(),
             overlap: Overlap::new(&history, lsn, confirmed),
             history,
-            encoding: Some(encoding).filter(|name| name != "UTF8" && name != "SQL_ASCII"),
+            encoding,
             seen: confirmed,
             reported_at: Instant::now(),
             applied: 0,
@@ -100,7 +106,7 @@ impl<'a> Replay<'a> {
         }
         self.follow_sequences()?;
         self.report()?;
-        self.stream.close()?;
+        self.feed.close(&mut self.follower.psql)?;
         // This may be the cut-over, after which only the schema here guards the rows.
         let Some(report) = self.follower.mapping()?.1 else { return Ok(()) };
         output::print_info(&report);
@@ -140,12 +146,13 @@ impl<'a> Replay<'a> {
     /// Applies the next transactions.
     fn round(&mut self) -> Result<(), CliError> {
         let mut transactions = Vec::new();
-        for transaction in self.stream.read(Instant::now() + READ_INTERVAL, &self.survey.ignored)? {
+        let deadline = Instant::now() + READ_INTERVAL;
+        for transaction in self.feed.read(&mut self.follower.psql, deadline, &self.survey.ignored)? {
             if self.overlap.is_new(&transaction.mark)? {
                 transactions.push(transaction);
             }
         }
-        let received = self.stream.received();
+        let received = self.feed.received();
         if !self.overlap.has_ended(received)? {
             return Ok(());
         }
@@ -194,7 +201,7 @@ impl<'a> Replay<'a> {
                 group.iter().try_for_each(|transaction| self.apply(transaction))?;
             }
             self.applied += group.iter().filter(|transaction| !transaction.messages.is_empty()).count();
-            self.stream.confirm(self.follower.position.state().lsn)?;
+            self.feed.confirm(self.follower.position.state().lsn)?;
         }
         Ok(())
     }
@@ -237,7 +244,7 @@ impl<'a> Replay<'a> {
         }
         let lsn = self.follower.position.state().lsn;
         // A slot that has yet to send the overlap is not confirmed beyond it.
-        self.stream.confirm(lsn.min(self.seen))?;
+        self.feed.confirm(lsn.min(self.seen))?;
         if self.applied > 0 {
             let applied = vivarium_schema::counted(std::mem::take(&mut self.applied), "transaction");
             output::print_info(&format!("{applied} applied, up to {lsn}."));

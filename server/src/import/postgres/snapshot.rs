@@ -7,6 +7,7 @@ use super::layout::Survey;
 use super::load::{Skipped, load};
 use super::position::{FollowStage, FollowState};
 use super::psql::Psql;
+use super::replication::Session;
 use super::restart::Kept;
 use super::{OnSummary, schema};
 use crate::terminal::{CliError, Exit, output};
@@ -33,7 +34,7 @@ impl Follower<'_> {
     /// When the source cannot be followed, the collections have records of another origin, or the import fails.
     pub fn copy(&mut self, tell: OnSummary<'_>) -> Result<(), CliError> {
         Survey::read(&mut self.psql, &self.selection)?;
-        let (history, _) = History::read(&mut self.open_connection()?)?;
+        let (history, _) = History::read(&mut Session::Psql(&mut self.psql))?;
         let source = self.declarations()?;
         let has_tables = schema::check(self.client, &source, self.settings)?;
         let is_first = self.position.value.is_none();

@@ -66,7 +66,8 @@ fn the_admin_key_file_is_private_and_replaces_a_lost_key() {
 
 #[test]
 fn a_host_or_an_origin_that_matches_nothing_is_a_warning() {
-    let app = App::start("[http]\nhosts = [\"db.example\", \"https://db.example\"]\norigins = [\"https://.app.example\"]");
+    let app =
+        App::start("[http]\nhosts = [\"db.example\", \"https://db.example\"]\norigins = [\"https://.app.example\"]");
     app.await_log("https://db.example\" in http.hosts");
     app.await_log("https://.app.example\" in http.origins");
 }

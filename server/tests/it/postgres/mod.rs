@@ -5,6 +5,7 @@ mod changes;
 mod dumps;
 mod follow;
 mod follower;
+mod kerberos;
 mod losses;
 mod managed;
 mod restart;

@@ -142,7 +142,8 @@ fn a_narrow_foreign_key_to_a_foreign_key_holds_only_keys_that_fit() {
          INSERT INTO profiles VALUES (1, 'small'), (2, 'unused'), (70000, 'large'); INSERT INTO photos VALUES (1)",
     );
     session.fails("INSERT INTO photos VALUES (3)", "23503");
-    let create = |tag: &str| code(&server, &format!("createPhoto(data: {{ profile: {{ connect: {{ tag: {tag:?} }} }} }})"));
+    let create =
+        |tag: &str| code(&server, &format!("createPhoto(data: {{ profile: {{ connect: {{ tag: {tag:?} }} }} }})"));
     assert_eq!([create("small"), create("large")], ["", "REFERENCE_VIOLATION"]);
     session.fails("UPDATE users SET n = 90000 WHERE n = 1", "23503");
     session.fails("UPDATE profiles SET user_id = 80000 WHERE user_id = 1", "23503");

@@ -34,9 +34,12 @@ fn the_forms_of_mysql_have_its_meaning() {
     assert_eq!(session.rows("INSERT INTO users VALUES (DEFAULT, 1, 1, 1, 1) RETURNING id > 7"), "t");
     session.fails("DROP INDEX by_a ON others", "42704");
     session.fails("DROP INDEX users_d_key", "2BP01");
-    for statement in
-        ["DROP INDEX by_a ON users", "DROP INDEX by_b", "ALTER TABLE users DROP CONSTRAINT by_c", "DROP INDEX users_d_key ON users"]
-    {
+    for statement in [
+        "DROP INDEX by_a ON users",
+        "DROP INDEX by_b",
+        "ALTER TABLE users DROP CONSTRAINT by_c",
+        "DROP INDEX users_d_key ON users",
+    ] {
         session.fails("INSERT INTO users VALUES (DEFAULT, 1, 1, 1, 1)", "23505");
         session.run(statement);
     }

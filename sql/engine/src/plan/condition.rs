@@ -94,7 +94,8 @@ pub(super) fn access(condition: &Expr, indexed: &Slots) -> Access {
         (Op::IsNull | Op::IsNotNull | Op::In(_) | Op::Quantified(_), [operand, ..]) => of(operand),
         (Op::Subquery(subquery), [operand, ..]) if subquery.is_set() => of(operand),
         (Op::Call(callee), [text, pattern]) if matches!(callee.name.as_str(), "~~" | "~~*") => {
-            let is_open = pattern.as_constant().is_some_and(|it| it.as_text().is_ok_and(|it| it.starts_with(['%', '_'])));
+            let is_open =
+                pattern.as_constant().is_some_and(|it| it.as_text().is_ok_and(|it| it.starts_with(['%', '_'])));
             of(text).max(if is_open || callee.name == "~~*" { Access::Scan } else { Access::Index })
         }
         (Op::Call(callee), _) if callee.name == "@@" => Access::Index,

@@ -163,7 +163,14 @@ impl<'a> Graph<'a> {
 
     pub fn start(&self, at: usize) -> Step {
         let part = &self.parts[at];
-        Step { part: at, rows: part.plan.rows, cost: part.cost, refusals: part.is_refused.into(), lookup: None, linkage: 0 }
+        Step {
+            part: at,
+            rows: part.plan.rows,
+            cost: part.cost,
+            refusals: part.is_refused.into(),
+            lookup: None,
+            linkage: 0,
+        }
     }
 
     /// Estimates the join of the parts in `joined`, which ended with `last`, with one more.

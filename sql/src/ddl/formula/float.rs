@@ -85,7 +85,9 @@ impl Translator<'_> {
         let may_be = |operand: &Expr| self.may_be_negative_zero(operand, depth);
         match unnested(expr) {
             _ if !self.is_float(expr) || arguments_of("abs", expr).is_some() => false,
-            Expr::Cast { expr: operand, .. } | Expr::BinaryOp { left: operand, op: Operator::Minus, .. } => may_be(operand),
+            Expr::Cast { expr: operand, .. } | Expr::BinaryOp { left: operand, op: Operator::Minus, .. } => {
+                may_be(operand)
+            }
             Expr::BinaryOp { left, op: Operator::Plus, right } => may_be(left) && may_be(right),
             Expr::BinaryOp { left, op: Operator::Multiply, right } if is_positive(right) => may_be(left),
             Expr::BinaryOp { left, op: Operator::Multiply, right } if is_positive(left) => may_be(right),

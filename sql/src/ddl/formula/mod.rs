@@ -264,7 +264,9 @@ impl Translator<'_> {
             _ if one != other && one.is_some_and(|ty| ty.category() == 'D') && symbol != "+" => {
                 return Err(unsupported());
             }
-            _ if *operator == Operator::StringConcat => (self.concatenated(left, depth)?, self.concatenated(right, depth)?),
+            _ if *operator == Operator::StringConcat => {
+                (self.concatenated(left, depth)?, self.concatenated(right, depth)?)
+            }
             _ => (self.term(left, depth)?, self.term(right, depth)?),
         };
         bounded(format!("({left} {symbol} {right})"))

@@ -56,7 +56,9 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
             format!("No type is a collection, so no record can be stored. Write: type {name} @collection {{ ... }}");
         differ.add("schema", Safety::Safe, what);
     }
-    let warnings = |catalog: &Catalog| [api::warnings(catalog), unpaired::warnings(catalog), crate::sdl::escape_warnings(catalog)].concat();
+    let warnings = |catalog: &Catalog| {
+        [api::warnings(catalog), unpaired::warnings(catalog), crate::sdl::escape_warnings(catalog)].concat()
+    };
     let known = warnings(previous);
     for warning in warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
         differ.add("schema", Safety::Safe, warning);

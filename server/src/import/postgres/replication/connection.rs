@@ -54,7 +54,7 @@ impl Connection {
     /// The failure of each way that `sslmode` allows.
     pub fn open(url: &DatabaseUrl, parameters: &Parameters) -> Result<Connection, CliError> {
         if parameters.text("gssencmode").as_deref() == Some("require") {
-            return Err(unsupported("gssencmode=require: use TLS"));
+            return Err(unsupported("gssencmode=require"));
         }
         let address = parameters.address(url);
         let (first, second) = match tls::mode(parameters).as_str() {
@@ -177,8 +177,8 @@ impl Connection {
             3 => "password",
             5 => "md5",
             10 if data.starts_with(b"SCRAM") => "scram-sha-256",
-            7 | 9 => return Err(unsupported("GSSAPI or SSPI: let pg_hba.conf ask for a password or a certificate")),
-            _ => return Err(unsupported("this authentication method: use a password or a certificate")),
+            7 | 9 => return Err(unsupported("GSSAPI or SSPI")),
+            _ => return Err(unsupported("this authentication method")),
         };
         let needs_binding = parameters.text("channel_binding").as_deref() == Some("require");
         let is_allowed =

@@ -1,16 +1,22 @@
-//! A client of PostgreSQL's replication protocol.
+//! A client of PostgreSQL's replication protocol, and polling for a source that it cannot sign in to.
 //!
 //! psql cannot stream, and `pg_recvlogical` confirms changes as soon as it has printed them, before they are applied.
 
 mod connection;
+mod feed;
 mod parameters;
+mod poll;
 mod scram;
 mod stream;
 mod tls;
+mod transaction;
 
 pub use connection::Connection;
+pub use feed::{Feed, Session};
 pub use parameters::Parameters;
-pub use stream::{Stream, Transaction};
+pub use poll::Poll;
+pub use stream::Stream;
+pub use transaction::Transaction;
 
 use crate::terminal::{CliError, Exit};
 
