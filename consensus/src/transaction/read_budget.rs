@@ -14,6 +14,8 @@ pub(crate) const KEYS_AT_ONCE: usize = 64;
 pub(crate) const SCANS_AT_ONCE: usize = 64;
 /// Rows per piece of a scan. Starting a scan costs about as much as 20 rows.
 pub(crate) const ROWS_AT_ONCE: usize = 1_000;
+/// Bytes per piece of documents that need not be held all at once.
+pub(crate) const PIECE_BYTES: usize = 4 << 20;
 /// Keys per piece of a key-only scan, which is cheap.
 pub(crate) const VISITED_AT_ONCE: usize = 5_000;
 

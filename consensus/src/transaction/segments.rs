@@ -4,7 +4,7 @@
 
 use super::Transaction;
 use super::cluster_snapshot::ReadPurpose;
-use super::read_budget::ROWS_AT_ONCE;
+use super::read_budget::{KEYS_AT_ONCE, PIECE_BYTES, ROWS_AT_ONCE};
 use crate::Result;
 use std::sync::Arc;
 use vivarium_storage::document::{IdRange, Segment, SegmentBuilder};
@@ -81,14 +81,7 @@ impl Transaction {
             SegmentLookup::Cached(segment, stale) if stale.is_empty() => return Ok(segment),
             SegmentLookup::Cached(segment, stale) => {
                 sometimes("cached columns are patched");
-                let keys = Vec::from_iter(stale.iter().map(|id| key::document(of.0, of.1, *id)));
-                let mut cells = Vec::with_capacity(keys.len());
-                for keys in keys.chunks(self.keys_at_once(Space::Document)) {
-                    cells.extend(self.get_piece(Space::Document, keys).await?);
-                    self.budget.charge(0).await?;
-                }
-                let documents = cells.iter().map(|cell| cell.as_ref().map(|cell| Document::trusted(&cell.value)));
-                segment.patched(stale.into_iter().zip(documents))
+                self.patch_segment(of, &segment, &stale).await?
             }
             SegmentLookup::Missing(range, fields) => {
                 let built = self.build_segment(of, range, &fields).await?;
@@ -103,6 +96,29 @@ impl Transaction {
         });
         self.snapshot.segments().add(of, &segment, self.version);
         Ok(segment)
+    }
+
+    /// Fetches the documents in pieces, because they may be much larger than their columns.
+    async fn patch_segment(&mut self, of: Collection, segment: &Segment, mut stale: &[DocumentId]) -> Result<Segment> {
+        let is_routed = self.routed(Space::Document).is_some();
+        let mut patch = segment.patch();
+        let mut count = if is_routed { KEYS_AT_ONCE } else { 1 };
+        while !stale.is_empty() {
+            let (ids, rest) = stale.split_at(count.min(stale.len()));
+            let keys = Vec::from_iter(ids.iter().map(|id| key::document(of.0, of.1, *id)));
+            let cells = self.get_piece(Space::Document, &keys).await?;
+            for (id, cell) in ids.iter().zip(&cells) {
+                patch.change(*id, cell.as_ref().map(|cell| Document::trusted(&cell.value)));
+            }
+            // A piece from replicas costs a round trip, so it grows while the documents are short.
+            if is_routed {
+                let longest = cells.iter().flatten().map(|cell| cell.value.len()).max().unwrap_or(0);
+                count = (PIECE_BYTES / (longest + 1)).clamp(1, 4 * count);
+            }
+            stale = rest;
+            self.budget.charge(0).await?;
+        }
+        Ok(patch.finish())
     }
 
     async fn build_segment(&mut self, of: Collection, range: IdRange, fields: &[FieldId]) -> Result<Segment> {

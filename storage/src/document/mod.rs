@@ -16,7 +16,7 @@ use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
 
 pub use column::Column;
-pub use segment::{IdRange, Segment, SegmentBuilder};
+pub use segment::{IdRange, Segment, SegmentBuilder, SegmentPatch};
 pub use view::{EncodedValue, FieldTable, ListRef, MapRef, RecordRef};
 
 /// The maximum document size. Offsets have 24 bits.

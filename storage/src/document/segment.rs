@@ -36,6 +36,14 @@ pub struct SegmentBuilder {
     columns: Vec<(FieldId, EncodedValues)>,
 }
 
+/// Makes a changed copy of a segment. It keeps only the columns' values of the documents that it is given.
+pub struct SegmentPatch<'a> {
+    original: &'a Segment,
+    /// The first row that is neither copied nor replaced.
+    row: usize,
+    builder: SegmentBuilder,
+}
+
 impl Segment {
     /// The ids that it covers.
     pub fn range(&self) -> IdRange {
@@ -63,21 +71,41 @@ impl Segment {
         size_of::<Segment>() + size_of_val(&self.ids[..]) + columns
     }
 
-    /// A copy in which some ids, which ascend, have another document or none. Long values may shorten its range.
+    /// Begins a copy in which some ids have another document or none.
+    pub fn patch(&self) -> SegmentPatch<'_> {
+        let builder = SegmentBuilder::new(self.range, &Vec::from_iter(self.fields()), usize::MAX);
+        SegmentPatch { original: self, row: 0, builder }
+    }
+
+    /// As [`Segment::patch`], with all changes at once.
     pub fn patched<'d>(&self, changes: impl Iterator<Item = (DocumentId, Option<Document<'d>>)>) -> Segment {
-        let mut builder = SegmentBuilder::new(self.range, &Vec::from_iter(self.fields()), usize::MAX);
-        let mut rows = (0..self.ids.len()).peekable();
-        for (id, document) in changes {
-            while let Some(row) = rows.next_if(|row| self.ids[*row] < id) {
-                builder.copy(self, row);
-            }
-            rows.next_if(|row| self.ids[*row] == id);
-            if let Some(document) = document {
-                builder.push(id, document);
-            }
+        let mut patch = self.patch();
+        changes.for_each(|(id, document)| patch.change(id, document));
+        patch.finish()
+    }
+}
+
+impl SegmentPatch<'_> {
+    /// Gives an id another document or none. The ids must ascend.
+    pub fn change(&mut self, id: DocumentId, document: Option<Document<'_>>) {
+        self.copy_until(self.original.ids.partition_point(|own| *own < id));
+        self.row += usize::from(self.original.ids.get(self.row) == Some(&id));
+        if let Some(document) = document {
+            self.builder.push(id, document);
         }
-        rows.for_each(|row| builder.copy(self, row));
-        builder.finish()
+    }
+
+    /// The copy. Long values may have shortened its range.
+    pub fn finish(mut self) -> Segment {
+        self.copy_until(self.original.ids.len());
+        self.builder.finish()
+    }
+
+    fn copy_until(&mut self, end: usize) {
+        while self.row < end {
+            self.builder.copy(self.original, self.row);
+            self.row += 1;
+        }
     }
 }
 
