@@ -18,7 +18,6 @@ mod feature_level;
 pub mod interactive;
 pub mod kv;
 mod login;
-pub mod memory;
 mod meta;
 pub mod plan;
 pub mod query;
@@ -49,3 +48,4 @@ use vivarium_catalog::{enum_value, error, field_path, function, input_path, migr
 pub use ApiError as Failure;
 #[doc(hidden)]
 pub use TransactionError as Abort;
+pub use vivarium_storage::memory;

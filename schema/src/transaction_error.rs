@@ -1,6 +1,7 @@
 //! The error of everything that runs in a transaction.
 
-use crate::ApiError;
+use crate::{ApiError, Code};
+use vivarium_storage::meter::Exceeded;
 
 /// Why a transaction ends early: a failure for the client, or an error to retry or reroute.
 #[derive(Debug)]
@@ -26,5 +27,19 @@ impl From<vivarium_consensus::Error> for TransactionError {
 impl From<vivarium_storage::Error> for TransactionError {
     fn from(error: vivarium_storage::Error) -> TransactionError {
         TransactionError::Consensus(error.into())
+    }
+}
+
+impl From<Exceeded> for TransactionError {
+    fn from(exceeded: Exceeded) -> TransactionError {
+        match exceeded {
+            Exceeded::Deadline => vivarium_consensus::Error::DeadlineExceeded.into(),
+            Exceeded::Threads => ApiError::new(Code::Unavailable, "The server is overloaded. Try again later.").into(),
+            Exceeded::Memory => {
+                let message = "The arguments of the operation need more memory than limits.memory_bytes_max allows. \
+                               Each use of a variable or a fragment counts: use them less often, or send less at once.";
+                ApiError::new(Code::QueryTooComplex, message).into()
+            }
+        }
     }
 }

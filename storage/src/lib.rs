@@ -10,6 +10,8 @@ pub mod engine;
 mod error;
 mod folder;
 pub mod key;
+pub mod memory;
+pub mod meter;
 pub mod runtime;
 mod stray;
 pub mod value;

@@ -37,6 +37,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tombstone::Tombstones;
 use vivarium_storage::engine::{ShardSet, catalog_key};
+use vivarium_storage::meter::Meter;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, IndexId, Key, Snapshot, Space, Version, key};
 
@@ -208,6 +209,19 @@ impl Transaction {
             self.read_set = ReadSet::default();
         }
         self.budget.limit(limit);
+    }
+
+    /// The meter for the work on what it reads and writes. It has the deadline of its reads.
+    pub fn meter(&mut self) -> &mut Meter {
+        &mut self.budget.meter
+    }
+
+    /// Yields if its time slice is used up, as a read does.
+    ///
+    /// # Errors
+    /// `DeadlineExceeded` where its reads have a limit.
+    pub async fn pause(&mut self) -> Result<()> {
+        self.budget.charge(0).await
     }
 
     /// The cells of `keys`, in the order of `keys`, own writes included. Sorted keys are fetched fastest.

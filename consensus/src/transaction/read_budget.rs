@@ -6,6 +6,7 @@ use crate::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use vivarium_storage::meter::Meter;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, buggify};
 
 /// Point reads per piece. An uncached one takes about 0.1 ms.
@@ -45,6 +46,8 @@ pub(crate) struct ReadBudget {
     shared_rows: OnceLock<Arc<AtomicU64>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
+    /// For the work on what is read.
+    pub meter: Meter,
     /// Shared with forks. Allocated on first use, since most transactions never need it.
     remote_wait_micros: OnceLock<Arc<AtomicU64>>,
 }
@@ -52,7 +55,8 @@ pub(crate) struct ReadBudget {
 impl ReadBudget {
     pub fn new() -> ReadBudget {
         let (slice_start, remote_wait_micros) = (runtime::now(), OnceLock::new());
-        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, remote_wait_micros }
+        let meter = Meter::default();
+        ReadBudget { rows: 0, shared_rows: OnceLock::new(), limit: None, slice_start, meter, remote_wait_micros }
     }
 
     /// The budget of a fork: the reads of both count against the limit.
@@ -68,6 +72,7 @@ impl ReadBudget {
 
     pub fn limit(&mut self, limit: ReadLimit) {
         self.limit = Some(limit);
+        self.meter = self.meter.until(limit.deadline);
     }
 
     /// The deadline for all reads, if there is one.

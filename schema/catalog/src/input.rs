@@ -60,6 +60,20 @@ impl Input {
         if let Input::Coerced(coerced) = self { &coerced.source } else { self }
     }
 
+    /// An estimate of the memory of a copy, or of what is compiled from it.
+    pub fn bytes(&self) -> usize {
+        size_of::<Input>()
+            + match self {
+                Input::Null | Input::Bool(_) | Input::Int(_) => 0,
+                Input::Number(text) | Input::String(text) | Input::Enum(text) => text.len(),
+                Input::List(elements) => elements.iter().map(Input::bytes).sum(),
+                Input::Object(fields) => {
+                    fields.iter().map(|(name, value)| size_of::<String>() + name.len() + value.bytes()).sum()
+                }
+                Input::Coerced(coerced) => coerced.source.bytes(),
+            }
+    }
+
     /// Whether an object at any depth has a field of this name.
     pub fn names(&self, name: &str) -> bool {
         match self {

@@ -1,5 +1,7 @@
 //! Advice in error messages: the name that was probably meant, and the nodes to upgrade.
 
+use vivarium_storage::meter;
+
 /// The minimum similarity for a suggestion, from 0 (nothing in common) to 1 (equal).
 const SIMILARITY_MIN: f64 = 0.8;
 
@@ -42,6 +44,7 @@ fn similarity(given: &str, name: &str) -> f64 {
         return 1.0;
     }
     let name = name.to_lowercase();
+    meter::charge(256 + given.len().saturating_mul(name.len()));
     let alike = strsim::jaro_winkler(given, &name);
     if is_short_for(given, &name) { alike.max(SIMILARITY_MIN) } else { alike }
 }

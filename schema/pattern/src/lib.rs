@@ -4,25 +4,46 @@
 //! `\w{3,64}` is therefore compiled over a small alphabet, into which texts are translated. It finds the same matches.
 
 mod alphabet;
+mod stepwise;
 #[cfg(test)]
 mod tests;
 
 use alphabet::Alphabet;
 use regex::{Regex, RegexBuilder};
+use regex_automata::util::syntax;
 use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Class, Hir, HirKind};
 use std::borrow::Cow;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use stepwise::Stepwise;
 
 /// A pattern with fewer ranges of characters is small, and not worth the translation of texts. `\w` has 800.
 const PLAIN_RANGES_MAX: usize = 2_000;
+
+/// The most steps of a search that cannot be interrupted: at worst a tenth of a second.
+const STEPS_AT_ONCE: usize = 1 << 24;
+/// What any compiled pattern takes with the caches of its searches, and what each of its ranges of characters adds.
+const BASE_BYTES: usize = 16 << 10;
+const RANGE_BYTES: usize = 128;
 
 /// A compiled regular expression, in the syntax of the `regex` crate.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     regex: Regex,
     alphabet: Option<Arc<Alphabet>>,
+    shape: Arc<Shape>,
+}
+
+/// What a search in steps needs.
+#[derive(Debug)]
+struct Shape {
+    /// The most steps for one byte of a text.
+    positions: usize,
+    bytes: usize,
+    ignore_case: bool,
+    /// Built for the first long text.
+    stepwise: OnceLock<Stepwise>,
 }
 
 /// How to compile a pattern.
@@ -84,8 +105,14 @@ impl Pattern {
                 .dfa_size_limit(bytes_max)
                 .build(),
         };
+        let positions = positions(&parsed).max(1);
+        let ranges = if alphabet.is_some() { PLAIN_RANGES_MAX } else { ranges(&parsed) };
+        let bytes = BASE_BYTES + positions.saturating_add(ranges).saturating_mul(RANGE_BYTES).min(bytes_max);
+        // A printed pattern has its cases written out.
+        let shape =
+            Shape { positions, bytes, ignore_case: ignore_case && alphabet.is_none(), stepwise: OnceLock::new() };
         match built {
-            Ok(regex) => Ok(Pattern { regex, alphabet: alphabet.map(Arc::new) }),
+            Ok(regex) => Ok(Pattern { regex, alphabet: alphabet.map(Arc::new), shape: Arc::new(shape) }),
             Err(regex::Error::CompiledTooBig(_)) => Err(Error::TooLarge),
             Err(error) => Err(Error::Invalid(error.to_string())),
         }
@@ -94,6 +121,24 @@ impl Pattern {
     /// Whether the text contains a match.
     pub fn is_match(&self, text: &str) -> bool {
         self.regex.is_match(&self.search(text).translated)
+    }
+
+    /// As [`Pattern::is_match`], and calls `charge` with the most steps that it is about to take.
+    pub fn is_match_charging(&self, text: &str, charge: &mut dyn FnMut(usize)) -> bool {
+        let Shape { positions, ignore_case, stepwise, .. } = &*self.shape;
+        let steps = positions.saturating_mul(text.len());
+        if steps <= STEPS_AT_ONCE {
+            charge(steps);
+            return self.is_match(text);
+        }
+        let syntax = syntax::Config::new().case_insensitive(*ignore_case).nest_limit(u32::MAX);
+        let stepwise = stepwise.get_or_init(|| Stepwise::new(self.regex.as_str(), syntax));
+        stepwise.is_match(&self.search(text).translated, &mut |bytes| charge(positions.saturating_mul(bytes)))
+    }
+
+    /// An estimate of its memory.
+    pub fn bytes(&self) -> usize {
+        self.shape.bytes
     }
 
     /// Prepares a text for finding its matches.
@@ -125,5 +170,16 @@ fn ranges(pattern: &Hir) -> usize {
             ranges(&repetition.sub).saturating_mul(repetition.max.unwrap_or(repetition.min).max(1) as usize)
         }
         kind => kind.subs().iter().map(ranges).fold(0, usize::saturating_add),
+    }
+}
+
+/// How many characters and classes a pattern has once its repetitions are written out.
+fn positions(pattern: &Hir) -> usize {
+    match pattern.kind() {
+        HirKind::Literal(literal) => literal.0.len(),
+        HirKind::Repetition(repetition) => {
+            positions(&repetition.sub).saturating_mul(repetition.max.unwrap_or(repetition.min).max(1) as usize)
+        }
+        kind => kind.subs().iter().map(positions).fold(0, usize::saturating_add).max(1),
     }
 }

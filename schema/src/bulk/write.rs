@@ -34,15 +34,14 @@ impl<'f> Bulk<'f> {
     pub fn write(self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, ApiError>> {
         Box::pin(async move {
             let is_unfit = &AtomicBool::new(false);
-            let written = self.database.transact(
-                TransactOptions::until(self.database.default_deadline()).without_triggers(),
-                |attempt| {
-                    attempt.has_diagnostics = true;
-                    attempt.dual_write_refused = Some(is_unfit);
-                    Box::pin(self.try_bulk_write(attempt, batch))
-                },
-            );
-            match written.await {
+            let deadline = self.database.default_deadline();
+            let written = self.database.transact(TransactOptions::until(deadline).without_triggers(), |attempt| {
+                attempt.has_diagnostics = true;
+                attempt.dual_write_refused = Some(is_unfit);
+                Box::pin(self.try_bulk_write(attempt, batch))
+            });
+            let written = self.database.claim_memory(deadline).scope(written).await;
+            match written {
                 Err(TransactionError::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
                     self.bisect_batch(batch, &failure).await
                 }

@@ -51,6 +51,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
+use vivarium_storage::meter::{Claim, RequestMemory};
 use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
@@ -113,6 +114,8 @@ struct Inner {
 struct Shared {
     subscriptions: Arc<live::SubscriptionRegistry>,
     memory: MemoryBudget,
+    /// The part of `memory` that running requests hold.
+    requests: Arc<RequestMemory>,
     /// The part of `memory` for vector caches.
     vector_memory: MemoryBudget,
     engines: functions::Engines,
@@ -257,6 +260,7 @@ impl Database {
         let memory = MemoryBudget::new(limits.node_memory_bytes_max);
         let shared = Shared {
             subscriptions: Arc::default(),
+            requests: Arc::new(RequestMemory::new(&memory)),
             vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),
             memory,
             engines: functions::Engines::new(&limits),
@@ -314,6 +318,11 @@ impl Database {
 
     pub(crate) fn sequences(&self) -> &Sequences {
         &self.inner.sequences
+    }
+
+    /// An empty claim on the memory of the node's requests.
+    pub(crate) fn claim_memory(&self, deadline: runtime::Instant) -> Claim {
+        self.inner.shared.requests.claim(deadline, self.inner.limits.memory_bytes_max)
     }
 
     pub(crate) fn default_deadline(&self) -> runtime::Instant {

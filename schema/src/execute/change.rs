@@ -79,7 +79,8 @@ pub(crate) async fn write_changes(
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
         // Both records are nullable, so only the size can fail a change.
-        if out.change(plan, &level, change).is_err() || out.answer.data.len() > out.bytes_max {
+        let outcome = resolver.reader.view.compute(|| out.change(plan, &level, change))?;
+        if outcome.is_err() || out.answer.data.len() > out.bytes_max {
             out.too_large = true;
             break;
         }

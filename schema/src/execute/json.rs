@@ -3,16 +3,17 @@
 //! A null in a non-null position propagates to the nearest nullable ancestor, as the specification says.
 
 use super::abstract_type::AbstractTypeLevel;
-use super::level::{Child, ConnectionLevel, Level};
+use super::level::{Child, ConnectionLevel, Level, Resolver};
 use super::roots::RootLevel;
 use crate::plan::bound::Bound;
 use crate::plan::tree::*;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Cursor, Order, Page};
 use crate::view::Record;
-use crate::{ApiError, Code, GlobalId, PathItem, filter, scalar};
+use crate::{ApiError, Code, GlobalId, PathItem, TransactionError, filter, scalar};
 use vivarium_storage::document::FieldTable;
 use vivarium_storage::engine::Quoted;
+use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef, Version};
 
@@ -34,8 +35,8 @@ pub(crate) struct ResponseData {
     pub(crate) logs: Vec<String>,
 }
 
-/// Output bytes after which the writer yields: less than a millisecond of work.
-const BYTES_AT_ONCE: usize = 256 << 10;
+/// The output after which the writer charges the meter.
+pub(crate) const UNCHECKED_BYTES: usize = 64 << 10;
 
 /// A null that propagates to the parent.
 #[derive(Debug)]
@@ -55,6 +56,8 @@ pub(crate) struct JsonWriter<'a> {
     pub(crate) introspection: &'a [(String, Vec<u8>)],
     pub(crate) bytes_max: usize,
     pub(crate) too_large: bool,
+    /// The size of the output at which the meter is charged next.
+    pub(crate) unchecked_end: usize,
     /// What it has shown so far. Only for a response that will be stored does it begin as nothing.
     pub(crate) quoted: Quoted,
 }
@@ -96,17 +99,24 @@ impl JsonWriter<'_> {
     }
 
     /// Writes the fields of `Query`, yielding between them.
-    pub(crate) async fn whole_query(&mut self, roots: &[Selected<Root>], levels: &[RootLevel]) -> Written {
+    ///
+    /// # Errors
+    /// The deadline.
+    pub(crate) async fn whole_query(
+        &mut self,
+        roots: &[Selected<Root>],
+        levels: &[RootLevel],
+        resolver: &mut Resolver<'_>,
+    ) -> Result<Written, TransactionError> {
         self.answer.data.push(b'{');
         for (root, level) in roots.iter().zip(levels) {
-            let before = self.answer.data.len();
-            self.named(root, |out| out.root(root, level))?;
-            if self.answer.data.len() - before > BYTES_AT_ONCE {
-                tokio::task::yield_now().await;
+            if resolver.reader.view.compute(|| self.named(root, |out| out.root(root, level)))?.is_err() {
+                return Ok(Err(Null));
             }
+            resolver.reader.view.pause().await?;
         }
         self.answer.data.push(b'}');
-        Ok(())
+        Ok(Ok(()))
     }
 
     pub(super) fn root(&mut self, root: &Selected<Root>, level: &RootLevel) -> Written {
@@ -154,12 +164,23 @@ impl JsonWriter<'_> {
         self.nullable(|out| out.record(&variants[variant], &level.records[at], &level.children, at))
     }
 
-    /// Aborts a response that exceeds its size limit.
+    /// Aborts a response that exceeds its size limit, and charges the meter for one that grows.
+    #[inline]
     pub(super) fn check_size(&mut self) -> Written {
-        if self.answer.data.len() > self.bytes_max {
+        if self.answer.data.len() > self.bytes_max.min(self.unchecked_end) { self.count_size() } else { Ok(()) }
+    }
+
+    #[cold]
+    fn count_size(&mut self) -> Written {
+        let bytes = self.answer.data.len();
+        if bytes > self.bytes_max {
             self.too_large = true;
             return Err(Null);
         }
+        meter::charge(bytes - self.unchecked_end + UNCHECKED_BYTES);
+        // The buffer grows by doubling.
+        meter::hold_now(Holding::Response, 2 * bytes);
+        self.unchecked_end = bytes + UNCHECKED_BYTES;
         Ok(())
     }
 
@@ -189,9 +210,19 @@ impl JsonWriter<'_> {
         };
         let value = scope.fields.encoded(*field);
         match (leaf, value.utf8()) {
-            (Leaf::Scalar(_), Some(text)) => scalar::write_utf8(text, &mut self.answer.data),
+            (Leaf::Scalar(_), Some(text)) => {
+                // Aliases repeat a long value within one record.
+                if text.len() > UNCHECKED_BYTES {
+                    self.check_size()?;
+                }
+                scalar::write_utf8(text, &mut self.answer.data)
+            }
             _ => match value.decode() {
                 ValueRef::Null => return self.absent(*required, selected),
+                value @ ValueRef::Bytes(_) => {
+                    self.check_size()?;
+                    self.leaf(leaf, value)
+                }
                 value => self.leaf(leaf, value),
             },
         }
@@ -199,6 +230,7 @@ impl JsonWriter<'_> {
     }
 
     fn other_field(&mut self, selected: &Selected<RecordField>, scope: &Scope<'_>) -> Written {
+        self.check_size()?;
         match &selected.kind {
             RecordField::Leaf { .. } => unreachable!("`field` writes leaves"),
             RecordField::Id => {
@@ -316,6 +348,7 @@ impl JsonWriter<'_> {
                 out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
             }),
             ConnectionField::Edges(fields) => out.list(page.start..page.start + page.count, |out, at| {
+                out.check_size()?;
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),

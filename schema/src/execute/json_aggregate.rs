@@ -1,7 +1,7 @@
 //! Aggregates and groups as JSON.
 
 use super::aggregate::AggregateLevel;
-use super::json::{JsonWriter, Null, Written};
+use super::json::{JsonWriter, Written};
 use crate::catalog::Scalar;
 use crate::plan::aggregate::{AggregateField, AggregateNode, AggregationField, GroupField, KeyField};
 use crate::plan::tree::Selected;
@@ -36,10 +36,7 @@ impl JsonWriter<'_> {
         self.quoted = Quoted::Any;
         let rows = level.aggregated[level.of[parent]].iter();
         self.list(rows, |out, row| {
-            if out.answer.data.len() > out.bytes_max {
-                out.too_large = true;
-                return Err(Null);
-            }
+            out.check_size()?;
             out.object(fields, |out, _, field| match &field.kind {
                 GroupField::Typename(name) => out.raw(name),
                 GroupField::Key(fields) => out.key(plan, fields, level, row),

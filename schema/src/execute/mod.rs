@@ -19,6 +19,6 @@ mod unchanged_since;
 
 pub(crate) use call::Returned;
 pub(crate) use change::write_changes;
-pub(crate) use json::{JsonWriter, Placeholder, ResponseData};
+pub(crate) use json::{JsonWriter, Placeholder, ResponseData, UNCHECKED_BYTES};
 pub(crate) use level::Resolver;
 pub(crate) use roots::read_roots;

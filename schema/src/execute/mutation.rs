@@ -76,7 +76,7 @@ impl MutationAttempt<'_> {
                 if let RootLevel::Function(Err(failure)) = level {
                     return Err(abort_at_root(TransactionError::Failed(failure), root));
                 }
-                out.root(root, &level)
+                self.view.compute(|| out.root(root, &level))?
             }
             (Root::Kv(plan), _) => Box::pin(self.kv(plan, out)).await.map_err(|abort| abort_at_root(abort, root))?,
             (Root::Typename(name), _) => out.raw(name),
@@ -328,38 +328,41 @@ impl MutationAttempt<'_> {
                 *level = PayloadLevel::Query(read_roots(&mut self.resolver(), roots, Vec::new()).await?);
             }
         }
-        Ok(out.object(&plan.payload, |out, at, field| match (&field.kind, &levels[at]) {
-            (PayloadField::Typename(name), _) => out.raw(name),
-            (PayloadField::Record(plan), PayloadLevel::Records(level)) => {
-                let record = level.records.first().ok_or(Null)?;
-                out.record(plan, record, &level.children, 0)
-            }
-            (PayloadField::Records(plan), PayloadLevel::Records(level)) => {
-                let records = level.records.iter().enumerate();
-                out.list(records, |out, (at, record)| out.record(plan, record, &level.children, at))
-            }
-            (PayloadField::Edge { fields, views, order }, PayloadLevel::Edge { records, keys, views: below }) => {
-                let record = records.first().ok_or(Null)?;
-                out.object(fields, |out, _, field| match &field.kind {
-                    EdgeField::Typename(name) => out.raw(name),
-                    EdgeField::Cursor => out.cursor(self.bound.order(*order), &keys[0]),
-                    EdgeField::Distance => out.distance(self.bound.order(*order), &keys[0]),
-                    EdgeField::Score => out.null(),
-                    EdgeField::Highlights { .. } => out.raw(b"[]"),
-                    EdgeField::Node { view } => out.record(&views[*view], record, &below[*view], 0),
-                })
-            }
-            (PayloadField::Created, _) => out.boolean(*created),
-            (PayloadField::AffectedCount, _) => out.raw(affected.to_string().as_bytes()),
-            (PayloadField::DeletedId, _) => out.id(plan.collection, ids.first().copied().ok_or(Null)?),
-            (PayloadField::DeletedIds, _) => {
-                let own = ids.iter().map(|id| GlobalId { collection: plan.collection, document: *id });
-                out.list(own.chain(along.iter().copied()), |out, id| out.id(id.collection, id.document))
-            }
-            (PayloadField::Commit(fields), _) => out.commit(fields, UNCOMMITTED),
-            (PayloadField::Query(roots), PayloadLevel::Query(levels)) => out.query(roots, levels),
-            _ => unreachable!("each field was read as it was planned"),
-        }))
+        let bound = self.bound;
+        let write_field =
+            |out: &mut JsonWriter<'_>, at: usize, field: &Selected<PayloadField>| match (&field.kind, &levels[at]) {
+                (PayloadField::Typename(name), _) => out.raw(name),
+                (PayloadField::Record(plan), PayloadLevel::Records(level)) => {
+                    let record = level.records.first().ok_or(Null)?;
+                    out.record(plan, record, &level.children, 0)
+                }
+                (PayloadField::Records(plan), PayloadLevel::Records(level)) => {
+                    let records = level.records.iter().enumerate();
+                    out.list(records, |out, (at, record)| out.record(plan, record, &level.children, at))
+                }
+                (PayloadField::Edge { fields, views, order }, PayloadLevel::Edge { records, keys, views: below }) => {
+                    let record = records.first().ok_or(Null)?;
+                    out.object(fields, |out, _, field| match &field.kind {
+                        EdgeField::Typename(name) => out.raw(name),
+                        EdgeField::Cursor => out.cursor(bound.order(*order), &keys[0]),
+                        EdgeField::Distance => out.distance(bound.order(*order), &keys[0]),
+                        EdgeField::Score => out.null(),
+                        EdgeField::Highlights { .. } => out.raw(b"[]"),
+                        EdgeField::Node { view } => out.record(&views[*view], record, &below[*view], 0),
+                    })
+                }
+                (PayloadField::Created, _) => out.boolean(*created),
+                (PayloadField::AffectedCount, _) => out.raw(affected.to_string().as_bytes()),
+                (PayloadField::DeletedId, _) => out.id(plan.collection, ids.first().copied().ok_or(Null)?),
+                (PayloadField::DeletedIds, _) => {
+                    let own = ids.iter().map(|id| GlobalId { collection: plan.collection, document: *id });
+                    out.list(own.chain(along.iter().copied()), |out, id| out.id(id.collection, id.document))
+                }
+                (PayloadField::Commit(fields), _) => out.commit(fields, UNCOMMITTED),
+                (PayloadField::Query(roots), PayloadLevel::Query(levels)) => out.query(roots, levels),
+                _ => unreachable!("each field was read as it was planned"),
+            };
+        self.view.compute(|| out.object(&plan.payload, write_field))
     }
 }
 

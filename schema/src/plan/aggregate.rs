@@ -10,6 +10,7 @@ use crate::catalog::{Collection, FieldKind};
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::FieldAggregate;
 use crate::query::aggregate::add_field_aggregate;
+use vivarium_storage::meter;
 use vivarium_storage::{CollectionId, FieldId};
 
 /// One aggregate over the records of a connection.
@@ -200,6 +201,7 @@ impl<'d> Builder<'d> {
     ) -> usize {
         let slot = self.slots.len();
         let Slot::List(list) = &mut self.slots[list_slot] else { unreachable!("records of a list are folded") };
+        meter::keep(list.filter.as_ref().map_or(0, |filter| filter.bytes(self.conditions.variables)));
         let aggregate = AggregateSlot {
             collection: list.collection,
             list: list_slot,

@@ -38,15 +38,16 @@ impl ListSlot {
         let records = planner.statistics.estimated_records(planner.database, self.collection);
         let collection = planner.catalog.collection(self.collection).expect("a plan is used with its own catalog");
         let indexes = collection.indexes.iter().filter(|index| index.ready).map(|index| index.id);
-        let mut cached = self.cached.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(then) = &*cached
+        // Planning charges the meter, so the lock is not held meanwhile.
+        let cached = || self.cached.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(then) = &*cached()
             && (records - then.records).abs() <= DRIFT_MAX * then.records
             && indexes.clone().eq(then.indexes.iter().copied())
         {
             return Ok(Arc::clone(&then.select));
         }
         let select = Arc::new(plan()?);
-        *cached = Some(Planned { select: Arc::clone(&select), records, indexes: indexes.collect() });
+        *cached() = Some(Planned { select: Arc::clone(&select), records, indexes: indexes.collect() });
         Ok(select)
     }
 

@@ -15,11 +15,14 @@ use apollo_compiler::validation::{DiagnosticData, DiagnosticList, Valid, WithErr
 use apollo_compiler::{ExecutableDocument, Node, Schema, introspection};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
+use vivarium_storage::meter;
 
 /// Maximum nesting of objects, lists and selections in a document. Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 /// Maximum plans per document: one for each combination of its `@skip` and `@include` variables seen so far.
 const VARIANTS_MAX: usize = 64;
+/// A plan whose arguments take more is not cached: the cache counts only the text, which fragments multiply.
+const CACHED_BYTES_MAX: usize = 256 << 10;
 /// The most errors that are reported for one document.
 const ERRORS_MAX: usize = 20;
 /// Introspection types are recursive. Their depth limit is not configurable.
@@ -119,9 +122,13 @@ impl PreparedDocument {
             return Ok(plan.clone());
         }
         let conditions = Conditions { operation: &self.operation, variables };
+        let before = meter::kept();
         let plan = Builder::new(schema, catalog, limits, (&self.document, &self.lines), conditions);
         let plan = plan.plan(&self.operation)?;
         let plan = Arc::new(plan);
+        if meter::kept() - before > CACHED_BYTES_MAX {
+            return Ok(plan);
+        }
         let mut variants = lock();
         if variants.len() == VARIANTS_MAX {
             variants.clear();

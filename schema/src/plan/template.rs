@@ -9,6 +9,7 @@ use apollo_compiler::executable::VariableDefinition;
 use apollo_compiler::schema::ExtendedType;
 use apollo_compiler::{Name, Node, Schema};
 use std::borrow::Cow;
+use vivarium_storage::meter;
 
 /// An input value that may contain variables.
 #[derive(Clone, Debug)]
@@ -31,42 +32,64 @@ pub(super) struct Templates<'a> {
 impl Template {
     /// The value with variables filled in; `None` when it is a variable that has none. An object omits fields whose
     /// variable has no value; a list has null in that place. A constant or a whole variable is borrowed.
+    ///
+    /// The meter counts the value even then, for what the caller makes of it.
     pub(crate) fn bind<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
+        meter::keep(self.bytes(variables));
+        self.value(variables)
+    }
+
+    /// As [`Template::bind`], but also drops lists and objects that hold only variables without a value.
+    pub(crate) fn bind_condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
+        meter::keep(self.bytes(variables));
+        self.condition(variables)
+    }
+
+    /// The memory of its value, in which a variable counts for each place that names it.
+    pub(super) fn bytes(&self, variables: &Variables) -> usize {
+        match self {
+            Template::Constant(input) => input.bytes(),
+            Template::Variable(at) | Template::Defaulted(at, _) => variables.bytes(*at),
+            Template::List(elements) => elements.iter().map(|element| element.bytes(variables)).sum(),
+            Template::Object(fields) => fields.iter().map(|field| size_of_val(field) + field.1.bytes(variables)).sum(),
+        }
+    }
+
+    fn value<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
             Template::Constant(input) => Some(Cow::Borrowed(input)),
             Template::Variable(at) => variables.get(*at).map(Cow::Borrowed),
             Template::Defaulted(at, default) => Some(Cow::Borrowed(variables.get(*at).unwrap_or(default))),
             Template::List(elements) => {
-                let bound = elements.iter().map(|element| element.bind(variables).map_or(Input::Null, Cow::into_owned));
+                let bound =
+                    elements.iter().map(|element| element.value(variables).map_or(Input::Null, Cow::into_owned));
                 Some(Cow::Owned(Input::List(bound.collect())))
             }
             Template::Object(fields) => {
                 let bind =
-                    |(name, field): &(String, Template)| Some((name.clone(), field.bind(variables)?.into_owned()));
+                    |(name, field): &(String, Template)| Some((name.clone(), field.value(variables)?.into_owned()));
                 Some(Cow::Owned(Input::Object(fields.iter().filter_map(bind).collect())))
             }
         }
     }
 
-    /// As [`Template::bind`], but also drops lists and objects that hold only variables without a value.
-    pub(crate) fn bind_condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
+    fn condition<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
             Template::List(elements) => {
                 let bind = |element: &Template| match element {
-                    Template::Variable(_) => Some(element.bind(variables).map_or(Input::Null, Cow::into_owned)),
-                    element => element.bind_condition(variables).map(Cow::into_owned),
+                    Template::Variable(_) => Some(element.value(variables).map_or(Input::Null, Cow::into_owned)),
+                    element => element.condition(variables).map(Cow::into_owned),
                 };
                 let bound: Vec<Input> = elements.iter().filter_map(bind).collect();
                 (!bound.is_empty()).then_some(Cow::Owned(Input::List(bound)))
             }
             Template::Object(fields) => {
-                let bind = |(name, field): &(String, Template)| {
-                    Some((name.clone(), field.bind_condition(variables)?.into_owned()))
-                };
+                let bind =
+                    |(name, field): &(String, Template)| Some((name.clone(), field.condition(variables)?.into_owned()));
                 let bound: Vec<(String, Input)> = fields.iter().filter_map(bind).collect();
                 (!bound.is_empty()).then_some(Cow::Owned(Input::Object(bound)))
             }
-            other => other.bind(variables),
+            other => other.value(variables),
         }
     }
 
@@ -174,6 +197,8 @@ impl Templates<'_> {
 
     /// The template of a literal in a position of type `ty`. The document is valid, so the literal has that type.
     pub(super) fn template(&self, ty: &Type, value: &Value) -> Template {
+        // A fragment's literals are copied for each place that it is spread in.
+        meter::keep(size_of::<Template>());
         match (ty, value) {
             (_, Value::Variable(name)) => Template::Variable(self.variable(name)),
             (_, Value::Null) => Template::Constant(Input::Null),
@@ -212,6 +237,15 @@ impl Templates<'_> {
 
     /// The template of a scalar or enum literal, based on its syntax alone.
     fn untyped(&self, value: &Value) -> Template {
+        meter::keep(match value {
+            Value::Enum(name) => name.as_str().len(),
+            Value::String(text) => text.len(),
+            Value::Float(number) => number.as_str().len(),
+            Value::Int(number) => number.as_str().len(),
+            Value::List(elements) => elements.len() * size_of::<Template>(),
+            Value::Object(fields) => fields.iter().map(|(name, _)| name.as_str().len() + size_of::<Template>()).sum(),
+            Value::Null | Value::Variable(_) | Value::Boolean(_) => 0,
+        });
         match value {
             Value::Null => Template::Constant(Input::Null),
             Value::Enum(name) => Template::Constant(Input::Enum(name.to_string())),
@@ -230,6 +264,7 @@ impl Templates<'_> {
     }
 
     fn variable(&self, name: &Name) -> usize {
+        meter::charge(self.variables.len());
         let place = self.variables.iter().position(|definition| definition.name == *name);
         place.expect("a valid operation declares its variables")
     }

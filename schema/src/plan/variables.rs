@@ -18,14 +18,19 @@ use std::sync::OnceLock;
 
 use super::did_you_mean::{input_field, object_form};
 use super::template::Templates;
+use vivarium_storage::meter;
 
 /// The index under which `"$user.id"` is a variable of every operation.
 pub(super) const USER: usize = usize::MAX;
 
+/// The steps of the meter for the coercion of one value.
+const VALUE_STEPS: usize = 64;
+
 /// Variable values, by their index in the operation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variables {
-    values: Vec<Option<Input>>,
+    /// Each with its [`Input::bytes`].
+    values: Vec<Option<(Input, usize)>>,
     user: Option<GlobalId>,
     /// The value of [`USER`], made on first use. Without a user it stays that text, which is no record's id: a variable
     /// without a value would drop its condition.
@@ -40,7 +45,12 @@ impl Variables {
     /// The value of a variable, if it has one.
     pub(crate) fn get(&self, at: usize) -> Option<&Input> {
         let user = || Input::String(self.user.map_or_else(|| USER_ID.to_owned(), |id| id.to_string()));
-        if at == USER { Some(self.user_value.get_or_init(user)) } else { self.values.get(at).and_then(Option::as_ref) }
+        if at == USER { Some(self.user_value.get_or_init(user)) } else { Some(&self.values.get(at)?.as_ref()?.0) }
+    }
+
+    /// The memory of a copy of a variable's value.
+    pub(super) fn bytes(&self, at: usize) -> usize {
+        self.values.get(at).and_then(Option::as_ref).map_or(size_of::<Input>(), |(_, bytes)| *bytes)
     }
 
     /// Coerces the variables of a request.
@@ -68,7 +78,10 @@ impl Variables {
             let argument = definition.and_then(|definition| argument(&operation.selection_set, &definition.name));
             vec![placed(failure, argument.as_deref())]
         })?;
-        let is_unknown = |name: &&str| !definitions.iter().any(|definition| definition.name == **name);
+        let is_unknown = |name: &&str| {
+            meter::charge(definitions.len());
+            !definitions.iter().any(|definition| definition.name == **name)
+        };
         let unknown: Vec<String> = given.keys().map(String::as_str).filter(is_unknown).map(str::to_owned).collect();
         let mut coercion = Coercion { schema, definitions, path: Vec::new(), caller: &caller, names_user: false };
         let mut values = Vec::with_capacity(definitions.len());
@@ -84,7 +97,8 @@ impl Variables {
                 .map(|typo| format!("The variables have \"{typo}\", which is not declared. Did you mean {name}?"));
             match coercion.variable(definition, value) {
                 Ok(value) => {
-                    values.push(value);
+                    let bytes = value.as_ref().map_or(0, Input::bytes);
+                    values.push(value.map(|value| (value, bytes)));
                     warnings.extend(typo);
                 }
                 Err(mut failure) => {
@@ -206,6 +220,7 @@ impl Coercion<'_> {
     }
 
     fn value(&mut self, ty: &Type, value: &mut Value) -> Result<Input, ApiError> {
+        meter::charge(VALUE_STEPS);
         if value.is_null() {
             return if ty.is_non_null() {
                 Err(self.failure(format!("is null, but its type is {ty}")))

@@ -101,7 +101,8 @@ impl ColumnScan<'_> {
             view.transaction.segment((view.database, self.collection), from, &self.fields, &mut self.ahead).await?;
         self.next = segment.range().end;
         let first = segment.ids().partition_point(|id| *id < from);
-        let mut rows = Predicate::matching_rows(&self.predicates, &segment);
+        let mut rows = view.compute(|| Predicate::matching_rows(&self.predicates, &segment))?;
+        view.pause().await?;
         rows.drain(..rows.partition_point(|row| (*row as usize) < first));
         Ok(Some(ColumnBatch { scanned: segment.ids().len() - first, segment, rows }))
     }

@@ -1,10 +1,11 @@
 //! Evaluates a filter for a batch of records: each relation is one batch of reads, whatever the number of records.
 
 use super::{IndexRef, Record, View};
-use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::filter::{Condition, Filter, Quantifier, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
+use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
@@ -25,8 +26,8 @@ impl View<'_> {
     }
 
     async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
-        let first = |record: &Record| filter.root.truth(&scope(record), &Unresolved);
-        let mut truths: Vec<Truth> = records.iter().map(first).collect();
+        let mut truths = Vec::with_capacity(records.len());
+        self.repeat(records.len(), |at| truths.push(filter.root.truth(&scope(&records[at]), &Unresolved))).await?;
         if filter.relations.is_empty() {
             return Ok(truths.into_iter().map(|truth| truth == Truth::True).collect());
         }
@@ -35,9 +36,7 @@ impl View<'_> {
         if !open.is_empty() {
             let asked: Vec<&Record> = open.iter().map(|at| &records[*at]).collect();
             let resolved = resolve(filter, self, &asked).await?;
-            for (at, record) in open.into_iter().zip(asked) {
-                truths[at] = filter.root.truth(&scope(record), &resolved);
-            }
+            self.repeat(open.len(), |at| truths[open[at]] = filter.root.truth(&scope(asked[at]), &resolved)).await?;
         }
         Ok(truths.into_iter().map(|truth| truth == Truth::True).collect())
     }
@@ -53,6 +52,15 @@ enum RelationTruth {
     Targets { field: FieldId, matching: Vec<DocumentId>, wanted: bool },
     /// For other relations: the result by record id.
     Records(BTreeMap<DocumentId, Truth>),
+}
+
+impl RelationTruth {
+    fn bytes(&self) -> usize {
+        match self {
+            RelationTruth::Targets { matching, .. } => size_of_val(matching.as_slice()),
+            RelationTruth::Records(truths) => truths.len() * size_of::<(DocumentId, Truth)>(),
+        }
+    }
 }
 
 impl Resolution for Resolved {
@@ -72,6 +80,7 @@ impl Resolution for Resolved {
 /// Follows every relation of the filter for all records.
 async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, TransactionError> {
     let mut relations = Vec::with_capacity(filter.relations.len());
+    let mut bytes = 0;
     for (number, relation) in filter.relations.iter().enumerate() {
         let leaks = if matches!(relation.condition, Condition::Count(_)) {
             mutant("relation-count-includes-hidden")
@@ -79,22 +88,37 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
             mutant("quantifier-sees-hidden-relatives")
         };
         let mut reader = RelationReader { view: view.unless_mutant(leaks) };
-        relations.push(match relation.kind {
+        let truth = match relation.kind {
             RelationKind::Reference { field, .. } => {
                 let mut ids = Vec::new();
-                for record in records {
-                    filter.root.visit_related(number, &scope(record), &mut |scope| {
+                let add_references = |at: usize| {
+                    filter.root.visit_related(number, &scope(records[at]), &mut |scope| {
                         if let ValueRef::Uuid(id) = scope.field(field) {
                             ids.push(id);
                         }
                     });
-                }
+                };
+                reader.view.repeat(records.len(), add_references).await?;
                 reader.targets(relation, field, ids).await?
             }
             _ => reader.by_record(relation, records).await?,
-        });
+        };
+        bytes += truth.bytes();
+        relations.push(truth);
+        if bytes > meter::UNCOUNTED_BYTES {
+            hold_relations(bytes).await?;
+        }
     }
     Ok(Resolved { relations })
+}
+
+async fn hold_relations(bytes: usize) -> Result<(), TransactionError> {
+    if meter::exceeds_limit(bytes) {
+        let message = "The relations of the filter need more memory than limits.memory_bytes_max allows: give it fewer \
+                       conditions on relations.";
+        return Err(ApiError::new(Code::QueryTooComplex, message).into());
+    }
+    Ok(meter::hold(Holding::Relations, bytes).await?)
 }
 
 fn scope(record: &Record) -> Scope<'_> {

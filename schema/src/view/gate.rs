@@ -88,7 +88,7 @@ impl<'a> View<'a> {
         match &policy.read {
             None => {}
             Some(rule) if rule.relations.is_empty() => {
-                records.retain(|record| rule.matches_locally(record.document(), record.id))
+                self.compute(|| records.retain(|record| rule.matches_locally(record.document(), record.id)))?
             }
             Some(rule) => {
                 let mut visible = self.evaluate(rule, &records).await?.into_iter();

@@ -12,6 +12,7 @@ mod filter_match;
 mod gate;
 mod horizon;
 mod index;
+mod metered;
 mod pairs;
 mod past;
 mod policy;

@@ -99,7 +99,12 @@ impl Policy {
         let declared = &self.catalog.collections;
         let at =
             declared.binary_search_by_key(&collection, |each| each.id).expect("a policy is used with its own catalog");
-        self.collections[at].get_or_init(|| Box::new(self.compile(&declared[at])))
+        if let Some(compiled) = self.collections[at].get() {
+            return compiled;
+        }
+        // Compiling charges the meter, which may wait, so the caller's other requests must not wait for it.
+        let compiled = Box::new(self.compile(&declared[at]));
+        self.collections[at].get_or_init(|| compiled)
     }
 
     /// The records that may be read, updated, deleted or streamed; `None` for all.

@@ -16,10 +16,14 @@ use crate::view::LinkIndexes;
 use crate::{ApiError, Code, Input, PathItem, TransactionError, spelling};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentBuilder, DocumentId, FieldId, Value};
 
 pub(super) use change::Link;
+
+/// The memory of the revisions that are prepared in advance, to look up their unique keys in one batch.
+const PREPARED_BYTES_MAX: usize = 8 << 20;
 
 /// A record that is about to be created.
 pub(super) struct PendingRecord<'c, 'p> {
@@ -77,9 +81,13 @@ pub(super) fn create<'f>(
         let mut pending = Vec::with_capacity(data.len());
         let mut groups = Vec::with_capacity(data.len());
         let (coercer, mut errors) = (working_set.coercer(), ApiErrorCollector::default());
-        let read =
-            |(input, place): &(&Input, InputPath<'_>)| errors.take(coercer.create(collection, input, place, None));
-        let drafts: Vec<Draft> = data.iter().filter_map(read).collect();
+        let mut drafts: Vec<Draft> = Vec::with_capacity(data.len());
+        let read = |at: usize| {
+            let (input, place) = &data[at];
+            meter::charge(input.bytes());
+            drafts.extend(errors.take(coercer.create(collection, input, place, None)));
+        };
+        working_set.view.repeat(data.len(), read).await?;
         errors.end()?;
         for (draft, (_, place)) in drafts.into_iter().zip(data) {
             let kept = conflict.is_some_and(|conflict| conflict.overwrite.is_some()).then(|| draft.clone());
@@ -410,12 +418,19 @@ async fn fetch(
     }
     change::load_holders(working_set, &changes).await?;
     let mut keys = Vec::new();
+    let mut bytes = 0;
     for each in pending {
         let there = each.draft.connects.iter().all(|(_, target)| working_set.find(target).is_some());
-        if there {
+        if there && bytes < PREPARED_BYTES_MAX {
             let revision = revise(working_set, each.collection, each.id, &each.draft, &each.at.place())?;
             keys.extend(revision.unique_keys());
+            let added = revision.bytes();
             each.revision = Some(revision);
+            bytes += added;
+            if bytes > meter::UNCOUNTED_BYTES {
+                meter::hold(Holding::Revisions, bytes).await?;
+            }
+            working_set.view.charge(added).await?;
         }
     }
     working_set.load_entries(keys).await

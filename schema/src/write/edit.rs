@@ -10,6 +10,7 @@ use crate::input_path::InputPath;
 use crate::{ApiError, Code, Input, PathItem, scalar};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
 
@@ -311,7 +312,10 @@ impl Changes {
             let was_null = there.is_null();
             let mut list = if let Value::List(list) = there { list } else { Vec::new() };
             if let Some(pulled) = self.pulls.get(&id) {
-                list.retain(|element| !pulled.contains(element));
+                list.retain(|element| {
+                    meter::charge(size_of_val(pulled.as_slice()));
+                    !pulled.contains(element)
+                });
             }
             list.extend(self.pushes.get(&id).into_iter().flatten().cloned());
             if !(was_null && list.is_empty()) {
@@ -450,6 +454,7 @@ fn patched(there: Value, patch: &Value) -> Value {
     let Value::Map(patch) = patch else { return patch.clone() };
     let mut members = if let Value::Map(members) = there { members } else { Vec::new() };
     for (name, change) in patch {
+        meter::charge(size_of_val(members.as_slice()));
         let at = members.iter().position(|(there, _)| there == name);
         match (at, change) {
             (Some(at), Value::Null) => drop(members.remove(at)),

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a tombstone is written only when every node understands it and no schema change is running.
 
+use super::revision::ENTRY_BYTES;
 use super::violation;
 use super::working_set::WorkingSet;
 use crate::TransactionError;
@@ -39,7 +40,7 @@ pub(super) async fn update(
             }
         }
     }
-    Ok(())
+    working_set.view.charge(2 * (remove.len() + add.len()) * ENTRY_BYTES).await
 }
 
 /// As [`update`], under the caller's rules at both ends.

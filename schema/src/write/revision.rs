@@ -13,6 +13,9 @@ use vivarium_storage::{
     Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, ValueRef, Version,
 };
 
+/// What a buffered index entry takes with a key of ordinary length. The meter charges a step for each byte.
+pub(super) const ENTRY_BYTES: usize = 128;
+
 /// The next version of a record, checked for everything except uniqueness.
 pub(super) struct Revision<'c> {
     pub(super) collection: &'c Collection,
@@ -48,6 +51,11 @@ impl Revision<'_> {
         let document = Document::trusted(&self.document);
         self.document = DocumentBuilder::from_document(document).finish(document.schema(), Some(version))?;
         Ok(self)
+    }
+
+    /// An estimate of its memory, and of the steps that make or write it.
+    pub(super) fn bytes(&self) -> usize {
+        self.document.len() + (1 + self.added.len() + self.removed.len()) * ENTRY_BYTES
     }
 
     /// Keys that no other record may have.
@@ -186,6 +194,7 @@ impl<'a> WorkingSet<'a> {
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, path).await?;
         }
+        let steps = revision.bytes();
         let Revision { collection, id, document, added, removed, broken, .. } = revision;
         if let Some(broken) = broken.map(|broken| self.deferred.about(broken, collection, id)) {
             self.deferred.refuse(broken);
@@ -206,6 +215,7 @@ impl<'a> WorkingSet<'a> {
             self.put_entry(key, value, id);
         }
         self.put_document(collection.id, id, document);
+        self.view.charge(steps).await?;
         if cleared.is_empty() { Ok(()) } else { key_change::clear(self, cleared, path).await }
     }
 
@@ -303,14 +313,16 @@ impl<'a> WorkingSet<'a> {
     /// Removes a loaded document and its entries.
     pub(super) async fn remove(&mut self, collection: &Collection, id: DocumentId) -> Result<(), TransactionError> {
         let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
+        let mut steps = cell.value.len() + ENTRY_BYTES;
         for index in &collection.indexes {
             let document = Document::trusted(&cell.value);
             for (key, _) in entries::of_document(self.catalog, self.database, collection, index, id, document)? {
+                steps += ENTRY_BYTES;
                 if index.unique { self.release(key, id) } else { self.delete_entry(key) }
             }
         }
         self.delete_document(collection.id, id);
-        Ok(())
+        self.view.charge(steps).await
     }
 
     /// Sets or clears a record's reference.

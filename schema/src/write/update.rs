@@ -101,7 +101,7 @@ pub(super) fn update_one<'f>(
         for (field, id) in made {
             fields.set(field, Value::Uuid(id));
         }
-        changes.apply(collection, before, &hidden, &mut fields)?;
+        working_set.view.compute(|| changes.apply(collection, before, &hidden, &mut fields))??;
         spelling::forget_changed(before, &mut fields);
         spelling::apply(&mut fields, &draft.spellings);
         let located = |mut abort| {

@@ -194,6 +194,21 @@ pub struct MapRef<'a> {
     bytes: &'a [u8],
 }
 
+impl ValueRef<'_> {
+    /// About the bytes that a pass over it reads.
+    #[inline]
+    pub fn size(&self) -> usize {
+        match self {
+            ValueRef::String(text) => text.len(),
+            ValueRef::Bytes(bytes) => bytes.len(),
+            ValueRef::List(ListRef { bytes })
+            | ValueRef::Record(RecordRef { bytes })
+            | ValueRef::Map(MapRef { bytes }) => bytes.len(),
+            _ => size_of::<i64>(),
+        }
+    }
+}
+
 impl<'a> ListRef<'a> {
     pub(crate) const EMPTY: ListRef<'static> = ListRef { bytes: &[0, 0, 0] };
 

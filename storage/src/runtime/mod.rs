@@ -14,6 +14,7 @@ mod scheduler;
 mod task;
 #[cfg(test)]
 mod tests;
+pub(crate) mod turns;
 
 use crate::{DocumentId, Version};
 use rand::rngs::{StdRng, SysRng};
@@ -34,6 +35,7 @@ pub use meter::WorkMeter;
 pub use network::{MessageFault, message_fault, reset_due};
 #[cfg(madsim)]
 pub use network::{note_sent, set_network, set_wiretap};
+pub(crate) use offload::count_steps;
 pub use offload::{idle_cores, offload, spawn_long};
 pub use probes::{buggify, buggify_setting, mutant, sometimes};
 #[cfg(madsim)]

@@ -2,6 +2,8 @@
 //!
 //! Invariant: a request occupies its original thread only briefly. In simulation everything runs on one thread.
 
+#[cfg(not(madsim))]
+pub(crate) use super::meter::count_steps;
 #[cfg(madsim)]
 pub use super::task::spawn as spawn_long;
 #[cfg(not(madsim))]
@@ -14,6 +16,12 @@ use std::time::Duration;
 #[cfg(madsim)]
 pub async fn offload<T: Send + 'static>(_: Duration, request: BoxFuture<'static, T>) -> T {
     request.await
+}
+
+/// A simulated request is dropped as soon as nobody waits for it.
+#[cfg(madsim)]
+pub(crate) fn count_steps(_: usize) -> std::ops::ControlFlow<()> {
+    std::ops::ControlFlow::Continue(())
 }
 
 /// A simulated node always has two.
@@ -29,7 +37,8 @@ mod threads {
     use crate::runtime::{Task, Threads, now};
     use std::panic::resume_unwind;
     use std::pin::Pin;
-    use std::sync::OnceLock;
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::sync::{Arc, OnceLock};
     use std::task::{Context, Poll};
     use tokio::runtime::{Builder, Runtime};
     use tokio::task::JoinHandle;
@@ -46,7 +55,7 @@ mod threads {
     /// When the request panics.
     pub async fn offload<T: Send + 'static>(first: Duration, mut request: BoxFuture<'static, T>) -> T {
         if first >= SHORT {
-            return Offloaded(threads().spawn(metered(request))).await;
+            return Offloaded::spawn(request).await;
         }
         let mut worked = Duration::ZERO;
         let short = std::future::poll_fn(|context| {
@@ -59,7 +68,7 @@ mod threads {
         });
         match short.await {
             Some(answer) => answer,
-            None => Offloaded(threads().spawn(metered(request))).await,
+            None => Offloaded::spawn(request).await,
         }
     }
 
@@ -84,12 +93,23 @@ mod threads {
     }
 
     /// A request on the pool; aborted on drop.
-    struct Offloaded<T>(JoinHandle<T>);
+    struct Offloaded<T> {
+        task: JoinHandle<T>,
+        /// Ends its running section, which an abort would wait for.
+        is_abandoned: Arc<AtomicBool>,
+    }
+
+    impl<T: Send + 'static> Offloaded<T> {
+        fn spawn(request: BoxFuture<'static, T>) -> Offloaded<T> {
+            let is_abandoned = Arc::<AtomicBool>::default();
+            Offloaded { task: threads().spawn(metered(request, is_abandoned.clone())), is_abandoned }
+        }
+    }
 
     impl<T> Future for Offloaded<T> {
         type Output = T;
         fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-            Pin::new(&mut self.0).poll(context).map(|ended| match ended {
+            Pin::new(&mut self.task).poll(context).map(|ended| match ended {
                 Ok(answer) => answer,
                 Err(error) => resume_unwind(error.into_panic()),
             })
@@ -98,7 +118,8 @@ mod threads {
 
     impl<T> Drop for Offloaded<T> {
         fn drop(&mut self) {
-            self.0.abort();
+            self.is_abandoned.store(true, Ordering::Relaxed);
+            self.task.abort();
         }
     }
 }

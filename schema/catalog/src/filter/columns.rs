@@ -5,6 +5,7 @@
 
 use super::{Operator, Predicate, Scope, Truth, Unresolved};
 use vivarium_storage::document::{Column, Segment};
+use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{FieldId, Value, ValueRef};
 
@@ -57,8 +58,26 @@ impl Predicate {
         }
     }
 
+    /// The field, if all its conditions are `matches` on the same one.
+    fn searched_field(&self) -> Option<FieldId> {
+        match self {
+            Predicate::Words { field, .. } => Some(*field),
+            Predicate::Not(part) => part.searched_field(),
+            Predicate::All(parts) | Predicate::Any(parts) => {
+                let (first, others) = parts.split_first()?;
+                first.searched_field().filter(|field| others.iter().all(|part| part.searched_field() == Some(*field)))
+            }
+            _ => None,
+        }
+    }
+
     /// The truth of each row that is `needed`. The others get any.
     fn truths(&self, segment: &Segment, needed: &[bool]) -> Vec<u8> {
+        meter::charge(needed.len());
+        // Row by row, so that a text is analysed once.
+        if let Some(field) = self.searched_field() {
+            return self.column_truths(segment.column(field), needed);
+        }
         match self {
             Predicate::All(parts) => combine(parts, segment, needed, FALSE, u8::min),
             Predicate::Any(parts) => combine(parts, segment, needed, TRUE, u8::max),

@@ -1,12 +1,13 @@
 //! Tests of one value: the operators of a scalar's or an enum's filter.
 
 use super::case_fold::fold;
-use super::predicate::Truth;
+use super::predicate::{CONDITION_STEPS, Truth};
 use crate::search::point::Point;
 use crate::search::region::Region;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use vivarium_pattern::Pattern;
+use vivarium_storage::meter;
 use vivarium_storage::{Value, ValueRef};
 
 /// All operators of one filter object. All must hold.
@@ -63,6 +64,7 @@ pub enum TextOperator {
 impl Test {
     /// Whether a value passes; unknown when it is null and compared with something.
     pub fn truth(&self, value: ValueRef<'_>) -> Truth {
+        meter::charge(CONDITION_STEPS + value.size());
         let folded;
         let value = match value {
             ValueRef::String(text) if self.folded => {
@@ -120,7 +122,7 @@ impl TextOperator {
             TextOperator::Contains(part) => text.contains(part.as_str()),
             TextOperator::StartsWith(part) => text.starts_with(part.as_str()),
             TextOperator::EndsWith(part) => text.ends_with(part.as_str()),
-            TextOperator::Matches(regex) => regex.is_match(text),
+            TextOperator::Matches(regex) => regex.is_match_charging(text, &mut meter::charge),
             TextOperator::Length(test) => {
                 test.truth(ValueRef::Int(i64::try_from(text.chars().count()).unwrap_or(i64::MAX))) == Truth::True
             }

@@ -1,7 +1,9 @@
 //! JSON filters: a path into the document, and a test of the value there.
 
 use super::comparison::{Operator, Test};
-use super::predicate::Truth;
+use super::predicate::{CONDITION_STEPS, Truth};
+use vivarium_storage::document::MapRef;
+use vivarium_storage::meter;
 use vivarium_storage::{Value, ValueRef};
 
 /// The placeholder for any list or object in an index over a JSON path. It sorts after all other JSON values.
@@ -26,6 +28,7 @@ pub enum JsonTest {
 
 impl JsonTest {
     pub(super) fn truth(&self, document: ValueRef<'_>, path: &[String]) -> Truth {
+        meter::charge(CONDITION_STEPS + document.size());
         let found = walk(document, path);
         if let JsonTest::IsNull(wanted) = self {
             return Truth::of(found.is_null() == *wanted);
@@ -69,6 +72,7 @@ fn have_order(operator: &Operator, found: ValueRef<'_>) -> bool {
 pub fn walk<'a>(document: ValueRef<'a>, path: &[String]) -> ValueRef<'a> {
     let mut value = document;
     for step in path {
+        meter::charge(value.size());
         value = match value {
             ValueRef::Map(map) => map.get(step).unwrap_or(ValueRef::Null),
             ValueRef::List(list) => {
@@ -82,10 +86,11 @@ pub fn walk<'a>(document: ValueRef<'a>, path: &[String]) -> ValueRef<'a> {
 
 /// Equality of JSON: objects are equal whatever the order of their members.
 fn equal(operand: &Value, found: ValueRef<'_>) -> bool {
+    meter::charge(CONDITION_STEPS + found.size());
     match (operand, found) {
         (Value::Map(members), ValueRef::Map(map)) => {
             map.iter().count() == members.len()
-                && members.iter().all(|(key, value)| map.get(key).is_some_and(|found| equal(value, found)))
+                && members.iter().all(|(key, value)| member(map, key).is_some_and(|found| equal(value, found)))
         }
         (Value::List(elements), ValueRef::List(list)) => {
             elements.len() == list.len()
@@ -98,9 +103,10 @@ fn equal(operand: &Value, found: ValueRef<'_>) -> bool {
 
 /// JSON containment: the value contains each member of an object operand, and each element of a list operand.
 fn contains(operand: &Value, found: ValueRef<'_>) -> bool {
+    meter::charge(CONDITION_STEPS);
     match (operand, found) {
         (Value::Map(members), ValueRef::Map(map)) => {
-            members.iter().all(|(key, value)| map.get(key).is_some_and(|found| contains(value, found)))
+            members.iter().all(|(key, value)| member(map, key).is_some_and(|found| contains(value, found)))
         }
         (Value::List(elements), ValueRef::List(list)) => {
             elements.iter().all(|element| list.iter().any(|found| contains(element, found)))
@@ -110,4 +116,10 @@ fn contains(operand: &Value, found: ValueRef<'_>) -> bool {
         }
         (operand, found) => equal(operand, found),
     }
+}
+
+/// A member of an object, which is found by reading those before it.
+fn member<'a>(map: MapRef<'a>, key: &str) -> Option<ValueRef<'a>> {
+    meter::charge(ValueRef::Map(map).size());
+    map.get(key)
 }

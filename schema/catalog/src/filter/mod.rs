@@ -11,6 +11,7 @@ mod criterion;
 mod json;
 mod predicate;
 mod rule;
+mod size;
 
 use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
 use crate::{ApiError, Input, PathItem};

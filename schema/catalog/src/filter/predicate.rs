@@ -3,10 +3,14 @@
 use super::comparison::Test;
 use super::{Filter, json};
 use crate::catalog::{Field, FieldKind};
-use crate::search::{TextMatch, words};
+use crate::search::{AnalysedTexts, TextMatch, words};
 use std::sync::Arc;
+use vivarium_storage::meter;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
+
+/// The steps of the meter for one condition, without those for its value.
+pub(super) const CONDITION_STEPS: usize = 16;
 
 /// The value of a predicate for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,11 +253,16 @@ impl Resolution for Unresolved {
 impl Predicate {
     /// Evaluates the predicate in a scope.
     pub fn truth(&self, scope: &Scope<'_>, resolution: &impl Resolution) -> Truth {
+        self.evaluate(scope, resolution, &mut AnalysedTexts::default())
+    }
+
+    fn evaluate(&self, scope: &Scope<'_>, resolution: &impl Resolution, analysed: &mut AnalysedTexts) -> Truth {
         match self {
             Predicate::All(parts) => {
                 let mut all = Truth::True;
+                meter::charge(parts.len() * CONDITION_STEPS);
                 for part in parts {
-                    all = all.and(part.truth(scope, resolution));
+                    all = all.and(part.evaluate(scope, resolution, analysed));
                     if all == Truth::False {
                         break;
                     }
@@ -262,15 +271,16 @@ impl Predicate {
             }
             Predicate::Any(parts) => {
                 let mut any = Truth::False;
+                meter::charge(parts.len() * CONDITION_STEPS);
                 for part in parts {
-                    any = any.or(part.truth(scope, resolution));
+                    any = any.or(part.evaluate(scope, resolution, analysed));
                     if any == Truth::True {
                         break;
                     }
                 }
                 any
             }
-            Predicate::Not(part) => part.truth(scope, resolution).not(),
+            Predicate::Not(part) => part.evaluate(scope, resolution, analysed).not(),
             Predicate::Id { ids, among } => match scope.id() {
                 Some(id) => Truth::of(ids.binary_search(&id).is_ok() == *among),
                 None => Truth::Unknown,
@@ -279,15 +289,16 @@ impl Predicate {
             Predicate::List { field, test } => test.truth(scope.field(*field)),
             Predicate::Words { field, test } => match scope.field(*field) {
                 ValueRef::Null => Truth::Unknown,
-                value => Truth::of(test.holds(&words::texts(value))),
+                value => Truth::of(analysed.pass(test, &words::texts(value))),
             },
             Predicate::Absent(wanted) => Truth::of(matches!(scope, Scope::Absent) == *wanted),
             Predicate::Embedded { field, predicate } => {
-                predicate.truth(&Scope::within(scope.field(*field)), resolution)
+                predicate.evaluate(&Scope::within(scope.field(*field)), resolution, analysed)
             }
             Predicate::Elements { field, quantifier, predicate } => match scope.field(*field) {
                 ValueRef::List(list) => {
-                    quantifier.over(list.iter().map(|element| predicate.truth(&Scope::within(element), resolution)))
+                    meter::charge(list.len() * CONDITION_STEPS);
+                    quantifier.over(list.iter().map(|it| predicate.evaluate(&Scope::within(it), resolution, analysed)))
                 }
                 _ => Truth::Unknown,
             },
@@ -320,6 +331,7 @@ impl Predicate {
 
     /// Calls `visit` for each scope in which relation `number` would be evaluated.
     pub fn visit_related<'a>(&self, number: usize, scope: &Scope<'a>, visit: &mut impl FnMut(&Scope<'a>)) {
+        meter::charge(CONDITION_STEPS);
         match self {
             Predicate::All(parts) | Predicate::Any(parts) => {
                 parts.iter().for_each(|part| part.visit_related(number, scope, visit));
@@ -357,13 +369,19 @@ impl ListTest {
             (_, ValueRef::List(list)) => list,
             _ => return Truth::Unknown,
         };
-        let has = |wanted: &Value| list.iter().any(|element| wanted.compare_ref(&element).is_eq());
+        let pass = || meter::charge(value.size() + list.len() * CONDITION_STEPS);
+        let has = |wanted: &Value| {
+            pass();
+            list.iter().any(|element| wanted.compare_ref(&element).is_eq())
+        };
         match self {
             ListTest::HasAll(wanted) => Truth::of(wanted.iter().all(has)),
             ListTest::HasAny(wanted) => {
+                pass();
                 Truth::of(list.iter().any(|element| super::comparison::contains(wanted, &element)))
             }
             ListTest::ContainedIn(allowed) => {
+                pass();
                 Truth::of(list.iter().all(|element| super::comparison::contains(allowed, &element)))
             }
             ListTest::IsEmpty(wanted) => Truth::of(list.is_empty() == *wanted),

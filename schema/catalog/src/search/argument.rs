@@ -110,6 +110,7 @@ impl Search {
         if !self.needs_records() || mutant("phrase-is-not-rechecked") {
             return true;
         }
+        self.charge(document);
         let of_field = |field: &SearchedField| {
             let language = field.language;
             words::texts(document.field(field.id)).into_iter().map(move |text| (words::of_text(text), language))
@@ -125,12 +126,20 @@ impl Search {
         document: Document<'_>,
         postings: &mut Vec<Posting>,
     ) {
+        self.charge(document);
         for (field, searched) in self.fields.iter().enumerate() {
             let Counts { words, length_class } = Counts::of(words::texts(document.field(searched.id)));
             for (word, count) in words {
                 let terms = (0..self.terms()).filter(|term| vocabulary.has(field, *term, &word));
                 postings.extend(terms.map(|term| Posting { id, term, field, count, length_class }));
             }
+        }
+    }
+
+    /// Charges the meter for one analysis of a record.
+    pub(super) fn charge(&self, document: Document<'_>) {
+        for field in &self.fields {
+            words::charge(&words::texts(document.field(field.id)), self.query.comparisons());
         }
     }
 }

@@ -5,6 +5,7 @@
 use super::words::{self, Word};
 use super::{Search, Vocabulary};
 use vivarium_storage::Document;
+use vivarium_storage::runtime::mutant;
 
 /// A passage of one text.
 #[derive(Debug)]
@@ -32,6 +33,9 @@ impl Search {
         document: Document<'a>,
         words_max: usize,
     ) -> Vec<Highlight<'a>> {
+        if !mutant("highlights-are-not-metered") {
+            self.charge(document);
+        }
         let mut highlights = Vec::new();
         for (at, field) in self.fields.iter().enumerate() {
             let is_match = |word: &str| (0..self.terms()).any(|term| vocabulary.has(at, term, word));

@@ -24,5 +24,6 @@ pub mod words;
 pub use argument::{Search, SearchedField, Vocabulary};
 pub use highlight::{Highlight, Part};
 pub use language::Language;
+pub(crate) use query::AnalysedTexts;
 pub use query::{Forms, Query, Term, TextMatch};
 pub use score::Posting;

@@ -2,6 +2,7 @@
 
 use super::point::Point;
 use super::region::Rectangle;
+use vivarium_storage::meter;
 
 /// An outline and its holes. Each is a closed ring of at least four points.
 #[derive(Clone, Debug)]
@@ -53,6 +54,7 @@ impl Polygon {
 
 /// Counts the edges that a ray to the east crosses.
 fn side(ring: &[Point], point: Point) -> Side {
+    meter::charge(4 * ring.len());
     let mut is_inside = false;
     for (from, to) in ring.iter().zip(&ring[1..]) {
         let (low, high) = if from.latitude <= to.latitude { (from, to) } else { (to, from) };

@@ -4,6 +4,7 @@
 
 use super::Language;
 use super::words::{self, Word, is_unspaced};
+use vivarium_storage::meter;
 
 /// These two bound the index ranges and the work for each record.
 const CHARACTERS_MAX: usize = 1_000;
@@ -14,6 +15,8 @@ const PAIRS_PER_WORD: usize = 4;
 const SHARED_MIN: usize = 3;
 /// One letter begins too many words.
 const PREFIX_MIN: usize = 2;
+/// The most text of one record whose words are kept for further conditions. They take up to 50 times as much.
+const ANALYSED_BYTES_MAX: usize = 32 << 10;
 const VOWELS: &str = "aeiouyаеиоуыэюя";
 
 /// A parsed query text.
@@ -54,6 +57,16 @@ pub struct TextMatch {
     pub forms: Vec<Forms>,
 }
 
+/// The words of the texts of one record, for all conditions of a filter.
+#[derive(Default)]
+pub(crate) struct AnalysedTexts {
+    /// The texts of each field, by the address of the first.
+    fields: Vec<(usize, Vec<Analysed>)>,
+    bytes: usize,
+}
+
+type Analysed = (Vec<Word>, Option<Language>);
+
 /// What stands between quotes, or else between spaces.
 struct Token {
     words: Vec<Word>,
@@ -86,6 +99,11 @@ impl Query {
     /// Whether it has a phrase or an exclusion, which only a record can decide.
     pub(super) fn needs_records(&self) -> bool {
         !self.phrases.is_empty() || !self.exclusions.is_empty()
+    }
+
+    /// The most terms that one word of a record is compared with.
+    pub(super) fn comparisons(&self) -> usize {
+        self.terms.len() + self.phrases.len() + self.exclusions.len()
     }
 
     /// `last` is the term that ends the text, unless it is among the tokens.
@@ -180,11 +198,43 @@ impl TextMatch {
         Ok(TextMatch { forms: query.terms.iter().map(|term| term.forms(language)).collect(), query, language })
     }
 
+    /// An estimate of the memory of the condition with this operand.
+    pub(crate) fn bytes_for(text: &str) -> usize {
+        size_of::<TextMatch>() + (size_of::<Term>() + size_of::<Forms>()) * (1 + text.len() / 4).min(WORDS_MAX)
+    }
+
     /// Whether the texts of a field have all words and phrases, and no exclusion.
     pub fn holds(&self, texts: &[&str]) -> bool {
-        let texts = Vec::from_iter(texts.iter().map(|text| (words::of_text(text), self.language)));
+        self.holds_in(&self.analyse(texts))
+    }
+
+    fn analyse(&self, texts: &[&str]) -> Vec<Analysed> {
+        words::charge(texts, self.query.comparisons());
+        texts.iter().map(|text| (words::of_text(text), self.language)).collect()
+    }
+
+    fn holds_in(&self, texts: &[Analysed]) -> bool {
         let has = |forms: &Forms| texts.iter().flat_map(|(words, _)| words).any(|word| forms.has(&word.text));
-        !self.forms.is_empty() && self.forms.iter().all(has) && self.query.admits(&texts)
+        !self.forms.is_empty() && self.forms.iter().all(has) && self.query.admits(texts)
+    }
+}
+
+impl AnalysedTexts {
+    /// As [`TextMatch::holds`], for texts of the record.
+    pub(crate) fn pass(&mut self, test: &TextMatch, texts: &[&str]) -> bool {
+        let bytes: usize = texts.iter().map(|text| text.len() + 1).sum();
+        let address = texts.first().map_or(0, |text| text.as_ptr().addr());
+        if let Some((_, analysed)) = self.fields.iter().find(|(known, _)| *known == address) {
+            meter::charge(bytes * (1 + test.query.comparisons()));
+            return test.holds_in(analysed);
+        }
+        let analysed = test.analyse(texts);
+        let holds = test.holds_in(&analysed);
+        if self.bytes + bytes <= ANALYSED_BYTES_MAX {
+            self.bytes += bytes;
+            self.fields.push((address, analysed));
+        }
+        holds
     }
 }
 

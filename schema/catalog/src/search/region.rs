@@ -5,6 +5,7 @@
 use super::point::{Point, RADIUS_METERS};
 use super::polygon::Polygon;
 use std::sync::Arc;
+use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
 
 /// Radians by which the rectangles of a circle are wider than it: 64 cm, more than any rounding of a distance.
@@ -31,7 +32,10 @@ impl Region {
     pub fn contains(&self, point: Point) -> bool {
         match self {
             Region::Circle(centre, meters) => centre.meters(point) <= *meters,
-            Region::Polygons(polygons) => polygons.iter().any(|polygon| polygon.contains(point)),
+            Region::Polygons(polygons) => {
+                meter::charge(4 * polygons.len());
+                polygons.iter().any(|polygon| polygon.contains(point))
+            }
         }
     }
 

@@ -8,9 +8,13 @@ use std::ops::Range;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::{compose, decompose_compatible};
 use vivarium_storage::ValueRef;
+use vivarium_storage::meter;
 
 /// A longer word is cut, which keeps keys short. Hardly two words differ only after this.
 const CHARACTERS_MAX: usize = 64;
+
+/// The steps of the meter for the analysis of one byte.
+const BYTE_STEPS: usize = 16;
 
 /// One word of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +55,12 @@ pub fn texts(value: ValueRef<'_>) -> Vec<&str> {
         ValueRef::List(list) => list.iter().flat_map(texts).collect(),
         _ => Vec::new(),
     }
+}
+
+/// Charges the meter for the analysis of texts, and for comparing their words with so many terms. The words take many
+/// times the memory of their text, so this comes before them: a charge may wait.
+pub(super) fn charge(texts: &[&str], terms: usize) {
+    meter::charge(texts.iter().map(|text| text.len() + 1).sum::<usize>() * (BYTE_STEPS + terms));
 }
 
 /// The words of a text, in order.

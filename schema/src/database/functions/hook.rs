@@ -58,7 +58,8 @@ impl Database {
             .timeout
             .map_or(self.default_deadline(), |timeout| self.default_deadline().min(runtime::now() + timeout));
         let options = TransactOptions::until(deadline).on_unknown_outcome(OnUnknownOutcome::Resolve);
-        self.transact(options, |attempt| Box::pin(attempt_hook(attempt, request, deadline))).await
+        let committed = self.transact(options, |attempt| Box::pin(attempt_hook(attempt, request, deadline)));
+        self.claim_memory(deadline).scope(committed).await
     }
 }
 

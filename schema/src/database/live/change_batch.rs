@@ -8,14 +8,14 @@ use crate::catalog::{AccessOperation, Collection};
 use crate::commit::OpenTransaction;
 use crate::database::authorize::Authorization;
 use crate::database::past::{describe, name_collection, too_old};
-use crate::database::request::operation::{new_json_writer, too_large};
+use crate::database::request::operation::{deadline, new_json_writer, too_large};
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::response::{self, Extensions};
 use crate::erasure::has_erased_since;
 use crate::execute::{Resolver, ResponseData, write_changes};
 use crate::query::Reader;
 use crate::view::ErasedRecords;
-use crate::{ApiError, Code, Database, ResumeToken, TransactionError};
+use crate::{ApiError, Code, ResumeToken, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
 use vivarium_storage::runtime::{self, mutant, sometimes};
@@ -71,7 +71,7 @@ impl Batch {
         let continuity = Continuity::new(subscriber, &ready, collection, token);
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
         let erased = erased_records((subscriber, &ready.caller), &transaction, collection, &related, after)?;
-        let rendered = render(database, &ready, &mut transaction, &page, &related, erased).await;
+        let rendered = render(subscriber, &ready, &mut transaction, &page, &related, erased).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
         if runtime::buggify("buggify: a message of a change stream is slow to render") {
@@ -134,14 +134,14 @@ fn erased_records(
 }
 
 async fn render(
-    database: &Database,
+    Subscriber { database, request, .. }: &Subscriber,
     ready: &PreparedOperation,
     transaction: &mut Transaction,
     page: &ChangePage,
     related: &RelatedChanges<'_>,
     erased: ErasedRecords,
 ) -> Result<Rendered, TransactionError> {
-    let (limits, began, deadline) = (&database.inner.limits, runtime::now(), database.default_deadline());
+    let (limits, began, deadline) = (&database.inner.limits, runtime::now(), deadline(database.limits(), request));
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
     let root = &ready.plan.roots[0];
     let mut out = new_json_writer(&ready.bound, transaction.version(), &[], limits);

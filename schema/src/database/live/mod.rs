@@ -148,7 +148,10 @@ fn start_or_refuse(
     session: Session,
 ) -> BoxFuture<'static, Result<Subscription, Response>> {
     let starting = async move {
-        let started = catch_panic(pin!(start(&subscriber, &session))).await.unwrap_or_else(|panic| Err(panic.into()));
+        let Subscriber { database, request, .. } = &*subscriber;
+        let claim = database.claim_memory(operation::deadline(database.limits(), request)).of_visitor(request.visitor_percent);
+        let started = claim.scope(catch_panic(pin!(start(&subscriber, &session)))).await;
+        let started = started.unwrap_or_else(|panic| Err(panic.into()));
         started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))
     };
     Box::pin(starting.in_current_span())
@@ -156,6 +159,7 @@ fn start_or_refuse(
 
 async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscription, Interruption> {
     let Subscriber { database, request, .. } = &**subscriber;
+    operation::hold_input(request).await?;
     let (subscriptions, limits) = (&database.inner.shared.subscriptions, &database.inner.limits);
     let mut reserved =
         vec![subscriptions.admit_subscription(limits)?, subscriptions.reserve_memory(limits, request.text_bytes())?];

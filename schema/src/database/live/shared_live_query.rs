@@ -237,8 +237,8 @@ impl Query {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
         database.inner.shared.subscriptions.evaluations.increment();
         let ready = ready.with_history(database, &self.request, &mut transaction).await?;
-        let data =
-            operation::query(database, (&self.request, &ready), &mut transaction, database.default_deadline()).await?;
+        let deadline = operation::deadline(database.limits(), &self.request);
+        let data = operation::query(database, (&self.request, &ready), &mut transaction, deadline).await?;
         let messages = data.failures.iter().map(|failure| failure.message.as_bytes());
         let digest = hash([data.data.as_slice()].into_iter().chain(messages));
         let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;

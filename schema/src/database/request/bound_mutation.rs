@@ -2,7 +2,7 @@
 
 use super::execution::Execution;
 use super::operation::{new_json_writer, too_large};
-use super::prepared_operation::{PreparedOperation, binder};
+use super::prepared_operation::{PreparedOperation, binder, metered};
 use crate::database::Database;
 use crate::database::past::name_collection;
 use crate::execute::mutation::{MutationAttempt, RootWork, abort_at_root};
@@ -30,6 +30,11 @@ impl<'a> BoundMutation<'a> {
         database: &'a Database,
         ready: &'a PreparedOperation,
     ) -> Result<BoundMutation<'a>, Vec<ApiError>> {
+        let mut meter = ready.meter;
+        metered(&mut meter, || BoundMutation::bind(database, ready))
+    }
+
+    fn bind(database: &'a Database, ready: &'a PreparedOperation) -> Result<BoundMutation<'a>, Vec<ApiError>> {
         let (mut writes, mut failures) = (Vec::with_capacity(ready.plan.roots.len()), Vec::new());
         let statistics = Statistics::of(database.node());
         let binder = binder(database, &ready.caller, &ready.variables, &statistics);

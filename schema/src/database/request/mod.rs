@@ -22,6 +22,12 @@ use crate::{Code, ResumeToken};
 use std::time::Duration;
 use vivarium_storage::Version;
 
+/// The text up to which the memory of a parsed request is not worth an estimate.
+const SHORT_BYTES: usize = 2 << 10;
+/// What a parsed object takes, and each value in an object or a list.
+const OBJECT_BYTES: usize = 256;
+const VALUE_BYTES: usize = 96;
+
 /// One GraphQL request, independent of its transport.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
@@ -37,6 +43,8 @@ pub struct Request {
     pub timeout: Option<Duration>,
     /// Lowers `limits.cost_max` for this request.
     pub cost_max: Option<u64>,
+    /// For a request of a visitor: the part of the memory of requests that all visitors may hold.
+    pub visitor_percent: Option<usize>,
     /// Wait until this version can be read (`Prefer-Version`).
     pub at_least: Option<Version>,
     /// The `Idempotency-Key` header. `@idempotent(key:)` takes precedence.
@@ -63,6 +71,19 @@ impl Request {
     /// The size of its document and its variables.
     pub(super) fn text_bytes(&self) -> usize {
         self.query.len() + self.variables.as_ref().map_or(0, String::len)
+    }
+
+    /// An estimate of the memory of its document and its variables once they are parsed.
+    pub(super) fn parsed_bytes(&self) -> usize {
+        if self.text_bytes() <= SHORT_BYTES {
+            return 0;
+        }
+        let of_byte = |byte: u8| match byte {
+            b'{' => OBJECT_BYTES,
+            b'[' | b',' | b':' => VALUE_BYTES,
+            _ => 2,
+        };
+        self.query.bytes().chain(self.variables.as_deref().unwrap_or_default().bytes()).map(of_byte).sum()
     }
 }
 

@@ -9,7 +9,7 @@ use super::{Explain, Request, Response, Timing};
 use crate::database::Database;
 use crate::database::authorize::CHANGES_MAX;
 use crate::database::past::name_collection;
-use crate::execute::{JsonWriter, Resolver, ResponseData, Returned, read_roots};
+use crate::execute::{JsonWriter, Resolver, ResponseData, Returned, UNCHECKED_BYTES, read_roots};
 use crate::plan::bound::Bound;
 use crate::plan::{Limits, index_usage};
 use crate::query::Reader;
@@ -24,6 +24,7 @@ use tracing::Instrument;
 use vivarium_consensus::{Error, ReadLimit, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Quoted;
+use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
 /// The time to parse, validate and plan one byte of a document, or to read one byte of variables.
@@ -46,7 +47,10 @@ pub(in crate::database) fn execute(
     // Keeps its log lines in the request's span on any thread.
     let span = tracing::Span::current();
     Box::pin(async move {
-        let answered = catch_panic(pin!(run(&database, &request, &session))).instrument(span).await;
+        let deadline = deadline(&database.inner.limits, &request);
+        let running = pin!(run(&database, &request, &session, deadline));
+        let claim = database.claim_memory(deadline).of_visitor(request.visitor_percent);
+        let answered = claim.scope(catch_panic(running)).instrument(span).await;
         answered.unwrap_or_else(|failure| response::refused(&request, request.is_mutation(), vec![failure]))
     })
 }
@@ -65,9 +69,11 @@ pub(in crate::database) fn explain(
     })
 }
 
-async fn run(database: &Database, request: &Request, session: &Session) -> Response {
-    let deadline = deadline(&database.inner.limits, request);
+async fn run(database: &Database, request: &Request, session: &Session, deadline: Instant) -> Response {
     let began = runtime::now();
+    if let Err(failure) = hold_input(request).await {
+        return response::refused(request, request.is_mutation(), vec![failure]);
+    }
     for _ in 0..=CHANGES_MAX {
         let (ready, mut transaction) = match begin(database, request, session, deadline).await {
             Ok(begun) => begun,
@@ -118,6 +124,14 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
     response::rolled_back(request, vec![response::write_failure(Error::Conflict.into())])
 }
 
+/// Waits until the node has the memory to parse a request.
+pub(in crate::database) async fn hold_input(request: &Request) -> Result<(), ApiError> {
+    match request.parsed_bytes() {
+        0 => Ok(()),
+        bytes => meter::hold(Holding::Input, bytes).await.map_err(|exceeded| response::failure(exceeded.into())),
+    }
+}
+
 pub(in crate::database) fn deadline(limits: &Limits, request: &Request) -> Instant {
     let longest = Duration::from_millis(limits.timeout_ms);
     runtime::now() + request.timeout.map_or(longest, |timeout| timeout.min(longest))
@@ -166,7 +180,7 @@ pub(in crate::database) async fn read(
     if is_live {
         out.bytes_max = limits.live_answer_bytes_max;
     }
-    let written = out.whole_query(&plan.roots, &levels).await;
+    let written = out.whole_query(&plan.roots, &levels, &mut resolver).await?;
     if is_live && (out.too_large || out.answer.data.len() > out.bytes_max) {
         return Err(larger_than(out.bytes_max, "limits.live_answer_bytes_max").into());
     }
@@ -199,6 +213,7 @@ pub(in crate::database) fn new_json_writer<'a>(
         introspection,
         bytes_max: limits.answer_bytes_max,
         too_large: false,
+        unchecked_end: UNCHECKED_BYTES,
         quoted: Quoted::Any,
     }
 }

@@ -3,6 +3,7 @@
 use super::freshness::Freshness;
 use super::response::Extensions;
 use super::{Explain, Request};
+use super::{operation, response};
 use crate::access::Principal;
 use crate::api::federation;
 use crate::database::authorize::Authorization;
@@ -23,6 +24,7 @@ use apollo_compiler::introspection;
 use apollo_compiler::validation::Valid;
 use std::sync::Arc;
 use std::time::Duration;
+use vivarium_storage::meter::Meter;
 use vivarium_storage::runtime::{self, mutant};
 
 /// An operation that is ready to run.
@@ -33,6 +35,8 @@ pub(in crate::database) struct PreparedOperation {
     pub(in crate::database) variables: Variables,
     pub(in crate::database) bound: Bound,
     pub(super) freshness: Freshness,
+    /// It has counted the memory of `plan` and `bound`.
+    pub(super) meter: Meter,
     pub(in crate::database) known: bool,
     pub(in crate::database) prepare: Duration,
 }
@@ -64,9 +68,15 @@ impl PreparedOperation {
         {
             return Err(vec![ApiError::new(Code::Forbidden, "Only admins may see plans.")]);
         }
-        let variables = Variables::coerce(schema, operation, request.variables.as_deref(), caller.user())?;
-        let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
-        let mut bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
+        // What the request has sent may be used once, whatever the limit.
+        let bytes_max = limits.memory_bytes_max.saturating_add(request.parsed_bytes());
+        let mut meter = Meter::default().until(operation::deadline(limits, request)).keeping(bytes_max);
+        let (variables, plan, mut bound) = metered(&mut meter, || {
+            let variables = Variables::coerce(schema, operation, request.variables.as_deref(), caller.user())?;
+            let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
+            let bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
+            Ok((variables, plan, bound))
+        })?;
         let (cost_max, setting) = if operation.is_subscription() && limits.subscription_cost_max < limits.cost_max {
             (limits.subscription_cost_max, "limits.subscription_cost_max")
         } else {
@@ -88,6 +98,7 @@ impl PreparedOperation {
             variables,
             bound,
             freshness,
+            meter,
             known,
             prepare: runtime::now() - began,
         })
@@ -150,6 +161,14 @@ impl PreparedOperation {
         let object: serde_json::Value = fields.iter().map(|field| (field.key.to_string(), value(field))).collect();
         object.to_string().into_bytes()
     }
+}
+
+/// Binds arguments in a section of the meter.
+pub(super) fn metered<T>(
+    meter: &mut Meter,
+    bind: impl FnOnce() -> Result<T, Vec<ApiError>>,
+) -> Result<T, Vec<ApiError>> {
+    meter.run(bind).unwrap_or_else(|exceeded| Err(vec![response::failure(exceeded.into())]))
 }
 
 /// A binder for the caller's API and rules.

@@ -9,12 +9,18 @@ use super::filter_to_index_range::{IndexablePredicate, conjuncts, extract_indexa
 use super::key_ranges::key_ranges;
 use super::optimizer::{Requirements, SubqueryPlanner};
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
-use crate::filter::{Condition, Filter, Predicate, Quantifier, RelationKind};
+use crate::filter::{Condition, Filter, Operator, Predicate, Quantifier, RelationKind};
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
 use vivarium_storage::key::{self, Direction};
+use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{FieldId, Value};
+
+/// The words and regions of one filter after which no further ones are looked at.
+const PARTS_MAX: usize = 256;
+/// The steps of the meter for one condition, in a pass over all of them.
+const CONDITION_STEPS: usize = 16;
 
 /// A possible access with its estimates.
 #[derive(Clone)]
@@ -125,8 +131,19 @@ impl<'a> PathEnumerator<'a> {
     /// Extracts the indexable predicates of its own conjuncts.
     pub(super) fn extract_predicates(&mut self) {
         let Some(filter) = self.requirements.filter else { return };
+        let mut parts = 0;
         for (at, conjunct) in self.conjuncts.iter().enumerate().take(self.own) {
+            // Parts guarantee no condition, so the records are checked against those that are left out.
+            let is_of_parts = match conjunct {
+                Predicate::Value { test, .. } => matches!(test.operators[..], [Operator::Within(_)]),
+                other => matches!(other, Predicate::Words { .. }),
+            };
+            if is_of_parts && parts >= PARTS_MAX {
+                continue;
+            }
+            let before = self.indexable.len();
             extract_indexable(self.subqueries(at), filter, conjunct, at, &[], &mut self.indexable);
+            parts += self.indexable[before..].iter().filter(|term| !term.kind.is_value()).count();
         }
     }
 
@@ -184,6 +201,7 @@ impl<'a> PathEnumerator<'a> {
     }
 
     pub(super) fn cost(&self, candidate: &Candidate) -> f64 {
+        meter::charge((self.conjuncts.len() + self.indexable.len()) * (CONDITION_STEPS + self.sizes.len()));
         let left = self.conjuncts.iter().enumerate().filter(|(at, _)| !candidate.covered.contains(at));
         let left = ResidualWork {
             filters: candidate.covered.len() < self.conjuncts.len(),
@@ -470,13 +488,16 @@ impl<'a> PathEnumerator<'a> {
 
     fn residual(&self, covered: &[usize]) -> Option<Filter> {
         let filter = self.requirements.filter?;
+        meter::charge(self.conjuncts.len() * covered.len());
         let mut uncovered = (0..self.conjuncts.len()).filter(|at| !covered.contains(at)).peekable();
         uncovered.peek()?;
         let left: Vec<Predicate> =
             uncovered.filter(|at| !self.of_rules.contains(at)).map(|at| self.conjuncts[at].clone()).collect();
         let relations =
             if left.iter().any(Predicate::follows_relations) { filter.relations.clone() } else { Vec::new() };
-        Some(Filter { root: Predicate::All(left), relations, ..*filter })
+        let residual = Filter { root: Predicate::All(left), relations, ..*filter };
+        meter::keep(residual.bytes());
+        Some(residual)
     }
 }
 

@@ -28,6 +28,7 @@ use aggregate::AggregatePlan;
 use optimizer::Requirements;
 use place::Circles;
 use std::sync::Arc;
+use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId};
 
@@ -88,6 +89,7 @@ impl Planner<'_> {
         if let Some(search) = search {
             let (access_path, is_indexed) =
                 AccessPath::of_search(self, collection, &Requirements::unordered(filter, via), &search);
+            meter::keep(aggregates.len() * filter.map_or(0, |filter| filter.bytes()));
             let aggregates =
                 aggregates.into_iter().map(|each| AggregatePlan::of_records(access_path.clone(), each)).collect();
             let nearest = search.near.clone().map(|(field, origin)| {

@@ -14,6 +14,7 @@ use crate::search::cell;
 use crate::search::distance::Origin;
 use crate::search::point::Point;
 use crate::search::region::Region;
+use vivarium_storage::meter;
 use vivarium_storage::{FieldId, Value};
 
 /// The records that circles read for each one that is wanted. A filter that leaves fewer is read directly.
@@ -30,7 +31,9 @@ pub(super) fn of_regions(test: &Test, path: &[FieldId], conjunct: usize) -> Vec<
 
 fn cover(region: &Region) -> ElementBound {
     let interval = |keys: [[u8; 8]; 2]| keys.map(|key| Value::Bytes(key.to_vec()));
-    ElementBound::Intervals(cell::cover(region).into_iter().map(interval).collect())
+    let intervals = Vec::from_iter(cell::cover(region).into_iter().map(interval));
+    meter::keep(2 * size_of_val(intervals.as_slice()));
+    ElementBound::Intervals(intervals)
 }
 
 /// An index that finds the records near the origin of an order.

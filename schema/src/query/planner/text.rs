@@ -18,6 +18,9 @@ use vivarium_storage::{FieldId, Value};
 /// The words of one `matches` that are probed for the rarest. Longer words tend to be rarer.
 const PROBED_WORDS_MAX: usize = 8;
 
+/// The parts that one index offers as candidates. Each is costed against all conditions.
+const CANDIDATES_MAX: usize = 64;
+
 /// Some of the words that a text needs to match.
 pub(super) fn of_words(test: &TextMatch, path: &[FieldId], conjunct: usize) -> Vec<IndexablePredicate> {
     let mut longest = Vec::from_iter(&test.forms);
@@ -76,7 +79,7 @@ impl PathEnumerator<'_> {
             let is_trigram = last.kind == ElementKind::Trigrams;
             Candidate { used, is_trigram, startup_cost: leading.startup_cost, ..candidate }
         };
-        parts.into_iter().map(candidate).collect()
+        parts.into_iter().take(CANDIDATES_MAX).map(candidate).collect()
     }
 
     /// The union of the indexes of a search's fields; `None` unless each is ready and has an equality on its `per`.

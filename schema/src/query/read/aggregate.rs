@@ -78,7 +78,7 @@ impl Reader<'_> {
                 aggregators.into_iter().map(Aggregator::finish).collect::<Result<_, TransactionError>>()?;
             Ok(AggregateRows { of: of.clone(), aggregated })
         };
-        aggregators.into_iter().map(finish).collect()
+        self.view.compute(|| aggregators.into_iter().map(finish).collect())?
     }
 
     /// Replaces a pass over a whole covering index with the kept count or with columns. False if neither serves.

@@ -184,17 +184,20 @@ impl Reader<'_> {
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
             let found = self.records(access_path.collection, ids).await?;
-            for record in self.matching(access_path.residual.as_ref(), found).await? {
+            let records = self.matching(access_path.residual.as_ref(), found).await?;
+            let add = |at: usize| {
+                let record = &records[at];
                 if let Source::Records(_) = source {
                     let before = postings.len();
                     search.analyse(vocabulary, record.id, record.document(), &mut postings);
                     if postings.len() == before {
-                        continue;
+                        return;
                     }
                 }
                 passing.push(record.id);
                 candidates.rejected.extend((!search.admits(record.document())).then_some(record.id));
-            }
+            };
+            self.view.repeat(records.len(), add).await?;
             self.memory.check(size_of_val(postings.as_slice()))?;
         }
         let is_candidate = |posting: &Posting| passing.binary_search(&posting.id).is_ok();

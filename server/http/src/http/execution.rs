@@ -1,6 +1,6 @@
 //! Runs operations for every transport: within the caller's limits, through admission control, and with statistics.
 
-use super::admission::{Lane, Slot};
+use super::admission::{Lane, Slot, public_percent};
 use super::context::RequestContext;
 use super::guard;
 use super::occupancy::HolderSlot;
@@ -23,6 +23,7 @@ use vivarium_storage::runtime::BoxFuture;
 pub struct Allowance {
     pub timeout: Duration,
     pub cost_max: Option<u64>,
+    pub visitor_percent: Option<usize>,
     /// Enforces the database's quota of concurrent operations.
     pub quota: Option<Arc<Lane>>,
 }
@@ -41,6 +42,7 @@ impl Allowance {
         Allowance {
             timeout: timeout.min(options.operation_max),
             cost_max: [public(options.rate_limits.public_cost_max), quotas.cost].into_iter().flatten().min(),
+            visitor_percent: guard::is_public(caller).then(|| public_percent(&options.rate_limits)),
             quota: quotas.concurrent_operations.map(|slots| service.admission().database_lane(database.id(), slots)),
         }
     }
@@ -86,6 +88,7 @@ pub fn subscribe<'a>(
         let allowance = Allowance::of(service, caller, database);
         let (_within_quota, slot) = allowance.admit(service, caller).await?;
         (request.timeout, request.cost_max) = (Some(allowance.timeout), allowance.cost_max);
+        request.visitor_percent = allowance.visitor_percent;
         context.request_id.clone_into(&mut request.request_id);
         let start = || Box::pin(database.subscribe(request.clone(), &caller.session));
         let started = service.admission().run_query(slot, Instant::now() + allowance.timeout, start).await?;
@@ -113,6 +116,7 @@ pub async fn execute(
     let (_within_quota, slot) = allowance.admit(service, caller).await?;
     let timeout = request.timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
     (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
+    request.visitor_percent = allowance.visitor_percent;
     request_id.clone_into(&mut request.request_id);
     let request = Arc::new(request);
 

@@ -9,6 +9,7 @@ use super::predicate::{Condition, ListTest, Predicate, Quantifier, Relation, Rel
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
 use crate::{ApiError, Code, Input, PathItem};
 use operators::Operand;
+use vivarium_storage::meter;
 use vivarium_storage::{CollectionId, Value};
 
 /// The maximum nesting depth, which bounds the stack.
@@ -229,7 +230,7 @@ impl<'a> Compiler<'a> {
         let collection = self.target(target);
         let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
         let mut parts = Vec::new();
-        let mut rest: Vec<(String, Input)> = Vec::new();
+        let mut rest = Vec::new();
         for (name, value) in fields {
             if name == "isNull" && collection.field_named(name).is_none() {
                 if *value == Input::Null && self.empty == EmptyConditions::Ignored {
@@ -238,11 +239,17 @@ impl<'a> Compiler<'a> {
                 let absent = self.within_name(name, |compiler| compiler.boolean(value))?;
                 parts.push(Some(self.related(relation, target, Condition::Exists(!absent))));
             } else {
-                rest.push((name.clone(), value.clone()));
+                rest.push((name, value));
             }
         }
         if !rest.is_empty() || parts.is_empty() {
-            let filter = self.filter(collection, &Input::Object(rest))?;
+            let copy = |(name, value): (&String, &Input)| {
+                meter::keep(value.bytes());
+                (name.clone(), value.clone())
+            };
+            let without_null_test =
+                (rest.len() < fields.len()).then(|| Input::Object(rest.into_iter().map(copy).collect()));
+            let filter = self.filter(collection, without_null_test.as_ref().unwrap_or(input))?;
             parts.push(filter.map(|filter| self.related(relation, target, Condition::Matches(Box::new(filter)))));
         }
         Ok(all(parts))

@@ -10,6 +10,7 @@ use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
 use crate::search::TextMatch;
 use crate::{ApiError, GlobalId, Input, PathItem, scalar};
 use vivarium_pattern::{Error, Options, Pattern};
+use vivarium_storage::meter;
 use vivarium_storage::{CollectionId, FieldId, Value};
 
 /// Maximum bytes of a compiled regex: linear in its text unless repetitions are nested.
@@ -127,6 +128,7 @@ impl Compiler<'_> {
             let Input::String(text) = value.source() else {
                 return Err(compiler.failure(format!("Expected a String, found {}.", kind(value))));
             };
+            meter::keep(TextMatch::bytes_for(text));
             let test = TextMatch::new(text, field.search.and_then(|search| search.language));
             let test = test.map_err(|message| compiler.failure(message))?;
             let is_guarded = compiler.source == FilterOrigin::Rule || compiler.is_supplied_to_write();
@@ -256,19 +258,22 @@ impl Compiler<'_> {
                     return Ok(TextOperator::Length(test));
                 }
                 let options = Options { ignore_case: fold, bytes_max: REGEX_BYTES_MAX, depth_max: REGEX_DEPTH_MAX };
-                TextOperator::Matches(Pattern::new(text, options).map_err(|error| match error {
+                let pattern = Pattern::new(text, options).map_err(|error| match error {
                     Error::Invalid(reason) => self.failure(format!("The regex cannot be compiled: {reason}")),
                     Error::TooLarge => self.failure(
                         "The regex is too large, because a count such as {0,5000} repeats what precedes it. Write * \
                          or + in its place, and limit the length with the operator length.",
                     ),
-                })?)
+                })?;
+                meter::keep(pattern.bytes());
+                TextOperator::Matches(pattern)
             }
         })
     }
 
     /// Whether the current operand came from a variable, in the filter of a write.
     fn is_supplied_to_write(&self) -> bool {
+        meter::charge(self.supplied.len() * self.path.len());
         self.empty == EmptyConditions::Refused && self.supplied.iter().any(|place| self.path.starts_with(place))
     }
 

@@ -2,9 +2,9 @@
 //!
 //! Invariant: a reservation counts in its budget and in all budgets above it, until it is dropped.
 
+use crate::runtime::mutant;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use vivarium_storage::runtime::mutant;
 
 /// A limit on memory, which may be a share of another. Cheap to clone.
 #[derive(Clone)]

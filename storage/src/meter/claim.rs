@@ -1,0 +1,233 @@
+//! The memory of running requests. Each claims what it is about to allocate, and waits while the node has none.
+//!
+//! Waiting requests are served in the order of their first claim. The one that was served last may always grow, so they
+//! cannot wait for each other. Invariant: visitors, and all others, each exceed their share by at most one request.
+
+use super::Exceeded;
+use crate::memory::{MemoryBudget, Reservation};
+use crate::runtime::{self, Instant, mutant};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::Notify;
+
+/// What a request may hold without a claim, so that ordinary ones never wait. Claims grow in steps of this size.
+pub const UNCOUNTED_BYTES: usize = 256 << 10;
+/// Requests may take this part of the node's budget.
+const BUDGET_PARTS: usize = 2;
+/// They get this part of their share even if others have used up the budget.
+const GUARANTEED_PARTS: usize = 4;
+/// How often a waiting request looks whether its client has left.
+const RECHECK: Duration = Duration::from_millis(100);
+
+tokio::task_local! {
+    static CLAIM: RefCell<Claim>;
+}
+
+/// The part of a node's budget that its running requests hold.
+pub struct RequestMemory {
+    ledger: Mutex<Ledger>,
+    changed: Notify,
+}
+
+struct Ledger {
+    reservation: Reservation,
+    tickets: u64,
+    visitors: Class,
+    others: Class,
+}
+
+/// The claims of one kind of caller.
+#[derive(Default)]
+struct Class {
+    bytes: usize,
+    waiting: BTreeSet<u64>,
+    /// The ticket that was served last, until its request ends.
+    served: Option<u64>,
+}
+
+/// What a request holds memory for.
+#[derive(Clone, Copy, Debug)]
+pub enum Holding {
+    /// Its parsed document and variables.
+    Input,
+    /// Its bound and compiled arguments.
+    Arguments,
+    /// The values of the relations in a filter.
+    Relations,
+    /// Records that are ready to be written, with their index entries.
+    Revisions,
+    /// The buffered writes of its transaction.
+    Writes,
+    /// Its response.
+    Response,
+}
+
+/// The memory of one request. It only grows, and is released on drop.
+pub struct Claim {
+    memory: Arc<RequestMemory>,
+    deadline: Instant,
+    bytes_max: usize,
+    visitor_percent: Option<usize>,
+    /// The most that it has needed for each [`Holding`].
+    needed: [usize; Holding::Response as usize + 1],
+    granted: usize,
+    ticket: Option<u64>,
+}
+
+impl RequestMemory {
+    /// The memory of requests in a node's budget.
+    pub fn new(node: &MemoryBudget) -> RequestMemory {
+        let ledger =
+            Ledger { reservation: node.reserve(), tickets: 0, visitors: Class::default(), others: Class::default() };
+        RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new() }
+    }
+
+    /// An empty claim for a request. `bytes_max` is its limit for [`exceeds_limit`].
+    pub fn claim(self: &Arc<Self>, deadline: Instant, bytes_max: usize) -> Claim {
+        let needed = Default::default();
+        Claim { memory: self.clone(), deadline, bytes_max, visitor_percent: None, needed, granted: 0, ticket: None }
+    }
+
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Ledger {
+    fn class(&mut self, claim: &Claim) -> &mut Class {
+        if claim.visitor_percent.is_some() { &mut self.visitors } else { &mut self.others }
+    }
+
+    fn has_room(&mut self, claim: &Claim) -> bool {
+        let budget = self.reservation.budget();
+        let share = budget.bytes_max() / BUDGET_PARTS / 100 * claim.visitor_percent.unwrap_or(100).min(100);
+        let is_short = budget.shortage(0).is_some();
+        self.class(claim).bytes < if is_short { share / GUARANTEED_PARTS } else { share }
+    }
+
+    fn resize(&mut self, claim: &Claim, bytes: usize) {
+        let class = self.class(claim);
+        class.bytes = class.bytes - claim.granted + bytes;
+        self.reservation.set(self.visitors.bytes + self.others.bytes);
+    }
+}
+
+impl Claim {
+    /// Makes it that of a visitor, if there is a percentage: visitors get so much of the memory of requests.
+    pub fn of_visitor(mut self, percent: Option<usize>) -> Claim {
+        self.visitor_percent = percent;
+        self
+    }
+
+    /// Runs a request, whose memory and deadline these are.
+    pub fn scope<F: Future>(self, request: F) -> impl Future<Output = F::Output> + use<F> {
+        CLAIM.scope(RefCell::new(self), request)
+    }
+
+    fn wanted(&self) -> usize {
+        self.needed.iter().sum::<usize>() / UNCOUNTED_BYTES * UNCOUNTED_BYTES
+    }
+
+    /// Takes what it needs, or else a place in the queue.
+    fn try_grow(&mut self) -> bool {
+        let wanted = self.wanted();
+        if wanted <= self.granted {
+            return true;
+        }
+        let mut ledger = self.memory.ledger();
+        ledger.tickets += 1;
+        let ticket = *self.ticket.get_or_insert(ledger.tickets);
+        let has_room = ledger.has_room(self) || mutant("requests-never-wait-for-memory");
+        let class = ledger.class(self);
+        let is_next = class.waiting.first().is_none_or(|first| *first >= ticket);
+        if !(class.served == Some(ticket) || is_next && (has_room || class.served.is_none())) {
+            class.waiting.insert(ticket);
+            return false;
+        }
+        class.served = Some(ticket);
+        if class.waiting.remove(&ticket) {
+            self.memory.changed.notify_waiters();
+        }
+        ledger.resize(self, wanted);
+        self.granted = wanted;
+        true
+    }
+
+    /// Leaves the queue, and changes its size at once.
+    fn set(&mut self, bytes: usize) {
+        let Some(ticket) = self.ticket else { return };
+        let mut ledger = self.memory.ledger();
+        let class = ledger.class(self);
+        class.waiting.remove(&ticket);
+        class.served.take_if(|served| *served == ticket);
+        ledger.resize(self, bytes);
+        self.granted = bytes;
+        self.memory.changed.notify_waiters();
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+/// Waits until the current request may hold so much for one purpose. Does nothing outside a [`Claim::scope`].
+///
+/// # Errors
+/// [`Exceeded::Deadline`].
+pub async fn hold(holding: Holding, bytes: usize) -> Result<(), Exceeded> {
+    if try_hold(holding, bytes) { Ok(()) } else { Box::pin(granted()).await }
+}
+
+/// Whether so much is more than the current request may take.
+pub fn exceeds_limit(bytes: usize) -> bool {
+    bytes > UNCOUNTED_BYTES && CLAIM.try_with(|claim| bytes > claim.borrow().bytes_max).unwrap_or(false)
+}
+
+/// False if the request must wait for [`granted`].
+pub(super) fn try_hold(holding: Holding, bytes: usize) -> bool {
+    let try_hold = |claim: &RefCell<Claim>| {
+        let mut claim = claim.borrow_mut();
+        let needed = &mut claim.needed[holding as usize];
+        *needed = bytes.max(*needed);
+        claim.try_grow()
+    };
+    CLAIM.try_with(try_hold).unwrap_or(true)
+}
+
+/// Waits in the queue, after [`try_hold`].
+pub(super) async fn granted() -> Result<(), Exceeded> {
+    let (memory, deadline) = CLAIM.with(|claim| (claim.borrow().memory.clone(), claim.borrow().deadline));
+    loop {
+        let changed = memory.changed.notified();
+        if CLAIM.with(|claim| claim.borrow_mut().try_grow()) {
+            return Ok(());
+        }
+        let left = deadline.saturating_duration_since(runtime::now());
+        if left.is_zero() || runtime::count_steps(0).is_break() {
+            return Err(Exceeded::Deadline);
+        }
+        // The loop looks again in either case.
+        let _ = runtime::timeout(left.min(RECHECK), changed).await;
+    }
+}
+
+/// In place of [`granted`], on a thread that cannot wait.
+pub(super) fn overdraw() {
+    CLAIM.with(|claim| {
+        let wanted = claim.borrow().wanted();
+        claim.borrow_mut().set(wanted);
+    });
+}
+
+/// The deadline of the current request.
+pub(super) fn deadline() -> Option<Instant> {
+    CLAIM.try_with(|claim| claim.borrow().deadline).ok()
+}
+
+pub(super) fn is_of_visitor() -> bool {
+    CLAIM.try_with(|claim| claim.borrow().visitor_percent.is_some()).unwrap_or(false)
+}
