@@ -32,7 +32,7 @@ use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use cluster_snapshot::{ReadPurpose, RoutedReader};
-use read_budget::{KEYS_AT_ONCE, ReadBudget, StartedRead};
+use read_budget::{KEYS_AT_ONCE, PIECE_BYTES, ReadBudget, StartedRead};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tombstone::Tombstones;
@@ -244,7 +244,7 @@ impl Transaction {
         }
         if keys.len() > KEYS_AT_ONCE || self.routed(space).is_some() {
             return Ok(StartedRead::Waiting(Box::pin(async move {
-                let mut cells = self.stored(space, keys).await?;
+                let mut cells = self.stored(space, keys, usize::MAX).await?;
                 self.apply_writes(space, keys, &mut cells);
                 Ok(cells)
             })));
@@ -254,6 +254,19 @@ impl Transaction {
         self.hide_dead_links(space, keys, &mut cells);
         self.apply_writes(space, keys, &mut cells);
         self.budget.charge_for(keys.len(), cells)
+    }
+
+    /// As [`Transaction::get_many`] for documents, but long ones in the local store end the cells before the keys.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn get_first<'f>(&'f mut self, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<Option<Cell>>>> {
+        Box::pin(async move {
+            self.record_get(Space::Document, keys)?;
+            let mut cells = self.stored(Space::Document, keys, PIECE_BYTES).await?;
+            self.apply_writes(Space::Document, keys, &mut cells);
+            Ok(cells)
+        })
     }
 
     fn apply_writes(&self, space: Space, keys: &[Key], cells: &mut [Option<Cell>]) {
@@ -273,7 +286,7 @@ impl Transaction {
     pub fn get_stored<'f>(&'f mut self, space: Space, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<Option<Cell>>>> {
         Box::pin(async move {
             self.record_get(space, keys)?;
-            self.stored(space, keys).await
+            self.stored(space, keys, usize::MAX).await
         })
     }
 
@@ -288,10 +301,13 @@ impl Transaction {
         Ok(())
     }
 
-    async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+    /// The stored cells of the keys, up to the piece that takes them beyond `bytes_max`.
+    async fn stored(&mut self, space: Space, keys: &[Key], bytes_max: usize) -> Result<Vec<Option<Cell>>> {
         let mut cells = Vec::new();
+        let mut bytes = 0;
         for keys in keys.chunks(self.keys_at_once(space)) {
             let found = self.open_cells(space, keys, self.get_piece(space, keys).await?)?;
+            bytes += found.iter().flatten().map(|cell| cell.value.len()).sum::<usize>();
             // Usually there is only one chunk.
             if cells.is_empty() {
                 cells = found
@@ -299,6 +315,9 @@ impl Transaction {
                 cells.extend(found)
             }
             self.budget.charge(keys.len()).await?;
+            if bytes > bytes_max {
+                break;
+            }
         }
         self.hide_dead_links(space, keys, &mut cells);
         Ok(cells)

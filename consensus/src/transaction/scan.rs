@@ -2,7 +2,7 @@
 
 use super::Transaction;
 use super::cluster_snapshot::{ReadPurpose, RoutedReader, Rows};
-use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, StartedRead, VISITED_AT_ONCE};
+use super::read_budget::{PIECE_BYTES, ROWS_AT_ONCE, SCANS_AT_ONCE, StartedRead, VISITED_AT_ONCE};
 use super::tombstone::{self, Tombstones};
 use crate::{Error, Result};
 use vivarium_storage::engine::{Bytes, Scan, ScanRows};
@@ -67,6 +67,39 @@ impl Transaction {
             for (scan, rows) in scans.iter().zip(found) {
                 self.read_set.range(space, scanned_range(scan, rows));
             }
+        }
+    }
+
+    /// As [`Transaction::scan_many`] for one scan of documents, but long ones in the local store end it early. Returns
+    /// whether they have.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn scan_first<'f>(&'f mut self, scan: &'f Scan) -> BoxFuture<'f, Result<(Rows, bool)>> {
+        let space = Space::Document;
+        Box::pin(async move {
+            if self.routed(space).is_some() {
+                return Ok((self.scan_many(space, std::slice::from_ref(scan)).await?.pop().unwrap_or_default(), false));
+            }
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            self.prepare_reads(space, Some(&scan.range.start))?;
+            let (mut rows, is_cut) = self.first_documents(scan).map_err(|error| self.read_error(error))?;
+            self.open_rows(space, &mut rows)?;
+            let read = Scan { limit: if is_cut { rows.len() } else { scan.limit }, ..scan.clone() };
+            self.record_scans(space, &[read], std::slice::from_ref(&rows));
+            self.budget.charge(rows.len()).await?;
+            Ok((rows, is_cut))
+        })
+    }
+
+    fn first_documents(&self, scan: &Scan) -> vivarium_storage::Result<(Rows, bool)> {
+        let space = Space::Document;
+        let stored = self.snapshot.scan(space, &self.writes.widened(space, scan), self.version)?;
+        if self.writes.is_untouched(space) {
+            first_piece(stored)
+        } else {
+            first_piece(self.writes.merge(space, scan, stored).take(scan.limit))
         }
     }
 
@@ -302,6 +335,23 @@ impl Transaction {
         let found = RoutedReader { purpose, ..reader }.scan_many(space, std::slice::from_ref(scan)).await;
         Ok(Box::new(found.map_err(|error| self.routed_error(error))?.into_iter().flatten().map(Ok)))
     }
+}
+
+/// The first rows, and whether their size has ended them.
+fn first_piece(
+    all: impl Iterator<Item = vivarium_storage::Result<(Bytes, Cell)>>,
+) -> vivarium_storage::Result<(Rows, bool)> {
+    let mut rows = Vec::new();
+    let mut bytes = 0;
+    for row in all {
+        let row = row?;
+        bytes += row.1.value.len();
+        rows.push(row);
+        if bytes >= PIECE_BYTES {
+            return Ok((rows, true));
+        }
+    }
+    Ok((rows, false))
 }
 
 /// The rows that the first piece reads of each of these scans.

@@ -1,10 +1,14 @@
 //! Work on records, under the meter of the view's transaction: it ends at the deadline, and lets other requests run.
 
 use super::View;
-use crate::TransactionError;
+use crate::{ApiError, Code, TransactionError};
+use vivarium_storage::{Cell, Key, Space};
 use vivarium_consensus::Savepoint;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant};
+
+/// So many documents are read without a look at their size.
+pub(super) const DOCUMENTS_AT_ONCE: usize = 64;
 
 impl View<'_> {
     /// Runs synchronous work as a section of the meter.
@@ -42,6 +46,20 @@ impl View<'_> {
         if self.transaction.meter().take_due() { self.pause_now().await } else { Ok(()) }
     }
 
+    /// The cells of documents, in the order of their keys.
+    pub(super) async fn documents(&mut self, keys: &[Key]) -> Result<Vec<Option<Cell>>, TransactionError> {
+        if keys.len() <= DOCUMENTS_AT_ONCE {
+            return Ok(self.transaction.get_many(Space::Document, keys).await?);
+        }
+        let mut cells = self.transaction.get_first(keys).await?;
+        while cells.len() < keys.len() {
+            hold_documents(cells.iter().flatten().map(|cell| cell.value.len()).sum()).await?;
+            let rest = &keys[cells.len()..];
+            cells.extend(self.transaction.get_first(rest).await?);
+        }
+        Ok(cells)
+    }
+
     fn pause_now(&mut self) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             if self.has_writes() && !mutant("buffered-writes-are-not-counted") {
@@ -55,4 +73,16 @@ impl View<'_> {
             Ok(self.transaction.pause().await?)
         })
     }
+}
+
+/// Waits for the memory of a batch that has these bytes so far, and is not complete.
+pub(super) fn hold_documents(bytes: usize) -> BoxFuture<'static, Result<(), TransactionError>> {
+    Box::pin(async move {
+        if meter::exceeds_limit(bytes) && !mutant("long-documents-are-not-limited") {
+            let message = "The records that the operation reads at once need more memory than limits.memory_bytes_max \
+                           allows: ask for smaller pages, or use a narrower filter.";
+            return Err(ApiError::new(Code::QueryTooComplex, message).into());
+        }
+        Ok(meter::hold(Holding::Documents, bytes).await?)
+    })
 }

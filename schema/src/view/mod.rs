@@ -33,7 +33,7 @@ use crate::record_key::RecordKey;
 use crate::{Input, PathItem, TransactionError};
 
 use vivarium_consensus::{Node, Transaction};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Version, key};
 
 pub(crate) use columns::{ColumnBatch, ColumnScan};
 pub(crate) use erasure::ErasedRecords;
@@ -176,7 +176,7 @@ impl<'a> View<'a> {
         ids: &[DocumentId],
     ) -> Result<Vec<(DocumentId, Cell)>, TransactionError> {
         let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
-        let cells = self.transaction.get_many(Space::Document, &keys).await?;
+        let cells = self.documents(&keys).await?;
         let mut stored = Vec::with_capacity(cells.len());
         stored.extend(ids.iter().zip(cells).filter_map(|(id, cell)| Some((*id, cell?))));
         Ok(stored)

@@ -2,6 +2,7 @@
 
 use super::View;
 use super::index::{IndexEntry, IndexRef, entry_id};
+use super::metered::{DOCUMENTS_AT_ONCE, hold_documents};
 use super::record::Record;
 use crate::TransactionError;
 use vivarium_storage::engine::{Bytes, Scan};
@@ -96,12 +97,29 @@ impl ScanSource {
 impl RangeScan {
     /// The next rows, at most `limit`; none at the end.
     pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
+        let mut batch = self.next_piece(view, limit).await?;
+        while !self.ended && batch.len() < limit {
+            hold_documents(batch.rows.iter().map(|(_, cell)| cell.value.len()).sum()).await?;
+            let left = limit - batch.len();
+            batch.rows.extend(Box::pin(self.next_piece(view, left)).await?.rows);
+        }
+        Ok(batch)
+    }
+
+    /// As [`RangeScan::next`], for a caller that reads on: long documents make the rows fewer.
+    pub(crate) async fn next_piece(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let source = self.source;
         if self.ended || limit == 0 {
             return Ok(RowBatch { source, rows: Vec::new() });
         }
-        let rows = view.rows(source, &[self.batch(limit)]).await?.pop().unwrap_or_default();
-        self.ended = rows.len() < limit;
+        let scan = self.batch(limit);
+        let (rows, is_cut) = match source {
+            ScanSource::Collection(collection) if limit > DOCUMENTS_AT_ONCE && !view.screens(collection).await? => {
+                view.transaction.scan_first(&scan).await?
+            }
+            _ => (view.rows(source, &[scan]).await?.pop().unwrap_or_default(), false),
+        };
+        self.ended = rows.len() < limit && !is_cut;
         if let Some((last, _)) = rows.last() {
             self.advance_past(last);
         }

@@ -64,7 +64,7 @@ impl View<'_> {
     ) -> Result<Vec<Option<Cell>>, TransactionError> {
         let keys: Vec<Key> =
             ids.iter().map(|(collection, id)| key::document(self.database, *collection, *id)).collect();
-        Ok(self.transaction.get_many(Space::Document, &keys).await?)
+        self.documents(&keys).await
     }
 
     /// Each key with the record that its entry points to, if the entry exists.

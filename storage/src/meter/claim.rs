@@ -54,6 +54,8 @@ pub enum Holding {
     Input,
     /// Its bound and compiled arguments.
     Arguments,
+    /// A batch of long documents.
+    Documents,
     /// The values of the relations in a filter.
     Relations,
     /// Records that are ready to be written, with their index entries.

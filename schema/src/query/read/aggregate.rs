@@ -282,7 +282,7 @@ impl Reader<'_> {
             }
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             loop {
-                let rows = stream.next(&mut self.view, BATCH).await?;
+                let rows = stream.next_piece(&mut self.view, BATCH).await?;
                 self.record_step(access_path, rows.len(), None);
                 if rows.is_empty() {
                     return Ok(());

@@ -56,7 +56,7 @@ impl Reader<'_> {
             let mut ids = Vec::new();
             loop {
                 let began = self.start_step();
-                let rows = stream.next(&mut self.view, BATCH).await?;
+                let rows = stream.next_piece(&mut self.view, BATCH).await?;
                 self.record_step(access_path, rows.len(), began);
                 if rows.is_empty() {
                     return Ok(ids);

@@ -227,7 +227,7 @@ impl Reader<'_> {
             return Ok(SliceRecords { records, skipped: offset, more });
         }
         loop {
-            let rows = stream.next(&mut self.view, batch).await?;
+            let rows = stream.next_piece(&mut self.view, batch).await?;
             self.record_step(access_path, rows.len(), None);
             let Some(last) = rows.ids().next_back().transpose()? else {
                 return Ok(SliceRecords { records, skipped, more: false });
@@ -347,7 +347,7 @@ impl Reader<'_> {
         let access_path = &list.access_path;
         let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
         loop {
-            let rows = stream.next(&mut self.view, BATCH).await?;
+            let rows = stream.next_piece(&mut self.view, BATCH).await?;
             self.record_step(access_path, rows.len(), None);
             if rows.is_empty() {
                 return Ok(());

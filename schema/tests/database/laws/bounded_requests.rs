@@ -274,6 +274,47 @@ fn writes_that_cannot_commit_are_not_buffered_to_their_end() {
     });
 }
 
+/// 150 posts of 80 kB.
+async fn create_long_posts(server: &Server) {
+        let posts = Value::from_iter((0..150).map(|number| json!({ "number": number })));
+        server.data("mutation($d: [PostCreate!]!) { createPosts(data: $d) { __typename } }", json!({ "d": posts })).await;
+        let update = "mutation($s: String) { updatePosts(where: { number: { gte: 0 } }, data: { title: $s }) { __typename } }";
+        server.data(update, json!({ "s": "x".repeat(80_000) })).await;
+}
+
+#[test]
+fn large_records_are_scanned_in_pieces_and_not_held_beyond_the_limit() {
+    run(async {
+        // Without columns, a scan reads the records.
+        let server = Server::with_cache(SCHEMA, Limits { memory_bytes_max: 3 * MIB, ..Limits::default() }, 0).await;
+        create_long_posts(&server).await;
+        let counted = "{ posts(first: 0, where: { title: { startsWith: \"x\" } }) { totalCount aggregate { number { sum } } } }";
+        let expected = json!({ "posts": { "totalCount": 150, "aggregate": { "number": { "sum": "11175" } } } });
+        assert_eq!(server.data(counted, json!({})).await, expected);
+        for order in ["id: ASC", "number: DESC"] {
+            let page = format!("{{ posts(first: 150, orderBy: {{ {order} }}) {{ nodes {{ title }} }} }}");
+            let refusal = server.error(&page, json!({})).await;
+            assert!(refusal["message"].as_str().unwrap().contains("reads at once"), "{refusal}");
+        }
+    });
+}
+
+#[test]
+fn a_page_of_long_records_is_whole() {
+    run(async {
+        let server = Server::open(SCHEMA).await;
+        create_long_posts(&server).await;
+        let expected = Value::from_iter((10..150).rev().map(|number| json!({ "number": number })));
+        for order in ["id: DESC", "number: DESC"] {
+            let selection = format!("posts(first: 140, orderBy: {{ {order} }}) {{ nodes {{ number }} }}");
+            assert_eq!(server.data(&format!("{{ {selection} }}"), json!({})).await["posts"]["nodes"], expected);
+            let after_write =
+                format!("mutation {{ p: updatePost(by: {{ number: 99 }}, data: {{ tags: [] }}) {{ query {{ {selection} }} }} }}");
+            assert_eq!(server.data(&after_write, json!({})).await["p"]["query"]["posts"]["nodes"], expected);
+        }
+    });
+}
+
 /// More requests than threads, each on a single record, all make progress. They end when nobody waits for them.
 #[test]
 fn endless_sections_take_turns() {
@@ -359,6 +400,7 @@ fn planted_bugs_are_killed() {
         ("section-outlives-its-deadline", "work_ends_at_the_deadline"),
         ("arguments-are-not-limited", "arguments_stay_within_the_memory_limit"),
         ("buffered-writes-are-not-counted", "writes_that_cannot_commit_are_not_buffered_to_their_end"),
+        ("long-documents-are-not-limited", "large_records_are_scanned_in_pieces_and_not_held_beyond_the_limit"),
         ("section-keeps-its-thread", "endless_sections_take_turns"),
         ("requests-never-wait-for-memory", "requests_wait_for_memory_and_never_for_each_other"),
     ] {
