@@ -2,10 +2,10 @@
 
 use super::View;
 use crate::{ApiError, Code, TransactionError};
-use vivarium_storage::{Cell, Key, Space};
 use vivarium_consensus::Savepoint;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{Cell, Key, Space};
 
 /// So many documents are read without a look at their size.
 pub(super) const DOCUMENTS_AT_ONCE: usize = 64;

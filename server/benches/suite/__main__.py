@@ -34,6 +34,7 @@ from . import (
     shards,
     soak,
     tpch,
+    visitors,
     writes,
 )
 from .run import FULL, NEW, OLD, SMOKE, Run
@@ -77,6 +78,7 @@ PARTS = {
     "move": shards.move,
     "soak": soak.measure,
     "tpch": tpch.measure,
+    "visitors": visitors.measure,
 }
 
 

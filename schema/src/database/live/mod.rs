@@ -149,7 +149,8 @@ fn start_or_refuse(
 ) -> BoxFuture<'static, Result<Subscription, Response>> {
     let starting = async move {
         let Subscriber { database, request, .. } = &*subscriber;
-        let claim = database.claim_memory(operation::deadline(database.limits(), request)).of_visitor(request.visitor_percent);
+        let claim =
+            database.claim_memory(operation::deadline(database.limits(), request)).of_visitor(request.visitor_percent);
         let started = claim.scope(catch_panic(pin!(start(&subscriber, &session)))).await;
         let started = started.unwrap_or_else(|panic| Err(panic.into()));
         started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))

@@ -103,7 +103,9 @@ fn other_multiplier(rng: &mut Rng) -> (String, Value) {
             aliases(10, "author { ...F }"),
             aliases(few, "body")
         ),
-        4 => format!("{{ posts(where: {{ body: {{ regex: \"(.?){{{}}}absent\" }} }}) {{ totalCount }} }}", 2 * many),
+        4 => {
+            format!("{{ posts(where: {{ body: {{ regex: \"([a-z ]?){{{}}}absent\" }} }}) {{ totalCount }} }}", 4 * many)
+        }
         5 => format!(
             "{{ ticks {{ groups(by: [{{ number: true }}], having: {{ or: [{}] }}) {{ aggregate {{ count }} }} }} }}",
             "{ count: { eq: 7 } }".repeat(many)
@@ -276,10 +278,11 @@ fn writes_that_cannot_commit_are_not_buffered_to_their_end() {
 
 /// 150 posts of 80 kB.
 async fn create_long_posts(server: &Server) {
-        let posts = Value::from_iter((0..150).map(|number| json!({ "number": number })));
-        server.data("mutation($d: [PostCreate!]!) { createPosts(data: $d) { __typename } }", json!({ "d": posts })).await;
-        let update = "mutation($s: String) { updatePosts(where: { number: { gte: 0 } }, data: { title: $s }) { __typename } }";
-        server.data(update, json!({ "s": "x".repeat(80_000) })).await;
+    for first in (0..150).step_by(30) {
+        let posts = repeated(30, |at| format!("{{ number: {}, title: $s }}", first + at));
+        let create = format!("mutation($s: String) {{ createPosts(data: [{posts}]) {{ __typename }} }}");
+        server.data(&create, json!({ "s": "x".repeat(80_000) })).await;
+    }
 }
 
 #[test]
@@ -288,7 +291,8 @@ fn large_records_are_scanned_in_pieces_and_not_held_beyond_the_limit() {
         // Without columns, a scan reads the records.
         let server = Server::with_cache(SCHEMA, Limits { memory_bytes_max: 3 * MIB, ..Limits::default() }, 0).await;
         create_long_posts(&server).await;
-        let counted = "{ posts(first: 0, where: { title: { startsWith: \"x\" } }) { totalCount aggregate { number { sum } } } }";
+        let counted =
+            "{ posts(first: 0, where: { title: { startsWith: \"x\" } }) { totalCount aggregate { number { sum } } } }";
         let expected = json!({ "posts": { "totalCount": 150, "aggregate": { "number": { "sum": "11175" } } } });
         assert_eq!(server.data(counted, json!({})).await, expected);
         for order in ["id: ASC", "number: DESC"] {
@@ -308,8 +312,9 @@ fn a_page_of_long_records_is_whole() {
         for order in ["id: DESC", "number: DESC"] {
             let selection = format!("posts(first: 140, orderBy: {{ {order} }}) {{ nodes {{ number }} }}");
             assert_eq!(server.data(&format!("{{ {selection} }}"), json!({})).await["posts"]["nodes"], expected);
-            let after_write =
-                format!("mutation {{ p: updatePost(by: {{ number: 99 }}, data: {{ tags: [] }}) {{ query {{ {selection} }} }} }}");
+            let after_write = format!(
+                "mutation {{ p: updatePost(by: {{ number: 99 }}, data: {{ tags: [] }}) {{ query {{ {selection} }} }} }}"
+            );
             assert_eq!(server.data(&after_write, json!({})).await["p"]["query"]["posts"]["nodes"], expected);
         }
     });
