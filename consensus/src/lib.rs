@@ -6,6 +6,7 @@
 //! `transport`, `disk_health`, `keyring`.
 
 mod address_book;
+mod clocks;
 mod conflict_check;
 mod disk_health;
 mod error;
@@ -31,6 +32,7 @@ mod transaction;
 mod transport;
 mod watch;
 
+pub use clocks::{ClockAgreement, ClockStatus};
 pub use conflict_check::ReadSet;
 pub use disk_health::{DiskSpace, DiskState, STALL_TIME};
 pub use error::{Error, Result};

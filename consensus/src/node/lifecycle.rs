@@ -2,6 +2,7 @@
 //!
 //! A node is open, reopening or stopped. Closing and reopening exclude each other.
 
+use crate::clocks::Clocks;
 use crate::disk_health::DiskHealth;
 use crate::keyring::NodeKeys;
 use crate::membership::Token;
@@ -68,6 +69,11 @@ impl NodeLifecycle {
     /// What the node knows of disks.
     pub fn disks(&self) -> &DiskHealth {
         &self.access.disks
+    }
+
+    /// What the node knows of clocks.
+    pub fn clocks(&self) -> &Clocks {
+        &self.access.clocks
     }
 
     /// Its master keys.

@@ -2,6 +2,7 @@
 
 mod announcer;
 mod backup_log;
+mod clocks;
 mod compaction;
 mod disks;
 mod encryption;
@@ -20,6 +21,7 @@ pub use export::ClusterExport;
 pub use shards::Moves;
 
 use crate::address_book::AddressBook;
+use crate::clocks::Clocks;
 use crate::conflict_check::ReadSet;
 use crate::membership::{self, LostMajority, Member, Token};
 use crate::options::{ClusterOptions, NodeOptions, VOTERS_MAX};
@@ -58,7 +60,7 @@ struct Handle {
     tasks: Arc<BackgroundTasks>,
 }
 
-/// The supervisor, the announcer and the rebalancer. They end when the node closes, or with its last clone.
+/// The supervisor, the announcer, the comparison of clocks and the rebalancer. They end when the node closes, or with its last clone.
 type BackgroundTasks = Mutex<Vec<Task>>;
 
 fn lock(tasks: &BackgroundTasks) -> MutexGuard<'_, Vec<Task>> {
@@ -129,12 +131,14 @@ impl Node {
             )),
             client: Some(snapshot_client(transport.clone())),
             disks: Arc::default(),
+            clocks: Arc::new(Clocks::unchecked()),
             keys: Arc::default(),
         };
         let opened = Node::open_and_attach(folder.clone(), identity, options.clone(), access, |lifecycle, tasks| {
             server.attach(lifecycle);
             let announcer = announcer::run(lifecycle.clone(), Arc::downgrade(tasks), address, cluster.others.clone());
             lock(tasks).push(runtime::spawn("announce", announcer));
+            lock(tasks).push(runtime::spawn("clocks", clocks::watch(lifecycle.clone(), options.runtime.clone())));
         });
         match opened.await {
             Ok(node) => Ok(node),
@@ -305,20 +309,6 @@ impl Node {
     /// The number of watches that are waiting.
     pub fn watches(&self) -> usize {
         self.running().map_or(0, |running| running.watches.count())
-    }
-
-    /// A time, in microseconds since 1970, that is within a minute of the clocks of a majority of the voters: the local
-    /// clock if it is, or else another voter's. `None` if no reachable majority agrees.
-    ///
-    /// Free on a single node. In a cluster it costs one round trip every ten seconds.
-    ///
-    /// # Errors
-    /// `Reopened` while the node reopens, `Stopped`.
-    pub fn agreed_time(&self) -> BoxFuture<'_, Result<Option<u64>>> {
-        Box::pin(async move {
-            let running = self.running()?;
-            Ok(running.clock.agreed_time(&running.leader).await)
-        })
     }
 
     /// Yields to the supervisor, which is about to reopen the node.

@@ -214,7 +214,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             node.keys.is_inquired.store(true, Ordering::Relaxed);
             Ok(Response::MasterKeys(node.keys.masters().configured()))
         }
-        Request::Clock => Ok(Response::Clock(node.clock.local_time())),
+        Request::Clock => Ok(Response::Clock(node.runtime.wall_clock_micros())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {
             node.address_book.learn(from, &address);

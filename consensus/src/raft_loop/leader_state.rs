@@ -82,6 +82,11 @@ impl LeaderState {
         self.watermark_due
     }
 
+    /// Puts the check off, as if the term had just begun.
+    pub fn postpone_watermark(&mut self, now: Instant) {
+        self.watermark_due = now + WATERMARK_FIRST;
+    }
+
     /// Computes the next watermark and schedules the following check. It never exceeds `applied`, so the newest
     /// snapshot stays readable however old the last commit is.
     ///

@@ -30,6 +30,7 @@ pub(crate) use read_index::PendingReads;
 pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;
+use crate::clocks::Clocks;
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::{PanicGuard, Progress};
@@ -71,6 +72,7 @@ pub(crate) struct DriverConfig {
     pub snapshot_sender: Arc<SnapshotSender>,
     pub log_holds: Arc<LogHolds>,
     pub disks: Arc<DiskHealth>,
+    pub clocks: Arc<Clocks>,
     /// Fetches snapshots; `None` on a standalone node.
     pub fetcher: Option<SnapshotFetcher>,
 }
@@ -103,6 +105,7 @@ impl Driver {
             snapshot_sender,
             log_holds,
             disks,
+            clocks,
             fetcher,
         } = config;
         let raft_status = Arc::new(ArcSwap::from_pointee(RaftStatus::of(&group)));
@@ -119,6 +122,7 @@ impl Driver {
             snapshot_sender,
             log_holds,
             disks,
+            clocks,
         };
         let replicas = BTreeMap::from([(GROUP, Replica::new(GROUP, group, installer, context))]);
         Driver { replicas, progress, receiver, raft_status, next_tick: now() + TICK, close_by: None }

@@ -2,6 +2,7 @@
 
 use super::message::{Request, Response};
 use crate::address_book::AddressBook;
+use crate::clocks::Clocks;
 use crate::conflict_check::RetryQueues;
 use crate::disk_health::DiskHealth;
 use crate::progress::{Progress, RETRY_WITHOUT_LEADER, Target, with_deadline};
@@ -54,6 +55,7 @@ pub(crate) struct LeaderClient {
     pub progress: Arc<Progress>,
     pub retry_queues: RetryQueues,
     pub disks: Arc<DiskHealth>,
+    pub clocks: Arc<Clocks>,
 }
 
 impl LeaderClient {
@@ -122,8 +124,20 @@ impl LeaderClient {
             }
             self.progress.wait_or_refuse(Target::Index(index), deadline).await?;
             self.progress.caught_up(asked);
-            Ok(())
+            self.wait_for_checked_clock(deadline).await
         })
+    }
+
+    /// A database opens with a strong read, so it reads no time from a clock that the majority would reject.
+    async fn wait_for_checked_clock(&self, deadline: Instant) -> Result<()> {
+        while self.clocks.is_unchecked() {
+            self.progress.check()?;
+            if now() + LEADER_POLL_INTERVAL >= deadline {
+                return Err(Error::DeadlineExceeded);
+            }
+            runtime::sleep(LEADER_POLL_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// See [`crate::Node::close_version`].
@@ -249,7 +263,7 @@ impl LeaderClient {
     }
 
     /// Reads the wall clock of a peer; `None` if it does not respond within `wait`, or runs an older release.
-    pub(super) async fn probe_clock(&self, peer: u64, wait: Duration) -> Option<u64> {
+    pub async fn probe_clock(&self, peer: u64, wait: Duration) -> Option<u64> {
         match self.call(peer, Request::Clock.encode(wait), now() + wait).await {
             Ok(Response::Clock(micros)) => Some(micros),
             Ok(_) | Err(_) => None,

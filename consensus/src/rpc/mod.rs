@@ -1,6 +1,5 @@
 //! Requests between nodes, and the client that routes leader-only operations to the leader, local or remote.
 
-mod clock;
 mod commit_forwarding;
 mod leader_client;
 mod local_leader;
@@ -8,7 +7,6 @@ mod message;
 mod shard_client;
 mod snapshot_client;
 
-pub(crate) use clock::ClusterClock;
 pub(crate) use leader_client::{LeaderClient, LeaderLocation};
 pub(crate) use message::{QueuePosition, Request, Response};
 pub(crate) use shard_client::shard_call;

@@ -1,6 +1,7 @@
 //! A running node's means of reaching its cluster. They outlive reopening.
 
 use crate::address_book::AddressBook;
+use crate::clocks::Clocks;
 use crate::disk_health::DiskHealth;
 use crate::keyring::NodeKeys;
 use crate::options::NodeOptions;
@@ -20,6 +21,7 @@ pub(crate) struct ClusterAccess {
     /// Requests snapshots from peers.
     pub client: Option<SnapshotClient>,
     pub disks: Arc<DiskHealth>,
+    pub clocks: Arc<Clocks>,
     pub keys: Arc<NodeKeys>,
 }
 
@@ -31,6 +33,7 @@ impl ClusterAccess {
             address_book: Arc::new(AddressBook::standalone()),
             client: None,
             disks: Arc::default(),
+            clocks: Arc::default(),
             keys: Arc::default(),
         }
     }

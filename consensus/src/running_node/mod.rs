@@ -17,7 +17,7 @@ use crate::progress::Progress;
 use crate::raft::Role;
 use crate::raft_loop::{Applier, ApplierConfig, Driver, DriverConfig, DriverMessage, RaftStatus, driver_channel};
 use crate::recovery::{self, Recovery};
-use crate::rpc::{ClusterClock, LeaderClient, shard_call};
+use crate::rpc::{LeaderClient, shard_call};
 use crate::shard_rpc::{LocalShards, ShardClient};
 use crate::state_machine::PrepareLog;
 use crate::state_transfer::SnapshotSender;
@@ -53,7 +53,6 @@ pub(crate) struct RunningNode {
     pub shards: Arc<LocalShards>,
     pub readiness: readiness::Readiness,
     pub watches: Arc<WatchTable>,
-    pub clock: ClusterClock,
     /// The Raft status that the driver publishes.
     pub raft_status: Arc<ArcSwap<RaftStatus>>,
     /// The peers' addresses.
@@ -176,6 +175,7 @@ impl RunningNode {
             snapshot_sender: snapshot_sender.clone(),
             log_holds: log_holds.clone(),
             disks: access.disks.clone(),
+            clocks: access.clocks.clone(),
             fetcher,
         });
         let raft_status = driver.raft_status();
@@ -191,6 +191,7 @@ impl RunningNode {
             progress: progress.clone(),
             retry_queues: RetryQueues::default(),
             disks: access.disks.clone(),
+            clocks: access.clocks.clone(),
         };
         Ok(RunningNode {
             store,
@@ -201,7 +202,6 @@ impl RunningNode {
             shards,
             readiness: readiness::Readiness::default(),
             watches,
-            clock: ClusterClock::new(options.runtime.clone()),
             raft_status,
             address_book: access.address_book.clone(),
             store_repair,

@@ -35,7 +35,7 @@ const CONSENSUS: &[&str] = &[
     "conflict_check shards raft options progress log_holds",
     "transport keyring events",
     "error",
-    "disk_health",
+    "clocks disk_health",
 ];
 
 /// The deprecated names, which forward to the modules above.

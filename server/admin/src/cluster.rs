@@ -65,6 +65,8 @@ pub struct Member {
     unreachable_since: Option<BigInt>,
     /// What is wrong with its disk, as far as the node that was asked has heard.
     disk_alarms: Vec<DiskAlarm>,
+    /// How far its clock is ahead of the cluster's time. A node knows that of itself and of the voters that it reaches.
+    clock_offset_seconds: Option<f64>,
 }
 
 /// What a node is in the group.
@@ -88,9 +90,11 @@ impl Cluster {
     pub fn of(node: &Node) -> async_graphql::Result<Cluster> {
         let members = node.members().map_err(|error| unexpected_of_node(&error))?;
         let (status, disks) = (node.status(), node.disk_alarms());
+        let clocks = node.clock_status();
         let member = |member: consensus::Member| {
             let disk_alarms = disks.get(&member.node).copied().map(DiskAlarm::of).unwrap_or_default();
-            Member::of(member, &status, disk_alarms)
+            let clock_offset_seconds = clocks.offsets_micros.get(&member.node).map(|micros| *micros as f64 / 1e6);
+            Member::of(member, &status, disk_alarms, clock_offset_seconds)
         };
         Ok(Cluster {
             members: members.into_iter().map(member).collect(),
@@ -105,7 +109,7 @@ impl Cluster {
 }
 
 impl Member {
-    fn of(member: consensus::Member, asked: &consensus::NodeStatus, disk_alarms: Vec<DiskAlarm>) -> Member {
+    fn of(member: consensus::Member, asked: &consensus::NodeStatus, disk_alarms: Vec<DiskAlarm>, clock_offset_seconds: Option<f64>) -> Member {
         let own = member.node == asked.node;
         let matched = if own { Some(asked.last_index) } else { member.matched_index };
         let lag = if own {
@@ -145,6 +149,7 @@ impl Member {
             reachable,
             unreachable_since: lost.map(|connection| connection.since_micros.into()),
             disk_alarms,
+            clock_offset_seconds,
         }
     }
 }

@@ -3,6 +3,7 @@
 //! Higher layers take a [`Runtime`] as an argument; clippy rejects calls that bypass it.
 
 mod disk;
+mod held_time;
 mod isolate;
 #[cfg(not(madsim))]
 mod meter;
@@ -17,6 +18,7 @@ mod tests;
 pub(crate) mod turns;
 
 use crate::{DocumentId, Version};
+use held_time::HeldTime;
 use rand::rngs::{StdRng, SysRng};
 use rand::{Rng, SeedableRng, TryRng};
 use std::fmt;
@@ -29,6 +31,7 @@ use std::time::Duration;
 #[cfg(madsim)]
 pub use disk::{DiskModel, set_disk_model};
 pub use disk::{DiskWriter, buggify_small_log_queue, disk_latency};
+pub use held_time::CLOCK_TOLERANCE_MICROS;
 pub use isolate::isolate;
 #[cfg(not(madsim))]
 pub use meter::WorkMeter;
@@ -64,6 +67,7 @@ struct Inner {
     /// The fixed wall-clock time, in microseconds since 1970.
     frozen_at: Option<u64>,
     skew_micros: AtomicI64,
+    held: HeldTime,
     rng: Mutex<RngState>,
     secrets: SecretSource,
 }
@@ -106,7 +110,8 @@ impl Runtime {
 
     fn of(generator: StdRng, frozen_at: Option<u64>, secrets: SecretSource) -> Runtime {
         let rng = Mutex::new(RngState { generator, millis: 0, counter: 0 });
-        Runtime { inner: Arc::new(Inner { frozen_at, skew_micros: AtomicI64::new(0), rng, secrets }), priority: None }
+        let inner = Inner { frozen_at, skew_micros: AtomicI64::new(0), held: HeldTime::default(), rng, secrets };
+        Runtime { inner: Arc::new(inner), priority: None }
     }
 
     /// Adds threads for latency-critical tasks, which must never block on a disk or a long computation.
@@ -122,9 +127,21 @@ impl Runtime {
         self.priority.clone().unwrap_or_else(Threads::here)
     }
 
-    /// The wall clock, in microseconds since 1970. It may jump; correctness does not depend on it.
-    #[allow(clippy::disallowed_methods)]
+    /// The time for all that is stored or compared with a stored time, in microseconds since 1970: the wall clock,
+    /// unless that is far from the time of [`Runtime::hold_time`]. It may jump; the order of commits does not depend on it.
     pub fn now_micros(&self) -> u64 {
+        self.inner.held.correct(self.wall_clock_micros())
+    }
+
+    /// Makes `micros` the present time, which the monotonic clock then advances. It stands in for a wall clock that
+    /// is more than [`CLOCK_TOLERANCE_MICROS`] from it. With `None` the wall clock is trusted again.
+    pub fn hold_time(&self, micros: Option<u64>) {
+        self.inner.held.set(micros);
+    }
+
+    /// This machine's wall clock, right or wrong. Only the comparison of clocks reads it.
+    #[allow(clippy::disallowed_methods)]
+    pub fn wall_clock_micros(&self) -> u64 {
         let micros = self.inner.frozen_at.unwrap_or_else(|| {
             let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
             u64::try_from(since.as_micros()).unwrap_or(u64::MAX)

@@ -84,6 +84,7 @@ impl Cluster {
             address_book,
             client: Some(client),
             disks: Arc::default(),
+            clocks: Arc::default(),
             keys: Arc::default(),
         };
         let options = self.options(id);

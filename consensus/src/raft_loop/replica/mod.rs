@@ -17,6 +17,7 @@ use super::reconfiguration::{self, ReconfigurationStep};
 use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
+use crate::clocks::Clocks;
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::Progress;
@@ -50,6 +51,7 @@ pub(super) struct ReplicaContext {
     pub snapshot_sender: Arc<SnapshotSender>,
     pub log_holds: Arc<LogHolds>,
     pub disks: Arc<DiskHealth>,
+    pub clocks: Arc<Clocks>,
 }
 
 /// This node's replica of one group.

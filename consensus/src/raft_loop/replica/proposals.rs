@@ -66,6 +66,7 @@ impl Replica {
             None if self.group.leader().is_some() => Ok(()),
             None => Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }),
             Some(leader_state) if version <= leader_state.last() => Ok(()),
+            Some(_) if self.context.clocks.is_unchecked() => Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL }),
             Some(_) if version.0 > self.context.runtime.now_micros() => {
                 Err(Error::VersionGone { version, oldest: self.context.store.snapshot().watermark() })
             }
@@ -88,9 +89,9 @@ impl Replica {
     /// The end of the log at this moment.
     ///
     /// # Errors
-    /// `Unavailable` unless this node leads.
+    /// `Unavailable` unless this node leads, and has checked its clock.
     pub fn log_end(&self) -> Result<LogEnd> {
-        if self.leader_state.is_none() {
+        if self.leader_state.is_none() || self.context.clocks.is_unchecked() {
             return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
         }
         Ok(LogEnd {
@@ -106,6 +107,10 @@ impl Replica {
         else {
             return Ok(());
         };
+        if self.context.clocks.is_unchecked() {
+            leader_state.postpone_watermark(now);
+            return Ok(());
+        }
         let last = leader_state.last();
         let snapshot = self.context.store.snapshot();
         let next = leader_state.next_watermark(now, self.context.runtime.now_micros(), snapshot.version());
@@ -135,10 +140,10 @@ impl Replica {
         None
     }
 
-    /// True if a commit of `bytes` must wait for the applier, the log or the followers.
+    /// True if a commit of `bytes` must wait for the applier, the log, the followers or the first comparison of clocks.
     fn is_busy(&self, bytes: usize) -> bool {
         let unapplied = self.group.last_index().saturating_sub(self.context.progress.applied());
-        unapplied >= UNAPPLIED_MAX || !self.group.admits(bytes)
+        unapplied >= UNAPPLIED_MAX || !self.group.admits(bytes) || self.context.clocks.is_unchecked()
     }
 
     fn validate_commit(

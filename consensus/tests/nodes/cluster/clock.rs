@@ -10,7 +10,7 @@ async fn the_agreed_time_follows_the_majority_of_clocks() {
     let skew = |node: u64, hours: i64| cluster.nodes[&node].runtime().skew(hours * HOUR);
     let hours_ahead = async || {
         let agreed = cluster.nodes[&1].agreed_time().await.unwrap()?;
-        Some((agreed as i64 - cluster.nodes[&3].runtime().now_micros() as i64 + HOUR / 2).div_euclid(HOUR))
+        Some((agreed as i64 - cluster.nodes[&3].runtime().wall_clock_micros() as i64 + HOUR / 2).div_euclid(HOUR))
     };
     let is_connected = |member: &vivarium_consensus::Member| member.connection.as_ref().is_none_or(|to| to.connected);
     until("all are connected", || async {

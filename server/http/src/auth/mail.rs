@@ -155,10 +155,11 @@ impl Errand {
     async fn deliver(&self, destination: &Arc<Destination>, request: Outgoing) -> Result<(), String> {
         let runtime = self.database.node().runtime();
         let idempotency_key = format!("{:016x}{:016x}", runtime.random(), runtime.random());
-        let call = Call { request: Arc::new(request), idempotency_key, wants_body: false };
+        let mut call = Call { request: Arc::new(request), idempotency_key, wants_body: false, now_micros: 0 };
         let mut failure = String::new();
         for pause in BACKOFF {
             tokio::time::sleep(pause).await;
+            call.now_micros = runtime.now_micros();
             failure = match Arc::clone(destination).send(call.clone()).await {
                 Ok(reply) if (200..300).contains(&reply.status) => return Ok(()),
                 Ok(reply) => format!("status {}", reply.status),

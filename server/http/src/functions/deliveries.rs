@@ -30,6 +30,7 @@ async fn send(service: HttpService, delivery: Delivery) {
         request: Arc::new(delivery.request.clone()),
         idempotency_key: delivery.id.clone(),
         wants_body: delivery.wants_body,
+        now_micros: service.state().node().runtime().now_micros(),
     };
     let reply = match service.providers().functions.destination(&delivery.database, &delivery.request.destination) {
         Ok(destination) => destination.send(call).await,

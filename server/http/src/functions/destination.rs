@@ -32,6 +32,8 @@ pub(crate) struct Call {
     pub idempotency_key: String,
     /// Whether the body of the reply is read.
     pub wants_body: bool,
+    /// The time of its signature, in microseconds since 1970.
+    pub now_micros: u64,
 }
 
 impl Destination {
@@ -101,7 +103,8 @@ impl Destination {
         headers.extend(self.headers.clone());
         headers.insert(IDEMPOTENCY_KEY, HeaderValue::try_from(&call.idempotency_key)?);
         if let Some(key) = &self.key {
-            headers.insert(SIGNATURE, HeaderValue::try_from(signature(key, body.as_deref().unwrap_or_default()))?);
+            let signed = signature(key, call.now_micros / 1_000_000, body.as_deref().unwrap_or_default());
+            headers.insert(SIGNATURE, HeaderValue::try_from(signed)?);
         }
         Ok(request)
     }
@@ -126,8 +129,7 @@ fn below(base: &Uri, path: &str) -> Result<Uri, ureq::http::Error> {
     Ok(Uri::from_parts(parts)?)
 }
 
-fn signature(key: &hmac::Key, body: &str) -> String {
-    let seconds = jiff::Timestamp::now().as_second();
+fn signature(key: &hmac::Key, seconds: u64, body: &str) -> String {
     let tag = hmac::sign(key, format!("{seconds}.{body}").as_bytes());
     let tag: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     format!("t={seconds},v1={tag}")

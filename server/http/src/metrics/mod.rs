@@ -130,6 +130,8 @@ struct NodeGauges {
     applied_index: Gauge,
     version: Gauge,
     version_ahead_seconds: Gauge,
+    clock_offset_seconds: Gauge,
+    clocks_disagree: Gauge,
     log_bytes: Gauge,
     log_fsyncs: Counter,
     store_bytes: Gauge,
@@ -366,6 +368,8 @@ impl NodeGauges {
                 "How far the newest commit is ahead of this node's clock: a clock was wrong when it was written, or is now",
                 &self.version_ahead_seconds,
             ),
+            ("clock_offset_seconds", "How far this node's clock is ahead of most voters'", &self.clock_offset_seconds),
+            ("clocks_disagree", "1 while no majority of the voters' clocks agrees", &self.clocks_disagree),
             ("log_bytes", "Bytes of log on disk", &self.log_bytes),
             ("store_bytes", "Bytes of store on disk", &self.store_bytes),
             ("journal_bytes", "Bytes of the store's journals, which are replayed at startup", &self.journal_bytes),
@@ -392,6 +396,9 @@ impl NodeGauges {
         self.version.set(number(status.version.0));
         let ahead_micros = status.version.0.saturating_sub(node.runtime().now_micros());
         self.version_ahead_seconds.set(number(ahead_micros / 1_000_000));
+        let clocks = node.clock_status();
+        self.clock_offset_seconds.set(clocks.offsets_micros.get(&status.node).map_or(0, |micros| micros / 1_000_000));
+        self.clocks_disagree.set(i64::from(clocks.agreement == vivarium_consensus::ClockAgreement::Disputed));
         self.log_bytes.set(number(status.log_bytes));
         self.log_fsyncs.inner().store(status.log_fsyncs, Ordering::Relaxed);
         self.store_bytes.set(number(status.store_bytes));

@@ -2,6 +2,7 @@
 //! call a server.
 
 mod add;
+mod clocks;
 mod init;
 mod join;
 mod node_commands;

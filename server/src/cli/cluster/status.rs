@@ -1,5 +1,6 @@
 //! `vivarium cluster status`.
 
+use super::clocks::{query_members, wrong_clock};
 use crate::cli::server_args::ServerArgs;
 use crate::terminal::{self, CliError, output};
 use clap::Args;
@@ -41,10 +42,12 @@ struct Member {
     unreachable_since: Option<String>,
     #[serde(default)]
     disk_alarms: Vec<String>,
+    #[serde(default)]
+    clock_offset_seconds: Option<f64>,
 }
 
 const CLUSTER: &str = "{ cluster { id node leader term votersMax \
-    members { node address part replaces role matchedIndex lag reachable unreachableSince diskAlarms } } }";
+    members { node address part replaces role matchedIndex lag reachable unreachableSince diskAlarms clockOffsetSeconds } } }";
 
 impl Status {
     /// Prints a row for each node.
@@ -52,12 +55,15 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, "votersMax diskAlarms")?;
+        let cluster: Cluster = query_members(&self.server.client()?, CLUSTER)?;
         if self.json {
             return output::json(&cluster);
         }
         output::data(&table(&cluster))?;
         output::print_info(&summary(&cluster));
+        for line in cluster.members.iter().filter_map(|member| wrong_clock(&member.node, member.clock_offset_seconds)) {
+            output::print_info(&format!("{line} Correct it."));
+        }
         Ok(())
     }
 }
@@ -132,6 +138,7 @@ mod tests {
             reachable,
             unreachable_since: (reachable == Some(false)).then(|| "1763715600000000".to_owned()),
             disk_alarms: Vec::from_iter((lag == Some("17")).then(|| "LOG_STALLED".to_owned())),
+            clock_offset_seconds: None,
         }
     }
 

@@ -93,6 +93,7 @@ impl Check {
             if member.is_stalled() {
                 problems.push(format!("The disk of node {node} is stalled."));
             }
+            problems.extend(crate::cli::cluster::clocks::wrong_clock(node, member.clock_offset_seconds));
             match part.as_str() {
                 "VOTER" => {}
                 "LEARNER" if self.voters() >= *voters_max => {}

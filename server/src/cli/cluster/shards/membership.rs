@@ -5,7 +5,7 @@ use crate::terminal::CliError;
 use serde::Deserialize;
 use vivarium_consensus::LostMajority;
 
-const CLUSTER: &str = "{ cluster { leader votersMax members { node part reachable diskAlarms } } }";
+const CLUSTER: &str = "{ cluster { leader votersMax members { node part reachable diskAlarms clockOffsetSeconds } } }";
 
 /// The control plane's `Cluster`.
 #[derive(Deserialize)]
@@ -23,12 +23,14 @@ pub(super) struct Member {
     pub reachable: Option<bool>,
     #[serde(default, rename = "diskAlarms")]
     pub disk_alarms: Vec<String>,
+    #[serde(default, rename = "clockOffsetSeconds")]
+    pub clock_offset_seconds: Option<f64>,
 }
 
 impl Membership {
     /// Fetches it from a server.
     pub fn fetch(client: &Client) -> Result<Membership, CliError> {
-        client.admin_query(CLUSTER, "votersMax diskAlarms")
+        crate::cli::cluster::clocks::query_members(client, CLUSTER)
     }
 
     /// Whether too few voters are reachable to elect a leader, or to remove a node.

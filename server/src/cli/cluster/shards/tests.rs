@@ -33,6 +33,7 @@ fn membership(parts: &[&str], reachable: u8) -> Membership {
         part: (*part).to_owned(),
         reachable: Some(number <= reachable),
         disk_alarms: Vec::new(),
+        clock_offset_seconds: None,
     };
     Membership { leader: Some("1".into()), voters_max: 7, members: (1..).zip(parts).map(member).collect() }
 }

@@ -1,0 +1,24 @@
+//! The clocks of a cluster's members, for the commands that list them.
+
+use crate::client::Client;
+use crate::terminal::CliError;
+use serde::de::DeserializeOwned;
+use vivarium_storage::runtime::CLOCK_TOLERANCE_MICROS;
+
+/// Sends a query of the cluster that names `clockOffsetSeconds`, `votersMax` and `diskAlarms`. A release that lacks only
+/// the first is still asked for the others.
+pub(super) fn query_members<T: DeserializeOwned>(client: &Client, query: &str) -> Result<T, CliError> {
+    match client.admin_query(query, "clockOffsetSeconds") {
+        Err(error) if ["votersMax", "diskAlarms"].iter().any(|field| error.message.contains(field)) => {
+            client.admin_query(query, "votersMax diskAlarms clockOffsetSeconds")
+        }
+        answer => answer,
+    }
+}
+
+/// A sentence about a node whose clock is far from the cluster's time.
+pub(super) fn wrong_clock(node: &str, offset_seconds: Option<f64>) -> Option<String> {
+    let offset = offset_seconds.filter(|seconds| seconds.abs() * 1e6 > CLOCK_TOLERANCE_MICROS as f64)?;
+    let side = if offset > 0.0 { "ahead of" } else { "behind" };
+    Some(format!("The clock of node {node} is {:.0} s {side} the cluster's time.", offset.abs()))
+}
