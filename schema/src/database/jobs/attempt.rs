@@ -35,7 +35,12 @@ impl Database {
                 }
                 let job =
                     if is_split { place.read(transaction, self.id())? } else { place.take(transaction, self.id())? };
-                let Some(Job { work, since_micros, .. }) = job else { return Ok(false) };
+                let Some(job) = job else { return Ok(false) };
+                if let Some(due) = job.original_due(now(attempt)) {
+                    job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
+                    return Ok(false);
+                }
+                let Job { work, since_micros, .. } = job;
                 match work {
                     Work::Call { run, argument } => call(attempt, id, &run, argument).await?,
                     Work::Schedule(schedule) if attempt.catalog.logic.schedules.contains(&schedule) => {

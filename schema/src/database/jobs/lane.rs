@@ -2,6 +2,7 @@
 
 use super::control::{Control, Pause};
 use super::row::{self, Place};
+use super::stranded;
 use crate::database::Database;
 use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind, Watch};
 use crate::database::expiry::Clock;
@@ -42,6 +43,7 @@ pub(super) struct Lane {
     start_micros: i64,
     rescan_at: Instant,
     pruned_micros: i64,
+    stranded: stranded::Search,
     /// Since when the attempts of a job have ended without a commit, not even one that records its error.
     failing_since: Arc<Mutex<BTreeMap<DocumentId, Instant>>>,
 }
@@ -84,6 +86,7 @@ impl Lane {
             start_micros: 0,
             rescan_at: runtime::now(),
             pruned_micros: 0,
+            stranded: stranded::Search::new(),
             failing_since: Arc::default(),
         }
     }
@@ -106,6 +109,9 @@ impl Lane {
         let (since, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
             self.start(database.clone(), place).await;
+        }
+        if !is_empty && since.0 > now.cast_unsigned() + runtime::CLOCK_TOLERANCE_MICROS {
+            Box::pin(self.stranded.step(database, &self.name, now)).await?;
         }
         let is_prune_due = self.name.is_empty() && now.abs_diff(self.pruned_micros) >= PRUNE_INTERVAL_MICROS;
         if is_prune_due && !database.prune_failed_jobs(now).await? {

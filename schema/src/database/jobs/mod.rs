@@ -9,6 +9,7 @@ mod control;
 mod delivery;
 mod lane;
 mod row;
+mod stranded;
 
 use super::Database;
 use super::background::{BackgroundTask, Next, Schedule, TaskKind};

@@ -182,7 +182,17 @@ pub(super) fn put_next_run(
     now_micros: i64,
     error: Option<String>,
 ) {
-    let due = schedule.next_after(now_micros);
+    put_run(transaction, database, schedule, (now_micros, schedule.next_after(now_micros)), error);
+}
+
+/// Writes the row of a schedule's run at `due`.
+pub(super) fn put_run(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    schedule: &Schedule,
+    (now_micros, due): (i64, i64),
+    error: Option<String>,
+) {
     let job = Job { error, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
     job.put_waiting(transaction, database, schedule_id(schedule), due);
 }
