@@ -1,10 +1,11 @@
 //! The volatile state of a leader for one term: the newest version, the conflict window and the watermark schedule.
 
+use super::clock_steps::ClockSteps;
 use crate::conflict_check::ConflictWindow;
 use std::collections::VecDeque;
 use std::time::Duration;
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
+use vivarium_storage::runtime::{CLOCK_TOLERANCE_MICROS, Instant, Runtime, mutant, sometimes};
 
 /// How long history stays readable, so that cursors and running queries keep their snapshot.
 pub const HISTORY: Duration = Duration::from_secs(15 * 60);
@@ -12,8 +13,6 @@ pub const HISTORY: Duration = Duration::from_secs(15 * 60);
 const WATERMARK_EVERY: Duration = Duration::from_secs(60);
 /// The delay before a new leader first advances it, so that a node that restarts often does not keep history forever.
 const WATERMARK_FIRST: Duration = Duration::from_secs(1);
-/// How far the newest version may be ahead of the clock before a warning; small skew is normal.
-const AHEAD_MICROS_MAX: u64 = 60 * 1_000_000;
 
 /// Set by a simulation that reads every version after its run, however far its clocks jump.
 #[cfg(madsim)]
@@ -26,6 +25,7 @@ pub(super) struct LeaderState {
     /// The commit index when the last follower left; followers may have served reads up to it. `None` while there are
     /// followers.
     pub alone_since: Option<u64>,
+    pub clock_steps: ClockSteps,
     /// The newest version in the log.
     last: Version,
     window: ConflictWindow,
@@ -45,6 +45,7 @@ impl LeaderState {
         LeaderState {
             since,
             alone_since: None,
+            clock_steps: ClockSteps::default(),
             last,
             window: ConflictWindow::new(floor),
             watermark_due: now + WATERMARK_FIRST,
@@ -112,7 +113,7 @@ impl LeaderState {
 
     fn warn_of_clock_skew(&mut self, micros: u64) {
         let ahead = self.last.0.saturating_sub(micros);
-        if ahead > AHEAD_MICROS_MAX && std::mem::take(&mut self.should_warn_of_skew) {
+        if ahead > CLOCK_TOLERANCE_MICROS && std::mem::take(&mut self.should_warn_of_skew) {
             tracing::warn!(
                 ahead_s = ahead / 1_000_000,
                 "the newest commit is later than this node's clock: one of the clocks was wrong when it was written, or this one is \

@@ -4,6 +4,7 @@
 //! lock held during an fsync, because peers depend on its heartbeats.
 
 mod applier;
+mod clock_steps;
 mod divergence;
 mod leader_state;
 mod log_end;

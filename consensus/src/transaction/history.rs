@@ -4,8 +4,8 @@ use super::Transaction;
 use super::cluster_snapshot::RoutedReader;
 use crate::state_machine::FeatureLevel;
 use crate::{Error, Result};
-use vivarium_storage::engine::{ChangePage, CommitChanges, Retention};
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::engine::{AmbiguousTimes, ChangePage, CommitChanges, Retention};
+use vivarium_storage::runtime::{BoxFuture, CLOCK_TOLERANCE_MICROS};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Space, Version, key};
 
 impl Transaction {
@@ -26,6 +26,23 @@ impl Transaction {
     /// True if its snapshot has commits after its version.
     pub fn is_historical(&self) -> bool {
         self.version < self.snapshot.version()
+    }
+
+    /// The period that has `time`, if the version of that number is the state of another moment. Until the leader has
+    /// recorded a step back of its clock, that holds for all times before the newest version.
+    ///
+    /// # Errors
+    /// Storage errors.
+    pub fn ambiguity_of(&self, time: Version) -> Result<Option<AmbiguousTimes>> {
+        let recorded = self.snapshot.ambiguous_times().map_err(|error| self.read_error(error))?;
+        let mut periods = Vec::from_iter(recorded.into_iter().map(|(period, _)| period));
+        let (now, newest) = (self.node.runtime.now_micros(), self.snapshot.version());
+        let is_near = |earlier: u64, later: u64| later <= earlier.saturating_add(CLOCK_TOLERANCE_MICROS);
+        let is_recorded = |period: &AmbiguousTimes| is_near(period.from.0, now) && is_near(period.until.0, newest.0);
+        if !is_near(now, newest.0) && !periods.iter().any(is_recorded) {
+            periods.push(AmbiguousTimes { from: Version(0), until: newest });
+        }
+        Ok(periods.into_iter().find(|period| period.contains(time)))
     }
 
     /// The oldest version at which every collection can be read.

@@ -21,10 +21,19 @@ pub struct FrameHeader {
     pub after: u64,
     /// The last entry.
     pub end: Position,
-    /// Every commit with a version up to this time is in this frame or an earlier one.
+    /// Every commit with a version up to this time is in this frame or an earlier one. See also
+    /// [`FrameHeader::is_ahead_of_clock`].
     pub through: Version,
     /// Whether the server had further entries.
     pub has_more: bool,
+}
+
+impl FrameHeader {
+    /// True if the versions after `through` are not the times of their commits. Unless the server had further entries,
+    /// `through` is then the time at which the database was at `end`.
+    pub fn is_ahead_of_clock(&self) -> bool {
+        self.through < self.end.version
+    }
 }
 
 /// A header and its body.

@@ -6,6 +6,7 @@
 pub mod archive;
 pub mod atomic_file;
 mod cipher;
+pub mod clock_steps;
 mod contents;
 mod erasures;
 mod error;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use vivarium_consensus::{LogEnd, LogHolder, Node};
 use vivarium_schema::database::backup_filter;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{self, offload};
-use vivarium_storage::{DatabaseId, Version};
+use vivarium_storage::runtime::{self, CLOCK_TOLERANCE_MICROS, mutant, offload};
+use vivarium_storage::{DatabaseId, Snapshot, Version};
 
 /// An estimate for reading and compressing a page, which keeps that work off the request threads.
 const READ_TIME: Duration = Duration::from_millis(10);
@@ -71,13 +71,38 @@ impl LogRequest {
                 })?;
                 let acknowledged = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
                 let through = log_end.map_or(page.end.version, |end| end.complete_through(page.end)).min(acknowledged);
-                let header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
+                let mut header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
+                // A planted bug: a backup takes versions for times, also after the clock was set back.
+                if !mutant("backup-ignores-clock-step") {
+                    mark_clock_steps(&mut header, after.version, &snapshot, node.runtime().now_micros())?;
+                }
                 let covered = page.commits.first().map_or(acknowledged, |missing| missing.version()).min(asked_at);
                 Ok((Frame { header, body: frame::pack(&page.commits) }, covered))
             }),
         )
         .await
     }
+}
+
+/// Lowers `through` below the frame's last version if versions are ahead of the clock, or if one of its commits, which
+/// follow `after`, records that they were. See [`FrameHeader::is_ahead_of_clock`].
+fn mark_clock_steps(
+    header: &mut FrameHeader,
+    after: Version,
+    snapshot: &Snapshot,
+    now_micros: u64,
+) -> vivarium_consensus::Result<()> {
+    if header.end.version.0 > now_micros.saturating_add(CLOCK_TOLERANCE_MICROS) {
+        header.through = Version(now_micros);
+    }
+    for (period, recorded) in snapshot.ambiguous_times()? {
+        if after < recorded && recorded <= header.end.version {
+            // The next frame then tells the present time.
+            header.has_more = true;
+            header.through = header.through.min(period.from);
+        }
+    }
+    Ok(())
 }
 
 /// The end of the leader's log. A leader of an earlier release does not tell it; there an occasional empty commit
@@ -95,6 +120,9 @@ async fn log_end(node: &Node, now: Version) -> vivarium_consensus::Result<Option
 #[cfg(not(madsim))]
 mod tests {
     use super::*;
+    use crate::Plain;
+    use crate::archive::{Generation, LogWriter, Manifest};
+    use crate::clock_steps::{check_time, warnings};
     use vivarium_consensus::{CommitOptions, Consistency, NodeOptions};
     use vivarium_storage::runtime::Runtime;
     use vivarium_storage::{Space, StoreOptions, WalOptions};
@@ -134,5 +162,51 @@ mod tests {
         }
         assert_eq!(snapshot(&node).await.unwrap().version(), last.end.version, "it needs no commit");
         node.close().await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_time_after_a_clock_was_ahead_is_refused_with_the_nearest_versions() {
+        // A backup that was stopped may come back only when the clock has caught up.
+        for is_following in [true, false] {
+            let dir = tempfile::TempDir::new().unwrap();
+            let (store, wal) = (StoreOptions::default(), WalOptions::default());
+            let options =
+                NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(1), cluster: None };
+            let (node, generation) = (Node::open(options).await.unwrap(), Generation::next(dir.path()).unwrap());
+            let manifest = Manifest { cluster: node.status().cluster, ..Manifest::default() };
+            let start = snapshot(&node).await.unwrap().position();
+            let mut log = LogWriter::create(&generation.log(), manifest, start).unwrap();
+            std::fs::write(generation.snapshot(), "").unwrap();
+            let mut moments = Vec::new();
+            for hours_ahead in [0, 0, 24, 0, 0, 48] {
+                node.runtime().skew(hours_ahead * 3_600_000_000);
+                let deadline = runtime::now() + Duration::from_secs(20);
+                let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
+                transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+                let version = transaction.commit(CommitOptions::default(), deadline).await.unwrap().version;
+                let mut is_due = is_following || hours_ahead == 48;
+                while is_due {
+                    log.append(log.request().answer(&node, None).await.unwrap().0, &Plain).unwrap();
+                    is_due = log.last().has_more;
+                }
+                moments.push((Version(Runtime::seeded(0).now_micros()), version));
+            }
+            check_time(dir.path(), moments[0].0).unwrap();
+            for (time, _) in &moments[2..5] {
+                assert!(check_time(dir.path(), *time).unwrap_err().message.contains("clock was set back"));
+            }
+            let refusal = check_time(dir.path(), moments[3].0).unwrap_err().message;
+            let names = |(_, version): &(Version, Version)| refusal.contains(&format!("`--at {}` restores", version.0));
+            assert_eq!(moments[3..5].iter().all(names), is_following, "{refusal}");
+            assert_eq!(warnings(&[generation]).len(), 1);
+            node.close().await.unwrap();
+        }
+    }
+
+    #[test]
+    #[cfg_attr(not(debug_assertions), ignore = "bugs are planted only with debug assertions")]
+    fn the_planted_bug_of_an_ignored_clock_step_is_detected() {
+        let test = "log_request::tests::a_time_after_a_clock_was_ahead_is_refused_with_the_nearest_versions";
+        runtime::mutation_testing::assert_killed("backup-ignores-clock-step", test);
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::archive::Commits;
 use crate::recovery_point::{self, LATEST, Target};
-use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Result};
+use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Result, clock_steps};
 use std::iter;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error as NodeError, LoggedCommit, NodeOptions, restore_and_replay};
@@ -31,13 +31,16 @@ pub async fn restore_file(options: &NodeOptions, path: &Path, decryption: &dyn D
 /// Restores the continuous backup in `dir` as of `target`, or else as far as it reaches.
 ///
 /// # Errors
-/// As [`restore_file`] and [`recovery_point::locate`].
+/// As [`restore_file`], [`clock_steps::check_time`] and [`recovery_point::locate`].
 pub async fn restore_archive(
     options: &NodeOptions,
     dir: &Path,
     target: Option<Target>,
     decryption: &dyn Decryption,
 ) -> Result<RestoredArchive> {
+    if let Some(Target::Time(time)) = target {
+        clock_steps::check_time(dir, time)?;
+    }
     let at = target.map(Target::version);
     let generation = recovery_point::locate(dir, at)?;
     let (head, mut log) = (recovery_point::open_log(&generation)?, recovery_point::open_log(&generation)?);

@@ -13,6 +13,7 @@ pub(super) const MEMBERS: u8 = 0x07;
 pub(super) const SHARD_MAP: u8 = 0x0f;
 pub(super) const LEVELS: u8 = 0x10;
 pub(super) const LOST_VERSIONS: u8 = 0x13;
+const AMBIGUOUS_TIMES: u8 = 0x20;
 /// The first byte of catalogs and markers.
 const CATALOGS: u8 = 0x01;
 /// Database ids are below this; markers use the rest.
@@ -24,7 +25,7 @@ const CLUSTER_MARKERS: u32 = 1 << 8;
 pub fn owner(space: Space, key: &[u8]) -> Option<u32> {
     let number = |at: usize| Some(u32::from_be_bytes(*key.get(at..)?.first_chunk()?));
     let id = match (space, *key.first()?) {
-        (Space::Meta, IDEMPOTENCY | VOTERS | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS) => return None,
+        (Space::Meta, IDEMPOTENCY | VOTERS | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS | AMBIGUOUS_TIMES) => return None,
         (Space::Meta, CATALOGS) => match number(1)? {
             // The markers of revocations, of the cluster and of keyrings, and of link tombstones.
             marker if marker / DATABASE_ID_END == 1 => marker - DATABASE_ID_END,

@@ -154,6 +154,11 @@ impl Shared {
         self.inner().circumstances = circumstances;
     }
 
+    /// Whether the plan lets a majority of the clocks jump.
+    pub fn clocks_jump(&self) -> bool {
+        self.inner().circumstances.clocks_jump
+    }
+
     /// Records in the history that clocks may be far off from now on.
     pub fn record_clock_jump(&self) {
         self.with_history(|history| {

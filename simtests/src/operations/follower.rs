@@ -112,10 +112,11 @@ impl ContinuousBackup {
     ) -> Result<(), Violation> {
         let version = Version(point.version);
         let is_covered = periods.iter().any(|period| period.contains(&version));
+        let is_time = !self.nodes.shared.clocks_jump() || vivarium_backup::clock_steps::check_time(dir, version).is_ok();
         let target = match periods.iter().map(|period| *period.end()).max() {
             Some(end) if end == version => None,
             // Beyond a log's last commit, a time is only as right as the clocks.
-            _ if point.is_past && is_covered => Some(Target::Time(version)),
+            _ if point.is_past && is_covered && is_time => Some(Target::Time(version)),
             _ => Some(Target::Commit(version)),
         };
         let folder = self.backups.new_folder()?;

@@ -2,6 +2,7 @@
 //!
 //! Invariant: the store is at one exact [`Position`] of the log; a snapshot sees all of it and nothing later.
 
+mod ambiguous_times;
 mod cache;
 mod cell;
 mod changes;
@@ -49,6 +50,7 @@ pub use erasure::{
 pub use feature_level::FeatureLevel;
 pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
+pub use ambiguous_times::AmbiguousTimes;
 pub use lost::LostVersions;
 pub use retention::{RETENTION_PREFIX, Retention};
 pub use shards::{

@@ -64,6 +64,8 @@ kinds! {
     FeatureLevel = 0x10, Cluster;
     /// Versions that a forced recovery or a restore has lost.
     LostVersions = 0x13, Cluster;
+    /// Times that do not name their moments, because the clock was set back.
+    AmbiguousTimes = 0x20, Cluster;
 
     /// The remaining work of a schema change.
     PendingChange = 0x06, Database(BeforeData);
@@ -113,7 +115,7 @@ mod tests {
 
     #[test]
     fn the_bytes_and_the_order_of_a_purge_are_on_record() {
-        assert_eq!(bytes(MetaOwner::Cluster), [0x00, 0x02, 0x03, 0x07, 0x0f, 0x10, 0x13]);
+        assert_eq!(bytes(MetaOwner::Cluster), [0x00, 0x02, 0x03, 0x07, 0x0f, 0x10, 0x13, 0x20]);
         assert_eq!(
             bytes(MetaOwner::Database(Purge::BeforeData)),
             [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, 0x0b, 0x0c, 0x11, 0x12, 0x18, 0x19, 0x1e, 0x1d]

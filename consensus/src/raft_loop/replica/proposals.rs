@@ -1,12 +1,14 @@
-//! What a leader appends to the log: commits that pass the conflict check, empty commits and watermarks.
+//! What a leader appends to the log: commits that pass the conflict check, empty commits, watermarks and the records of
+//! steps of its clock.
 
 use super::{Replica, StepResult, fatal};
 use crate::conflict_check::{AccessMode, Conflict, ReadSet};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::EntryId;
 use crate::raft_loop::LogEnd;
+use crate::raft_loop::clock_steps::Reading;
 use crate::raft_loop::proposal::{CommitRejection, CommitRequest, CommitResponder, Proposal, ReplyAt};
-use crate::state_machine::{CommitOutcome, EncodedCommit, command};
+use crate::state_machine::{CommitOutcome, EncodedCommit, Write, command};
 use crate::{Error, Result};
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::{buggify, mutant, now, sometimes};
@@ -29,6 +31,7 @@ impl Replica {
         if !responder.take() {
             return Ok(());
         }
+        self.record_clock_steps()?;
         if self.leader_state.is_some() && self.is_busy(commit.encoded.bytes().len()) {
             responder.busy(commit);
             return Ok(());
@@ -58,9 +61,37 @@ impl Replica {
         Ok(())
     }
 
+    /// Commits the periods of ambiguous times that have become known, before any version by the new time is readable. A
+    /// refused proposal is repeated at the next call.
+    fn record_clock_steps(&mut self) -> StepResult {
+        let Some(leader_state) = self.leader_state.as_mut().filter(|_| !self.context.clocks.is_unchecked()) else {
+            return Ok(());
+        };
+        let last = leader_state.last();
+        leader_state.clock_steps.observe(Reading { micros: self.context.runtime.now_micros(), at: now() }, last);
+        // A planted bug: once the clock is set back, a time names the state of another moment.
+        if leader_state.clock_steps.unrecorded.is_empty() || mutant("clock-step-is-not-recorded") {
+            return Ok(());
+        }
+        let mut writes: Vec<Write<'_>> = Vec::new();
+        for write in &leader_state.clock_steps.unrecorded {
+            writes.retain(|earlier| *earlier.key != *write.key);
+            writes.push(Write { space: write.space, key: &write.key, value: write.value.as_deref() });
+        }
+        let version = leader_state.next_version(&self.context.runtime);
+        let command = EncodedCommit::commit(last, &writes, None).finish(version);
+        if self.propose(command)?.is_some() {
+            let leader_state = self.leader_state.as_mut().expect("only a leader proposes");
+            leader_state.clock_steps.unrecorded.clear();
+            leader_state.record_commit(version, Vec::new());
+        }
+        Ok(())
+    }
+
     /// Ensures that no future commit gets `version` or a lower one, so that it can be read. If the log has no such
     /// commit yet, proposes an empty one with a version at least that high.
     pub fn close_version(&mut self, version: Version, reader: oneshot::Sender<Result<()>>) -> StepResult {
+        self.record_clock_steps()?;
         let answer = match &self.leader_state {
             // The version may still be in flight from the leader.
             None if self.group.leader().is_some() => Ok(()),
@@ -118,7 +149,7 @@ impl Replica {
         if next > snapshot.watermark() {
             self.propose(command::watermark(last, next))?;
         }
-        Ok(())
+        self.record_clock_steps()
     }
 
     /// Takes the responder of a committed entry, unless it can respond now, and fails the proposals that it superseded.

@@ -34,7 +34,7 @@ fn a_version_is_never_given_out_twice_even_if_the_clock_lost_an_hour_meanwhile()
         let options = options(dir.path());
         options.runtime.skew(-3_600_000_000);
         let node = Node::open(options).await.unwrap();
-        assert_eq!(write(&node, "a", "2").await.0, before.0 + 1);
+        assert_eq!(write(&node, "a", "2").await.0, before.0 + 2, "the commit between them records the step");
     });
 }
 

@@ -71,7 +71,7 @@ async fn versions_ascend_when_the_clock_steps_back() {
     let first = write(&node, "a", "1").await;
     node.runtime().skew(-3_600_000_000);
     let second = write(&node, "a", "2").await;
-    assert_eq!(second.0, first.0 + 1);
+    assert_eq!(second.0, first.0 + 2, "the commit between them records the step");
     node.runtime().skew(0);
     assert!(write(&node, "a", "3").await > second);
 }

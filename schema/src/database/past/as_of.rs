@@ -7,6 +7,7 @@ use crate::database::authorize::Authorization;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::request::begin::Begun;
 use crate::database::request::prepared_operation::PreparedOperation;
+use crate::database::request::syntax::Moment;
 use crate::database::schema_change::Archived;
 use crate::plan::tree::{Root, Slot};
 use crate::{ApiError, Code, Database, Request, Session, TransactionError};
@@ -15,14 +16,18 @@ use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{Instant, mutant, sometimes};
 
-/// The operation, prepared for `version`, and a transaction at the newest snapshot.
+/// The operation, prepared for `moment`, and a transaction at the newest snapshot.
 pub(in crate::database) async fn begin_as_of(
     database: &Database,
     (request, session): (&Request, &Session),
-    version: Version,
+    moment: Moment,
     deadline: Instant,
 ) -> Result<Begun, TransactionError> {
+    let (Moment::Time(version) | Moment::Commit(version)) = moment;
     let (mut caller, mut transaction) = authorize(database, session, version, deadline).await?;
+    if let Moment::Time(time) = moment {
+        check_unambiguous(time, &transaction)?;
+    }
     if version < caller.schema.version {
         check_existed(database, version, &mut transaction).await?;
     }
@@ -78,6 +83,19 @@ async fn authorize(
     }
     transaction.read_only();
     Ok((caller, transaction))
+}
+
+/// Refuses a time that would name the state of another moment.
+fn check_unambiguous(time: Version, transaction: &Transaction) -> Result<(), TransactionError> {
+    let Some(period) = transaction.ambiguity_of(time)? else { return Ok(()) };
+    let since = if period.from == Version(0) { String::new() } else { format!("after {} and ", describe(period.from)) };
+    let message = format!(
+        "@asOf cannot tell the state at {}: the server's clock was set back, so commits {since}before {} do not carry \
+         their times. Use `version`, with one from `commit {{ version }}` or from a record's history.",
+        describe(time),
+        describe(period.until)
+    );
+    Err(ApiError::new(Code::BadUserInput, message).into())
 }
 
 /// Refuses a version before the first schema.

@@ -36,7 +36,7 @@ pub(in crate::database) async fn begin(
     let as_of = as_of.map_err(|failure| response::refused(request, false, vec![failure]))?;
     loop {
         let attempt = match as_of {
-            Some(version) => Box::pin(begin_as_of(database, (request, session), version, deadline)).await,
+            Some(moment) => Box::pin(begin_as_of(database, (request, session), moment, deadline)).await,
             None => start.attempt().await,
         };
         match attempt {

@@ -11,7 +11,7 @@ pub(super) mod operation;
 mod operation_kind;
 pub(crate) mod prepared_operation;
 pub(crate) mod response;
-mod syntax;
+pub(super) mod syntax;
 mod versioned_record;
 
 pub use cancellation::Cancellation;

@@ -13,6 +13,14 @@ use vivarium_storage::{Value, Version};
 /// Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 
+/// The argument of `@asOf`.
+#[derive(Clone, Copy)]
+pub(in crate::database) enum Moment {
+    /// A time, as the version of the same number.
+    Time(Version),
+    Commit(Version),
+}
+
 impl Request {
     /// The kind of its operation, as [`OperationKind::of`].
     pub fn kind(&self) -> Option<OperationKind> {
@@ -30,8 +38,8 @@ impl Request {
         self.kind() == Some(OperationKind::Mutation)
     }
 
-    /// The version that a query's `@asOf` specifies. `None` without the directive, or if its arguments are null.
-    pub(in crate::database) fn as_of(&self, tokens_max: usize) -> Result<Option<Version>, ApiError> {
+    /// The moment that a query's `@asOf` specifies. `None` without the directive, or if its arguments are null.
+    pub(in crate::database) fn as_of(&self, tokens_max: usize) -> Result<Option<Moment>, ApiError> {
         if !self.query.contains('@') || !self.query.contains("asOf") {
             return Ok(None);
         }
@@ -41,11 +49,11 @@ impl Request {
         match ["time", "version"].map(|name| self.as_of_argument(&query, name)) {
             [Json::Null, Json::Null] => Ok(None),
             [mut time, Json::Null] => match scalar::coerce(Scalar::DateTime, None, &Input::from_json(&mut time)) {
-                Ok(Value::DateTime(micros)) => Ok(Some(Version(u64::try_from(micros).unwrap_or(0)))),
+                Ok(Value::DateTime(micros)) => Ok(Some(Moment::Time(Version(u64::try_from(micros).unwrap_or(0))))),
                 Ok(_) => unreachable!("a scalar is coerced to its own type"),
                 Err(reason) => Err(invalid(&reason)),
             },
-            [Json::Null, version] => version.as_str().and_then(scalar::parse_version).map(Some).ok_or_else(|| {
+            [Json::Null, version] => version.as_str().and_then(scalar::parse_version).map(Moment::Commit).map(Some).ok_or_else(|| {
                 invalid("`version` must be a string of 16 digits, as in `commit { version }` and `Vivarium-Version`.")
             }),
             _ => Err(invalid("give either `time` or `version`, not both.")),

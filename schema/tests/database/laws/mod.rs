@@ -3,6 +3,7 @@
 mod bounded_requests;
 mod caches;
 mod changing_schema;
+mod clocks;
 mod convert;
 mod refused_changes;
 mod stream_copies;

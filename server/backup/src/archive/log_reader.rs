@@ -82,7 +82,7 @@ impl LogReader {
 
     /// The time up to which the frames read so far are complete.
     pub fn through(&self) -> Version {
-        self.last.through
+        self.last.through.max(self.last.end.version)
     }
 
     /// The time that a log covers when all its frames are read, given the start of the next generation. That snapshot
@@ -115,6 +115,14 @@ impl LogReader {
     pub fn skip_to(&mut self, time: Version) -> Result<(), DecodeError> {
         while self.last_version() < time && self.next_body()?.is_some() {}
         Ok(())
+    }
+
+    /// The header of the next frame; `None` at the end.
+    ///
+    /// # Errors
+    /// [`DecodeError`].
+    pub fn next_header(&mut self) -> Result<Option<FrameHeader>, DecodeError> {
+        Ok(self.next_body()?.map(|_| self.last))
     }
 
     pub(super) fn next_body(&mut self) -> Result<Option<Vec<u8>>, DecodeError> {

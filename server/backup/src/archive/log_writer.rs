@@ -12,7 +12,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{CLOCK_TOLERANCE_MICROS, mutant, sometimes};
 
 /// How often the log of an idle database records that it is still complete.
 const HEARTBEAT_MICROS: u64 = 5_000_000;
@@ -81,10 +81,15 @@ impl LogWriter {
                 format!("The server's answer does not continue {}.", self.path.display()),
             ));
         }
+        // A frame that reaches only to its last commit tells no time.
+        let is_set_back = frame.header.through != frame.header.end.version
+            && self.last.through.0 > frame.header.through.0.saturating_add(CLOCK_TOLERANCE_MICROS);
         // The clocks of two nodes may differ.
-        frame.header.through = frame.header.through.max(self.last.through);
+        if !is_set_back && !frame.header.is_ahead_of_clock() {
+            frame.header.through = frame.header.through.max(self.last.through);
+        }
         let is_idle = frame.header.end == self.last.end && !self.last.has_more;
-        if is_idle && frame.header.through.0 - self.last.through.0 < HEARTBEAT_MICROS {
+        if is_idle && frame.header.through.0.abs_diff(self.last.through.0) < HEARTBEAT_MICROS {
             return Ok(());
         }
         self.write(frame, encryption).map_err(|error| Error::file("write", &self.path, &error))

@@ -57,6 +57,7 @@ impl Coverage {
         let verified =
             all.iter().enumerate().map(|(nth, each)| verify(each, all.get(nth + 1).and_then(start), identities));
         let generations: Vec<_> = verified.collect::<Result<_, _>>()?;
+        warn(vivarium_backup::clock_steps::warnings(&all));
         let between = generations.windows(2).map(|pair| Period { from: pair[0].period.to, to: pair[1].period.from });
         let master_keys = generations.iter().flat_map(|each| each.master_keys.clone()).collect();
         Ok(Coverage { gaps: between.filter(|gap| gap.from < gap.to).collect(), generations, master_keys })
