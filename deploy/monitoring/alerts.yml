@@ -43,6 +43,22 @@ groups:
           summary: "{{ $value }} shards of {{ $labels.job }} lack replicas"
           runbook_url: docs/operating/runbooks.md#vivariumshardsunderreplicated
 
+      - alert: VivariumClockWrong
+        expr: abs(vivarium_node_clock_offset_seconds) > 60 or vivarium_node_clocks_disagree == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is not within a minute of most voters' clocks"
+          runbook_url: docs/operating/runbooks.md#vivariumclockwrong
+
+      - alert: VivariumClockSetBack
+        expr: min by (job) (vivarium_node_version_ahead_seconds) > 60
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest commit of {{ $labels.job }} is {{ $value | humanizeDuration }} in the future"
+          runbook_url: docs/operating/runbooks.md#vivariumclocksetback
+
       - alert: VivariumDiskStalled
         # Over a range, because the node exits after a minute.
         expr: max_over_time(vivarium_disk_stalled[5m]) == 1

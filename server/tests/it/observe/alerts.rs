@@ -82,16 +82,28 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
     let _follower = with_a_stopped_backup(&cluster, &prometheus);
     with_troubled_jobs(&cluster, &prometheus);
 
-    assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(alerts()));
+    // Those of clocks have their own test: a step of all clocks would make the others fire too.
+    let others = alerts().into_iter().filter(|alert| !alert.starts_with("VivariumClock"));
+    assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(others));
     prometheus.assert_dashboard_has_data();
 }
 
 #[test]
 #[ignore = "make long"]
 fn long_the_alert_of_a_dead_backup_outlasts_its_node() {
+    test_rules(include_str!("backup_alert.yml"));
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_the_alerts_of_clocks_fire_beyond_a_minute() {
+    test_rules(include_str!("clock_alerts.yml"));
+}
+
+fn test_rules(cases: &str) {
     let dir = TestDir::new();
     dir.write("alerts.yml", RULES);
-    let cases = dir.write("cases.yml", include_str!("backup_alert.yml"));
+    let cases = dir.write("cases.yml", cases);
     let output = Command::new("promtool").args(["test", "rules", &cases]).output();
     let output = output.expect("Prometheus is installed: apt-get install prometheus");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
