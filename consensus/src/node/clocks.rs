@@ -127,7 +127,8 @@ async fn probe(client: &LeaderClient, voters: &[u64]) -> BTreeMap<u64, u64> {
     if began.elapsed() > 10 * PROBE_TIME_MAX {
         return BTreeMap::new();
     }
-    let advanced = |(node, micros, at): (u64, u64, Instant)| (node, micros.saturating_add(at.elapsed().as_micros() as u64));
+    let advanced =
+        |(node, micros, at): (u64, u64, Instant)| (node, micros.saturating_add(at.elapsed().as_micros() as u64));
     answers.into_iter().flatten().map(advanced).collect()
 }
 

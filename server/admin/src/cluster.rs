@@ -109,7 +109,12 @@ impl Cluster {
 }
 
 impl Member {
-    fn of(member: consensus::Member, asked: &consensus::NodeStatus, disk_alarms: Vec<DiskAlarm>, clock_offset_seconds: Option<f64>) -> Member {
+    fn of(
+        member: consensus::Member,
+        asked: &consensus::NodeStatus,
+        disk_alarms: Vec<DiskAlarm>,
+        clock_offset_seconds: Option<f64>,
+    ) -> Member {
         let own = member.node == asked.node;
         let matched = if own { Some(asked.last_index) } else { member.matched_index };
         let lag = if own {

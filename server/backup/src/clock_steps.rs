@@ -27,7 +27,9 @@ pub fn check_time(dir: &Path, time: Version) -> Result<()> {
     if !is_ambiguous {
         return Ok(());
     }
-    let state = |header: FrameHeader| format!(" `--at {}` restores the state of {}.", header.end.version.0, timestamp(header.through));
+    let state = |header: FrameHeader| {
+        format!(" `--at {}` restores the state of {}.", header.end.version.0, timestamp(header.through))
+    };
     let message = format!(
         "{} cannot tell the state at {}: the server's clock was set back, so its commits do not carry their times. Nothing \
          was restored. Specify a commit version.{} If the clock was right until that time, and only later too early, use `--at {}`.",

@@ -84,7 +84,8 @@ impl AppState {
             return Some(format!("the disk of the {disk} is stalled"));
         }
         if let Some(offset_micros) = self.node.clock_status().outvoted_by_micros(status.node) {
-            let (seconds, side) = (offset_micros.abs() / 1_000_000, if offset_micros > 0 { "ahead of" } else { "behind" });
+            let (seconds, side) =
+                (offset_micros.abs() / 1_000_000, if offset_micros > 0 { "ahead of" } else { "behind" });
             return Some(format!("its clock is {seconds} s {side} most voters' clocks: correct it"));
         }
         if let Some(lost) = self.node.lost_majority() {

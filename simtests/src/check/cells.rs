@@ -25,7 +25,9 @@ const CLUSTER_MARKERS: u32 = 1 << 8;
 pub fn owner(space: Space, key: &[u8]) -> Option<u32> {
     let number = |at: usize| Some(u32::from_be_bytes(*key.get(at..)?.first_chunk()?));
     let id = match (space, *key.first()?) {
-        (Space::Meta, IDEMPOTENCY | VOTERS | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS | AMBIGUOUS_TIMES) => return None,
+        (Space::Meta, IDEMPOTENCY | VOTERS | MEMBERS | SHARD_MAP | LEVELS | LOST_VERSIONS | AMBIGUOUS_TIMES) => {
+            return None;
+        }
         (Space::Meta, CATALOGS) => match number(1)? {
             // The markers of revocations, of the cluster and of keyrings, and of link tombstones.
             marker if marker / DATABASE_ID_END == 1 => marker - DATABASE_ID_END,

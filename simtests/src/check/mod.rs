@@ -41,11 +41,12 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 36] = [
+pub const CHECKERS: [&str; 37] = [
     "access",
     "backup",
     "bank",
     "certificate",
+    "clock",
     "counter",
     "databases",
     "durability",

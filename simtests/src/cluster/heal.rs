@@ -22,7 +22,7 @@ const PROBES: usize = 20;
 const PROBE_ATTEMPTS_MAX: usize = 5;
 
 impl Cluster {
-    /// Ends all faults. Clocks stay wrong: nothing may depend on them.
+    /// Ends all faults. Clocks that jumped or drift stay wrong: nothing may depend on them.
     pub(super) fn heal(&mut self) {
         trace::event("nemesis", "heals", &[]);
         timeline::stage("healed");
@@ -30,6 +30,7 @@ impl Cluster {
         self.network.heal();
         slow_disk::heal();
         self.heal_steps.clear();
+        self.end_clock_step();
         self.stale_nodes.end();
         self.shared.with_network(ClientNetwork::heal);
         for slot in &mut self.slots {

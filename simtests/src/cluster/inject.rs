@@ -117,6 +117,11 @@ impl Cluster {
                     slot.machine.skew(*skew_micros, handle.as_ref());
                 }
             }
+            Fault::ClockStep { target, skew_micros, restarts } => {
+                if let Some(index) = self.step_clock(target, *skew_micros, lasts).filter(|_| *restarts) {
+                    self.restart_with_wrong_clock(index);
+                }
+            }
             Fault::SlowDisk { target, files, latency_ms } => {
                 self.slow_down(target, Slowdown::latency(*files, *latency_ms), lasts)
             }

@@ -3,6 +3,7 @@
 mod abandoned_schema_change;
 mod application;
 mod audit;
+mod clock_steps;
 mod epilogue;
 mod heal;
 mod images;
@@ -34,6 +35,7 @@ use crate::slow_disk;
 use crate::timeline;
 use crate::trace;
 use crate::verdict::RunStats;
+use clock_steps::ClockSteps;
 use lost_majority::StaleNodes;
 use madsim::runtime::Handle;
 use membership::Membership;
@@ -65,6 +67,7 @@ pub struct Cluster {
     shard_requests: ShardRequests,
     operators: Operators,
     upgrades: Upgrades,
+    clock_steps: ClockSteps,
     network: Network,
     statuses: StatusChecker,
     atlas: Atlas,
@@ -118,6 +121,7 @@ pub async fn run(
     let mut run = Cluster {
         operators: Operators::new(&plan, &shared, slots.len(), &base),
         upgrades: Upgrades::new(),
+        clock_steps: ClockSteps::default(),
         plan,
         cluster,
         shared,
@@ -245,6 +249,7 @@ impl Cluster {
             }
             self.slots[index].poll(&self.shared)?;
         }
+        self.poll_clock_steps()?;
         self.poll_membership();
         self.poll_upgrades()?;
         // A machine that lost its log counts as repaired once its new node is a voter.

@@ -27,6 +27,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Erasure => &["erasure"],
         Profile::Functions => &["functions"],
         Profile::Search => &["search"],
+        Profile::Clocks => &["clocks"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

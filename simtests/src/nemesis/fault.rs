@@ -132,6 +132,16 @@ pub enum Fault {
         /// How far they are off from now on.
         skew_micros: i64,
     },
+    /// One wall clock is far off for a while, unless another is. Nothing may show it.
+    ClockStep {
+        /// The first of these.
+        target: Target,
+        /// How far it is off.
+        skew_micros: i64,
+        /// Its node restarts, and so has only the wrong clock at first.
+        #[serde(default)]
+        restarts: bool,
+    },
     /// Spare machines join concurrently, with empty disks.
     Join {
         /// How many, if enough are available.

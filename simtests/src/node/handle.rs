@@ -15,7 +15,7 @@ use vivarium_schema::bulk::BulkBatch;
 use vivarium_schema::database::VerifyReport;
 use vivarium_schema::{Databases, Request, Response};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{BoxFuture, Runtime};
 
 /// One request to a node.
 pub(super) enum NodeRequest {
@@ -82,6 +82,8 @@ pub struct NodeHandle {
     pub rebuilt: bool,
     /// The workloads.
     pub workload: Workloads,
+    /// Its clock.
+    pub runtime: Runtime,
 }
 
 /// The request for an action.

@@ -228,7 +228,9 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
     let number = start_options.number;
     timeline::machine(number, timeline::State::Up, "");
     timeline::schema(number, databases.main().schema_version());
-    let _ = ready.send(Ok(NodeHandle { number, requests, stopped, drive, declared, token, rebuilt, workload }));
+    let runtime = databases.main().node().runtime().clone();
+    let _ =
+        ready.send(Ok(NodeHandle { number, requests, stopped, drive, declared, token, rebuilt, workload, runtime }));
     while let Some(ask) = inbox.recv().await {
         madsim::task::spawn(respond(databases.clone(), number, workload, ask));
     }

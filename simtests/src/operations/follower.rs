@@ -112,7 +112,8 @@ impl ContinuousBackup {
     ) -> Result<(), Violation> {
         let version = Version(point.version);
         let is_covered = periods.iter().any(|period| period.contains(&version));
-        let is_time = !self.nodes.shared.clocks_jump() || vivarium_backup::clock_steps::check_time(dir, version).is_ok();
+        let is_time =
+            !self.nodes.shared.clocks_jump() || vivarium_backup::clock_steps::check_time(dir, version).is_ok();
         let target = match periods.iter().map(|period| *period.end()).max() {
             Some(end) if end == version => None,
             // Beyond a log's last commit, a time is only as right as the clocks.

@@ -148,6 +148,8 @@ struct FaultKinds {
     partitions: bool,
     crashes: bool,
     clocks: bool,
+    clock_steps: bool,
+    clock_steps_at_start: bool,
     pauses: bool,
     calls: bool,
     disks: bool,
@@ -163,6 +165,14 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::ClusterCalm => FaultKinds::default(),
         Profile::ClusterCrash => FaultKinds { crashes: true, ..FaultKinds::default() },
         Profile::Partition => FaultKinds { partitions: true, ..FaultKinds::default() },
+        // A node that starts needs a majority of right clocks within its reach.
+        Profile::Clocks if rng.chance(1, 2) => {
+            FaultKinds { clock_steps: true, clock_steps_at_start: true, ..FaultKinds::default() }
+        }
+        Profile::Clocks => {
+            let mut on = || rng.chance(1, 3);
+            FaultKinds { clock_steps: true, messages: on(), partitions: on(), pauses: on(), ..FaultKinds::default() }
+        }
         // Occasionally a run has no faults at all.
         Profile::Swarm if rng.chance(1, 16) => FaultKinds::default(),
         Profile::Cluster
@@ -235,9 +245,9 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
                 pauses,
                 calls,
                 disks,
-                rot: false,
                 broken_minority,
                 membership,
+                ..FaultKinds::default()
             }
         }
         Profile::Application => {
@@ -248,7 +258,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::Mix | Profile::Calm | Profile::Crash | Profile::Disk => return None,
     };
     let nodes = match profile {
-        Profile::Partition | Profile::Recover => *rng.pick(&[3, 3, 5]),
+        Profile::Partition | Profile::Recover | Profile::Clocks => *rng.pick(&[3, 3, 5]),
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
         Profile::Application => 3,
         Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
@@ -304,9 +314,11 @@ fn draw_faults(enabled: FaultKinds, nodes: u64, bursts: &Bursts, rng: &mut Rng) 
     if enabled.partitions && nodes > 1 {
         kinds.push(partition::draw);
     }
-    let each: [(bool, FaultGenerator); 7] = [
+    let each: [(bool, FaultGenerator); 9] = [
         (enabled.crashes, process::draw),
         (enabled.clocks, clock::draw),
+        (enabled.clock_steps, clock::draw_step),
+        (enabled.clock_steps_at_start, clock::draw_step_at_start),
         (enabled.pauses, process::draw_pause),
         (enabled.calls, calls::draw),
         (enabled.disks, disk::draw),

@@ -73,6 +73,8 @@ pub enum Profile {
     Machine,
     /// Several nodes with network partitions.
     Partition,
+    /// Several nodes, of which one at a time has a clock that is off by hours or years.
+    Clocks,
     /// Several nodes that join and leave.
     Membership,
     /// Several nodes whose majority is lost permanently; a survivor is recovered by force.
@@ -115,6 +117,7 @@ impl Profile {
             | Profile::Rot
             | Profile::Machine
             | Profile::Partition
+            | Profile::Clocks
             | Profile::Membership
             | Profile::Recover
             | Profile::Found
@@ -298,6 +301,7 @@ impl Plan {
             None if is_varied => {
                 Workloads::draw(*rng.pick(Workload::value_variants()), &mut Rng::stream(seed, "workloads"))
             }
+            None if profile == Profile::Clocks => Workload::Expiry.into(),
             given => given.unwrap_or_default(),
         };
         let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));

@@ -38,6 +38,7 @@ use crate::{DatabaseId, Key, KeyRange, MetaKind, Version};
 use fjall::Table;
 use serde::{Deserialize, Serialize};
 
+pub use ambiguous_times::AmbiguousTimes;
 pub use cache::{CachedScans, ReadAhead, SegmentCache, SegmentLookup};
 pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
@@ -50,7 +51,6 @@ pub use erasure::{
 pub use feature_level::FeatureLevel;
 pub use fjall::Bytes;
 pub use header::{FORMAT_MAX, REQUIRED_LEVEL_KEY};
-pub use ambiguous_times::AmbiguousTimes;
 pub use lost::LostVersions;
 pub use retention::{RETENTION_PREFIX, Retention};
 pub use shards::{

@@ -244,7 +244,13 @@ fn change_batch(
                 drop(Job { since_micros: now, attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
             }
             (Action::Drop, Work::Schedule(schedule)) if attempt.catalog.logic.schedules.contains(schedule) => {
-                row::put_run(transaction, database, schedule, (now, schedule.next_after(now.max(job.since_micros))), None);
+                row::put_run(
+                    transaction,
+                    database,
+                    schedule,
+                    (now, schedule.next_after(now.max(job.since_micros))),
+                    None,
+                );
             }
             (Action::Drop, _) => {}
         }

@@ -55,7 +55,11 @@ impl Search {
             })
         });
         let jobs = moved.await?;
-        tracing::warn!(database = &database.inner.name, jobs, "the clock was set back, so waiting jobs were moved with it");
+        tracing::warn!(
+            database = &database.inner.name,
+            jobs,
+            "the clock was set back, so waiting jobs were moved with it"
+        );
         Ok(())
     }
 

@@ -53,9 +53,13 @@ impl Request {
                 Ok(_) => unreachable!("a scalar is coerced to its own type"),
                 Err(reason) => Err(invalid(&reason)),
             },
-            [Json::Null, version] => version.as_str().and_then(scalar::parse_version).map(Moment::Commit).map(Some).ok_or_else(|| {
-                invalid("`version` must be a string of 16 digits, as in `commit { version }` and `Vivarium-Version`.")
-            }),
+            [Json::Null, version] => {
+                version.as_str().and_then(scalar::parse_version).map(Moment::Commit).map(Some).ok_or_else(|| {
+                    invalid(
+                        "`version` must be a string of 16 digits, as in `commit { version }` and `Vivarium-Version`.",
+                    )
+                })
+            }
             _ => Err(invalid("give either `time` or `version`, not both.")),
         }
     }

@@ -2,8 +2,8 @@
 
 use crate::functions::fixture::*;
 use vivarium_schema::database::{JobInfo, JobState};
-use vivarium_storage::runtime::mutation_testing::law_seeds;
 use vivarium_storage::runtime::Runtime;
+use vivarium_storage::runtime::mutation_testing::law_seeds;
 
 const MINUTE: i64 = 60_000_000;
 const HOUR: i64 = 60 * MINUTE;

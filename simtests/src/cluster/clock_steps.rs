@@ -1,0 +1,85 @@
+//! Steps one clock at a time, and is the checker `clock`: no node that serves has a wrong time, and no version is ahead.
+//!
+//! The other checkers judge such a run as one with right clocks.
+
+use super::{Cluster, now};
+use crate::check::{Violation, muted_checkers};
+use crate::nemesis::{Target, resolve};
+use std::time::Duration;
+use vivarium_storage::runtime::{Runtime, sometimes};
+
+/// Far more than any message is late, and far less than any step.
+const ERROR_MICROS_MAX: u64 = 60_000_000;
+/// A comparison of clocks that began while one was wrong ends before the next is.
+const REST: Duration = Duration::from_secs(1);
+const DOWN_TIME: Duration = Duration::from_millis(100);
+
+/// The steps of a run.
+#[derive(Default)]
+pub(super) struct ClockSteps {
+    /// The slot whose clock is wrong, and until when.
+    wrong: Option<(usize, Duration)>,
+    /// When the next step may begin; `None` before the first.
+    rested_at: Option<Duration>,
+}
+
+impl Cluster {
+    /// Makes a clock wrong, unless another is. Returns its slot.
+    pub(super) fn step_clock(&mut self, target: &Target, skew_micros: i64, lasts: Duration) -> Option<usize> {
+        if self.clock_steps.rested_at.is_some_and(|at| now() < at) {
+            return None;
+        }
+        let index = *resolve(target, &self.topology()).first()?;
+        if Some(index) == self.leader() {
+            sometimes("the leader's clock steps far");
+        }
+        self.slots[index].machine.skew(skew_micros, None);
+        self.clock_steps = ClockSteps { wrong: Some((index, now() + lasts)), rested_at: Some(now() + REST) };
+        Some(index)
+    }
+
+    pub(super) fn restart_with_wrong_clock(&mut self, index: usize) {
+        sometimes("a node starts with a clock that is far off");
+        self.slots[index].close(DOWN_TIME, &self.shared);
+    }
+
+    /// Corrects the clock that is wrong.
+    pub(super) fn end_clock_step(&mut self) {
+        if let Some((index, _)) = self.clock_steps.wrong.take() {
+            self.slots[index].machine.skew(0, None);
+        }
+    }
+
+    pub(super) fn poll_clock_steps(&mut self) -> Result<(), Violation> {
+        // The epilogue ages the history by moving all clocks.
+        let wrong_clocks = self.slots.iter().filter(|slot| slot.machine.skew_micros() != 0).count();
+        if self.clock_steps.rested_at.is_none() || wrong_clocks > 1 {
+            return Ok(());
+        }
+        // A node that is starting keeps the clock of its boot.
+        if wrong_clocks > 0 || self.members.iter().any(|index| self.slots[*index].handle().is_none()) {
+            self.clock_steps.rested_at = Some(now() + REST);
+        }
+        if self.clock_steps.wrong.is_some_and(|(_, until)| until <= now()) {
+            self.end_clock_step();
+        }
+        for slot in &self.slots {
+            let Some(handle) = slot.handle() else { continue };
+            handle.runtime.skew(slot.machine.skew_micros());
+            let version = slot.machine.status().map_or(0, |status| status.version.0);
+            muted_checkers::unless_muted(check(handle.number, handle.runtime.now_micros(), version))?;
+        }
+        Ok(())
+    }
+}
+
+fn check(node: u64, time: u64, version: u64) -> Result<(), Violation> {
+    let right = Runtime::seeded(0).now_micros();
+    if time.abs_diff(right) > ERROR_MICROS_MAX {
+        return Err(Violation::new("clock", "wrong-time", format!("node {node} has the time {time} at {right}")));
+    }
+    if version > right + ERROR_MICROS_MAX {
+        return Err(Violation::new("clock", "version-ahead", format!("node {node} is at {version} at {right}")));
+    }
+    Ok(())
+}
