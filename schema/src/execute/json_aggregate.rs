@@ -116,7 +116,7 @@ impl JsonWriter<'_> {
     ) -> Written {
         match total {
             Total::Nothing => self.null(),
-            Total::Value(value) => self.scalar(scalar, Some(value)),
+            Total::Value(value) | Total::Rounded(value, _) => self.scalar(scalar, Some(value)),
             Total::Overflow(_) | Total::DecimalOverflow(..) => {
                 let mut failure = overflow(what, scalar.map_or("number", Scalar::name));
                 failure.locations = vec![field.location];

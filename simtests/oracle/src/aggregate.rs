@@ -54,7 +54,10 @@ impl Column {
             "sum" => self.sum().map(|sum| match sum {
                 Sum::Int(sum) => i64::try_from(sum).map_or(json!(OVERFLOW), |sum| json!(sum.to_string())),
                 Sum::Float(sum) => float_json(sum),
-                Sum::Decimal(sum) => decimal_json(&sum, self.scale),
+                Sum::Decimal(sum) => match decimal::format(&sum, self.scale) {
+                    Some(exact) => json!(exact),
+                    None => decimal_json(&decimal::divide(&sum, 1), None),
+                },
             }),
             "avg" => self.sum().map(|sum| match sum {
                 Sum::Int(sum) => float_json(self.average(sum as f64)),

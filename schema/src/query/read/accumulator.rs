@@ -94,6 +94,8 @@ pub(crate) enum Total {
     /// There were no values, or it was not requested.
     Nothing,
     Value(Value),
+    /// Has more decimal places than fit a Decimal: the rounded sum, and the exact one.
+    Rounded(Value, Box<DecimalSum>),
     /// Overflowed its type; this is an approximation.
     Overflow(Value),
     /// Overflowed a Decimal: an approximation, and the exact sum.
@@ -101,7 +103,7 @@ pub(crate) enum Total {
 }
 
 impl Total {
-    /// The value, unless it overflowed.
+    /// The value, unless it was rounded or overflowed.
     pub(super) fn exact(&self) -> Option<ValueRef<'_>> {
         matches!(self, Total::Nothing | Total::Value(_)).then(|| self.compared())
     }
@@ -110,7 +112,7 @@ impl Total {
     pub(crate) fn compared(&self) -> ValueRef<'_> {
         match self {
             Total::Nothing => ValueRef::Null,
-            Total::Value(value) | Total::Overflow(value) | Total::DecimalOverflow(value, _) => {
+            Total::Value(value) | Total::Rounded(value, _) | Total::Overflow(value) | Total::DecimalOverflow(value, _) => {
                 value.scalar().expect("totals are numbers")
             }
         }
@@ -119,8 +121,8 @@ impl Total {
     /// Compares two totals that are not null.
     pub(super) fn compare(&self, other: &Total) -> Ordering {
         match (self, other) {
-            (Total::DecimalOverflow(_, one), other) => one.compare(&other.digits()),
-            (one, Total::DecimalOverflow(_, other)) => one.digits().compare(other),
+            (Total::Rounded(_, one) | Total::DecimalOverflow(_, one), other) => one.compare(&other.digits()),
+            (one, Total::Rounded(_, other) | Total::DecimalOverflow(_, other)) => one.digits().compare(other),
             (one, other) => one.compared().compare(&other.compared()),
         }
     }
@@ -129,7 +131,7 @@ impl Total {
     fn digits(&self) -> DecimalSum {
         let mut sum = DecimalSum::new();
         match self {
-            Total::DecimalOverflow(_, digits) => return (**digits).clone(),
+            Total::Rounded(_, digits) | Total::DecimalOverflow(_, digits) => return (**digits).clone(),
             Total::Value(Value::Decimal(value)) => sum.add(*value),
             other => unreachable!("{other:?} is no sum of Decimals"),
         }
@@ -293,7 +295,10 @@ impl Accumulator {
             },
             Sum::Decimal(sum) => match sum.total() {
                 Some(total) => Total::Value(typed(Scalar::Decimal, plan.scale, &Value::Decimal(total))),
-                None => Total::DecimalOverflow(sum.nearly(), sum.clone()),
+                None => match sum.rounded() {
+                    Some(rounded) => Total::Rounded(Value::Decimal(rounded), sum.clone()),
+                    None => Total::DecimalOverflow(Value::Float(sum.double()), sum.clone()),
+                },
             },
             Sum::Float(sum) => finite(sum.total()),
         }

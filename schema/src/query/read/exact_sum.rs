@@ -1,7 +1,6 @@
 //! Exact sums, whose result does not depend on the order of the values.
 
 use std::cmp::Ordering;
-use vivarium_storage::Value;
 use vivarium_storage::value::Decimal;
 
 /// The maximum scale of a Decimal.
@@ -80,17 +79,9 @@ impl DecimalSum {
         decimal(negative, mantissa, places).map(|average| average.normalize())
     }
 
-    /// The sum truncated to a Decimal's precision; the nearest double if it exceeds the Decimal range.
-    pub(super) fn nearly(&self) -> Value {
-        let Parts { negative, whole, digits } = self.parts();
-        let (mut mantissa, mut scale) = (whole, 0);
-        for digit in digits {
-            match mantissa.checked_mul(10).map(|longer| longer + u128::from(digit)) {
-                Some(longer) if longer < MANTISSA_PAST => (mantissa, scale) = (longer, scale + 1),
-                _ => break,
-            }
-        }
-        decimal(negative, mantissa, scale).map_or_else(|| Value::Float(self.double()), Value::Decimal)
+    /// The sum with as many decimal places as fit, rounded half to even; `None` if its whole part does not fit.
+    pub(super) fn rounded(&self) -> Option<Decimal> {
+        self.average(1)
     }
 
     /// The nearest double.
@@ -296,8 +287,9 @@ mod tests {
             assert_eq!(sum(next).compare(&sum(one)), Ordering::Greater, "{one:?} {next:?}");
         }
         assert_eq!(sum(&[large, tiny]).compare(&sum(&[tiny, large])), Ordering::Equal);
-        assert_eq!(sum(&[large, tiny]).nearly(), Value::Decimal(large.parse().unwrap()));
-        assert_eq!(sum(ascending[7]).nearly(), Value::Float(79_228_162_514_264_337_593_543_950_336.0));
+        assert_eq!(sum(&[large, tiny]).rounded(), large.parse().ok());
+        assert_eq!(sum(ascending[7]).rounded(), None);
+        assert_eq!(sum(ascending[7]).double(), 79_228_162_514_264_337_593_543_950_336.0);
     }
 
     #[test]

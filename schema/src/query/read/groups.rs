@@ -44,7 +44,7 @@ pub struct AggregationResult {
 }
 
 impl AggregationResult {
-    /// The sum: null without values, `None` if it overflows its type.
+    /// The sum: null without values, `None` if its type cannot hold it exactly.
     pub fn sum(&self) -> Option<ValueRef<'_>> {
         self.sum.exact()
     }

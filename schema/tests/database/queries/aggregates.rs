@@ -101,6 +101,25 @@ fn an_overflowing_sum_is_a_field_error() {
 }
 
 #[test]
+fn a_sum_of_quotients_is_rounded_and_overflows_only_in_its_whole_part() {
+    let app = crate::access::fixture::App::open(
+        r#"type Pack @collection {
+          id: ID! kind: Int! price: Decimal! count: Int! unit: Decimal @computed(expr: "price / count")
+        }"#,
+    );
+    let greatest = "79228162514264337593543950335";
+    let packs = [(1, "20", 3), (1, "100", 1), (2, "-10", 3), (2, "-100", 1), (3, greatest, 1), (3, "10", 3)];
+    let data = packs.map(|(kind, price, count)| format!(r#"{{ kind: {kind}, price: "{price}", count: {count} }}"#));
+    app.admin().write(&format!("createPacks(data: [{}])", data.concat()));
+    let sums = |filter: &str| {
+        format!("{{ packs{filter} {{ groups(by: {{ kind: true }}, orderBy: {{ unitSum: ASC }}) {{ aggregate {{ unit {{ sum }} }} }} }} }}")
+    };
+    let rounded = "-103.33333333333333333333333333 106.66666666666666666666666667";
+    assert_eq!(app.admin().values(&sums("(where: { kind: { lt: 3 } })")), rounded);
+    assert_eq!(app.admin().codes(&sums("")), "BAD_USER_INPUT");
+}
+
+#[test]
 fn an_overflowing_sum_fails_the_mutation_that_selects_it() {
     run(async {
         let server = open().await;
