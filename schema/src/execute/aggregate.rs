@@ -13,6 +13,8 @@ pub(crate) struct AggregateLevel {
     /// For each parent, an index into `aggregated`.
     pub(crate) of: Vec<usize>,
     pub(crate) aggregated: Vec<Vec<AggregateRow>>,
+    /// For each of `aggregated`, its number of rows on all pages.
+    pub(crate) totals: Vec<usize>,
     /// The records that group keys refer to, for each selection of them.
     pub(crate) relations: Vec<Level>,
 }
@@ -23,10 +25,10 @@ impl Resolver<'_> {
         node: &AggregateNode,
         rows: AggregateRows,
     ) -> Result<AggregateLevel, TransactionError> {
-        let AggregateRows { of, aggregated } = rows;
+        let AggregateRows { of, aggregated, totals } = rows;
         self.reader.record_step(node, aggregated.iter().map(Vec::len).sum(), None);
         let relations = self.aggregate_relations(node, &aggregated).await?;
-        Ok(AggregateLevel { of, aggregated, relations })
+        Ok(AggregateLevel { of, aggregated, totals, relations })
     }
 
     /// Reads the records that group keys refer to, and the selections below them.

@@ -33,6 +33,17 @@ pub(crate) struct ResponseData {
     pub(crate) failures: Vec<ApiError>,
     /// What functions have written to the console, for a caller that gets diagnostics.
     pub(crate) logs: Vec<String>,
+    /// What the data leaves out, or a write has left undone. For every caller.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl ResponseData {
+    /// Adds a warning, unless it has the same one.
+    pub(crate) fn warn(&mut self, warning: String) {
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
 }
 
 /// The output after which the writer charges the meter.
@@ -368,8 +379,9 @@ impl JsonWriter<'_> {
                 out.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
             ConnectionField::Groups { aggregate, fields } => {
-                out.groups(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
+                out.groups((&plan.aggregates[*aggregate], &field.key), fields, &level.aggregates[*aggregate], parent)
             }
+            ConnectionField::GroupCount { aggregate } => out.group_count(&level.aggregates[*aggregate], parent),
         })
     }
 
@@ -397,7 +409,7 @@ impl JsonWriter<'_> {
             }),
             ConnectionField::PageInfo(fields) => out.page_info(fields, order, &level.keys, level.page),
             ConnectionField::TotalCount => out.raw(level.page.total.to_string().as_bytes()),
-            ConnectionField::Aggregate { .. } | ConnectionField::Groups { .. } => {
+            ConnectionField::Aggregate { .. } | ConnectionField::Groups { .. } | ConnectionField::GroupCount { .. } => {
                 unreachable!("a family's records are not folded")
             }
         })

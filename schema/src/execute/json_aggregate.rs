@@ -25,16 +25,23 @@ impl JsonWriter<'_> {
         self.aggregated(plan, fields, row)
     }
 
-    /// Writes the groups of the parent at `parent`.
+    /// Writes the groups of the parent at `parent`, for the field with the response key `name`.
     pub(super) fn groups(
         &mut self,
-        plan: &AggregateNode,
+        (plan, name): (&AggregateNode, &str),
         fields: &[Selected<GroupField>],
         level: &AggregateLevel,
         parent: usize,
     ) -> Written {
         self.quoted = Quoted::Any;
         let rows = level.aggregated[level.of[parent]].iter();
+        let page = self.bound.aggregate(plan.slot).groups.as_ref().expect("groups have a page");
+        if page.has_default_size && level.totals[level.of[parent]] > page.offset + page.first {
+            self.answer.warn(format!(
+                "\"{name}\" ends after {} groups, and there are more: page with first and offset. groupCount has their number.",
+                page.first
+            ));
+        }
         self.list(rows, |out, row| {
             out.check_size()?;
             out.object(fields, |out, _, field| match &field.kind {
@@ -43,6 +50,12 @@ impl JsonWriter<'_> {
                 GroupField::Aggregate(fields) => out.aggregated(plan, fields, row),
             })
         })
+    }
+
+    /// Writes how many groups the parent at `parent` has.
+    pub(super) fn group_count(&mut self, level: &AggregateLevel, parent: usize) -> Written {
+        self.quoted = Quoted::Any;
+        self.number(level.totals[level.of[parent]] as u64)
     }
 
     fn key(

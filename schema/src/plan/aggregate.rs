@@ -45,7 +45,7 @@ pub(crate) struct AggregateSlot {
     pub(crate) groups: Option<GroupTemplates>,
 }
 
-/// The arguments of `groups`.
+/// The arguments of `groups` or `groupCount`.
 #[derive(Debug)]
 pub(crate) struct GroupTemplates {
     pub(crate) by: Template,
@@ -53,6 +53,8 @@ pub(crate) struct GroupTemplates {
     pub(crate) order: Option<Template>,
     pub(crate) first: Option<Template>,
     pub(crate) offset: Option<Template>,
+    /// The groups are only counted.
+    pub(crate) is_count: bool,
 }
 
 /// A field of an aggregate.
@@ -168,6 +170,7 @@ impl<'d> Builder<'d> {
             // The default is applied at binding, where the page limit may lower it.
             first: self.given(arguments, "first"),
             offset: argument("offset"),
+            is_count: false,
         };
         let place = (field.key, location(self.lines, field));
         let slot = self.aggregate_slot(list, place, Vec::new(), Some(groups));
@@ -189,6 +192,15 @@ impl<'d> Builder<'d> {
             aggregate.aggregations = aggregations;
         }
         Ok((AggregateNode { slot, relations }, fields))
+    }
+
+    /// Plans `groupCount`, as an empty page of groups.
+    pub(super) fn group_count(&mut self, field: &CollectedField<'d>, list: usize) -> AggregateNode {
+        let [by, having] = ["by", "having"].map(|name| self.argument(field.field(), name));
+        let by = by.expect("by is required");
+        let groups = GroupTemplates { by, having, order: None, first: None, offset: None, is_count: true };
+        let place = (field.key, location(self.lines, field));
+        AggregateNode { slot: self.aggregate_slot(list, place, Vec::new(), Some(groups)), relations: Vec::new() }
     }
 
     /// Adds the slot of an aggregate over a list.

@@ -45,7 +45,8 @@ impl GroupBinder<'_> {
             None => Vec::new(),
             Some(input) => self.order(&input, &keys, aggregations)?,
         };
-        let first = self.number("first", templates.first.as_ref())?;
+        let first = if templates.is_count { Some(0) } else { self.number("first", templates.first.as_ref())? };
+        let has_default_size = first.is_none();
         let first = first.map_or(Limits::GROUPS_DEFAULT.min(self.limits.page_max), |first| {
             usize::try_from(first).unwrap_or(usize::MAX)
         });
@@ -64,7 +65,7 @@ impl GroupBinder<'_> {
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
         let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.field(key.field)?.kind);
         let reordered = keys.iter().map(reordered).collect();
-        Ok((keys, Grouping { having, order, reordered, first, offset, is_paged: true }))
+        Ok((keys, Grouping { having, order, reordered, first, has_default_size, offset, is_paged: true }))
     }
 
     /// An argument whose variables all have values; `None` if it is absent or null.

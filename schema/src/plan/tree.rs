@@ -302,6 +302,7 @@ pub(crate) enum ConnectionField {
     TotalCount,
     Aggregate { aggregate: usize, fields: Vec<Selected<AggregateField>> },
     Groups { aggregate: usize, fields: Vec<Selected<GroupField>> },
+    GroupCount { aggregate: usize },
 }
 
 /// A field of an edge.

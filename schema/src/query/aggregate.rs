@@ -33,7 +33,7 @@ impl Aggregate {
             fields.iter().map(|field| field.key_form().map(|_| GroupKey::of(field, None))).collect::<Option<_>>()?;
         let reordered = vec![None; fields.len()];
         let groups =
-            Some(Grouping { having: None, order: Vec::new(), reordered, first: limit, offset: 0, is_paged: true });
+            Some(Grouping { having: None, order: Vec::new(), reordered, first: limit, has_default_size: false, offset: 0, is_paged: true });
         Some(Aggregate { aggregations: Vec::new(), keys, groups })
     }
 
@@ -123,6 +123,8 @@ pub(crate) struct Grouping {
     /// One for each of [`Aggregate::keys`].
     pub(crate) reordered: Vec<Option<super::order::ReorderedEnum>>,
     pub(crate) first: usize,
+    /// The caller did not choose `first`, and may take the page for all groups.
+    pub(crate) has_default_size: bool,
     pub(crate) offset: usize,
     /// If not, all groups are returned in the order in which they were met, and more than `first` are an error.
     pub(crate) is_paged: bool,

@@ -37,6 +37,8 @@ struct Response {
     data: Option<Value>,
     #[serde(default)]
     errors: Vec<ResponseError>,
+    #[serde(default)]
+    extensions: Value,
 }
 
 #[derive(Deserialize)]
@@ -72,6 +74,9 @@ impl Query {
             output::data(&String::from_utf8_lossy(&answer.body))?;
         } else if let Some(data) = &read.data {
             output::data(&serde_json::to_string_pretty(data).expect("it was JSON"))?;
+            for warning in read.extensions["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+                output::print_info(&format!("Warning: {warning}"));
+            }
         }
         if read.errors.is_empty() {
             return Ok(());

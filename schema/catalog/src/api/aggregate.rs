@@ -6,7 +6,7 @@ use super::filter;
 use crate::catalog::limits::GROUPS_DEFAULT;
 use crate::catalog::{Aggregation, Catalog, Collection, Field};
 
-/// A connection's `aggregate` and `groups` fields.
+/// A connection's `aggregate`, `groups` and `groupCount` fields.
 pub(super) fn members(collection: &Collection) -> Vec<Member> {
     if !collection.operations.aggregate {
         return Vec::new();
@@ -15,9 +15,11 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
         .described("Of all records that the filter lets through, whatever the page.");
     let mut members = vec![aggregate];
     if keys(collection).next().is_some() {
+        let by = Member::new("by", format!("[{}!]!", collection.group_key_type()));
+        let having = Member::new("having", collection.having_type());
         let arguments = vec![
-            Member::new("by", format!("[{}!]!", collection.group_key_type())).described("What a group has in common."),
-            Member::new("having", collection.having_type()).described("Which groups: all when nothing is said."),
+            by.clone().described("What a group has in common."),
+            having.clone().described("Which groups: all when nothing is said."),
             Member::new("orderBy", format!("[{}!]", collection.group_order_type()))
                 .described("By their keys when nothing is said."),
             Member::new("first", "Int").or(GROUPS_DEFAULT.to_string()).described("The size of the page."),
@@ -28,6 +30,7 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
                 .with(arguments)
                 .described("The same records, folded in groups."),
         );
+        members.push(Member::new("groupCount", "Int!").with(vec![by, having]).described("The groups on all pages."));
     }
     members
 }

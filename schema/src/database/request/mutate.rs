@@ -226,7 +226,7 @@ impl<'a> Mutation<'a> {
             versions: places(Placeholder::Version),
             times: places(Placeholder::Time),
             cost: extensions.cost.unwrap_or(0),
-            warnings: extensions.warnings.clone(),
+            warnings: answer.warnings.iter().chain(&extensions.warnings).cloned().collect(),
         };
         let mut bytes = postcard::to_stdvec(&remembered).map_err(|error| unreadable(&error))?;
         // Always, or an older release would take the list of quoted records for it.

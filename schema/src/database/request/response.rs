@@ -58,7 +58,7 @@ pub(in crate::database) fn executed(
     version: Version,
     mutation: bool,
 ) -> Response {
-    let ResponseData { data, patches, failures, logs } = answer;
+    let ResponseData { data, patches, failures, logs, mut warnings } = answer;
     let mut body = if patches.is_empty() { data } else { patched(&data, &patches, version) };
     if !failures.is_empty() {
         let mut errors = b"{\"errors\":".to_vec();
@@ -67,7 +67,8 @@ pub(in crate::database) fn executed(
         errors.extend_from_slice(&body[1..]);
         body = errors;
     }
-    write_extensions(extensions, &logs, request.want_version.then_some(version), &mut body);
+    warnings.extend_from_slice(&extensions.warnings);
+    write_extensions(extensions, [&warnings, &logs], request.want_version.then_some(version), &mut body);
     body.push(b'}');
     Response {
         body,
@@ -112,8 +113,8 @@ fn patched(data: &[u8], patches: &[(usize, Placeholder)], version: Version) -> V
     out
 }
 
-fn write_extensions(extensions: &Extensions, logs: &[String], version: Option<Version>, out: &mut Vec<u8>) {
-    let plain = extensions.warnings.is_empty() && extensions.plan.is_none() && logs.is_empty();
+fn write_extensions(extensions: &Extensions, [warnings, logs]: [&[String]; 2], version: Option<Version>, out: &mut Vec<u8>) {
+    let plain = warnings.is_empty() && extensions.plan.is_none() && logs.is_empty();
     if extensions.cost.is_none() && plain && version.is_none() {
         return;
     }
@@ -134,7 +135,7 @@ fn write_extensions(extensions: &Extensions, logs: &[String], version: Option<Ve
         }
         comma = b",";
     }
-    for (name, lines) in [(&b"\"warnings\":"[..], &extensions.warnings[..]), (b"\"logs\":", logs)] {
+    for (name, lines) in [(&b"\"warnings\":"[..], warnings), (b"\"logs\":", logs)] {
         if !lines.is_empty() {
             out.extend_from_slice(comma);
             out.extend_from_slice(name);

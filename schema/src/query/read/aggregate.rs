@@ -74,9 +74,9 @@ impl Reader<'_> {
             None => vec![0],
         };
         let finish = |aggregators: Vec<Aggregator<'_>>| {
-            let aggregated =
+            let (aggregated, totals) =
                 aggregators.into_iter().map(Aggregator::finish).collect::<Result<_, TransactionError>>()?;
-            Ok(AggregateRows { of: of.clone(), aggregated })
+            Ok(AggregateRows { of: of.clone(), aggregated, totals })
         };
         self.view.compute(|| aggregators.into_iter().map(finish).collect())?
     }

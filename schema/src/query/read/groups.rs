@@ -273,8 +273,8 @@ impl<'b> Aggregator<'b> {
         self.key.extend_from_slice(encoded);
     }
 
-    /// The result: the single row, or the page of groups in order.
-    pub(super) fn finish(self) -> Result<Vec<AggregateRow>, TransactionError> {
+    /// The result: the single row, or the page of groups in order; and the number of rows on all pages.
+    pub(super) fn finish(self) -> Result<(Vec<AggregateRow>, usize), TransactionError> {
         let bound = self.bound;
         let mut rows = Vec::with_capacity(self.groups.len());
         for group in self.groups {
@@ -284,9 +284,10 @@ impl<'b> Aggregator<'b> {
                 rows.push(row);
             }
         }
+        let total = rows.len();
         Ok(match &bound.groups {
-            Some(groups) if groups.is_paged => page(groups, rows),
-            _ => rows,
+            Some(groups) if groups.is_paged => (page(groups, rows), total),
+            _ => (rows, total),
         })
     }
 }

@@ -36,6 +36,8 @@ pub(crate) struct AggregateRows {
     pub(crate) of: Vec<usize>,
     /// The rows of each distinct parent.
     pub(crate) aggregated: Vec<Vec<AggregateRow>>,
+    /// For each of `aggregated`, its number of rows on all pages.
+    pub(crate) totals: Vec<usize>,
 }
 
 impl Selection {

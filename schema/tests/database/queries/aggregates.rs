@@ -135,6 +135,23 @@ fn an_overflowing_sum_fails_the_mutation_that_selects_it() {
 }
 
 #[test]
+fn groups_are_counted_and_a_default_page_that_is_not_the_last_is_a_warning() {
+    let app = crate::access::fixture::App::open(
+        r#"type Sale @collection @access(to: [READ], role: "public", where: { day: { lte: 101 } }) { id: ID! day: Int! }"#,
+    );
+    let data: String = (1..=120).chain(1..=3).map(|day| format!("{{ day: {day} }}")).collect();
+    app.admin().write(&format!("createSales(data: [{data}])"));
+    let counts = "{ sales { all: groupCount(by: { day: true }) some: groupCount(by: { day: true }, having: { count: { gt: 1 } }) } }";
+    assert_eq!([app.admin().values(counts), app.public().values(counts)], ["120 3", "101 3"]);
+    let warnings = |page: &str| {
+        let query = format!("{{ sales {{ days: groups(by: {{ day: true }} {page}) {{ key {{ day }} }} }} }}");
+        app.public().ask(&query)["extensions"]["warnings"].to_string()
+    };
+    assert!(warnings("").contains(r#"\"days\" ends after 100 groups"#), "{}", warnings(""));
+    assert_eq!([warnings("offset: 1"), warnings("first: 100")], ["null", "null"]);
+}
+
+#[test]
 fn groups_have_keys_an_order_and_pages() {
     run(async {
         let server = open().await;
