@@ -1,6 +1,7 @@
 //! The audit logs in the control plane: one hash chain per database, and one for the cluster.
 
 use super::big_int::BigInt;
+use super::page::page;
 use super::context::{PAGE_MAX, database_of, scope, session_of};
 use super::error::refused;
 use async_graphql::{Context, Object, Result, SimpleObject};
@@ -50,8 +51,8 @@ impl AuditQuery {
     ) -> Result<Vec<AuditRow>> {
         let (before, limit) = (before.map(|before| before.0), first.min(PAGE_MAX));
         let entries =
-            AuditLog::of(database_of(context)?).entries(session_of(context)?, scope(cluster), before, limit).await;
-        Ok(entries.map_err(refused)?.into_iter().map(AuditRow::from).collect())
+            AuditLog::of(database_of(context)?).entries(session_of(context)?, scope(cluster), before, limit + 1).await;
+        Ok(page(context, entries.map_err(refused)?, limit).into_iter().map(AuditRow::from).collect())
     }
 
     /// Recomputes the hash chain of an audit log.

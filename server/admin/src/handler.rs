@@ -1,5 +1,6 @@
 //! The schema as a handler of the HTTP server, which does not depend on async-graphql.
 
+use crate::page::Warnings;
 use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
 use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics, Providers};
@@ -25,10 +26,11 @@ fn operation(schema: AdminSchema, Request { query, operation_name, variables, ..
     AdminOperation {
         kind: OperationKind::of(&query, operation_name.as_deref()),
         execute: Box::new(move |caller| {
-            let mut request = Request::new(&query).variables(variables.clone()).data(caller);
+            let warnings = Warnings::default();
+            let mut request = Request::new(&query).variables(variables.clone()).data(caller).data(warnings.clone());
             request.operation_name.clone_from(&operation_name);
             let schema = schema.clone();
-            Box::pin(async move { encode(schema.execute(request).await) })
+            Box::pin(async move { encode(warnings.add_to(schema.execute(request).await)) })
         }),
     }
 }

@@ -1,5 +1,6 @@
 //! The queue of jobs and deliveries: its state, its rows, and the commands that pause it, retry and drop.
 
+use super::page::page;
 use super::context::{PAGE_MAX, database_of, session_of};
 use super::error::refused;
 use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
@@ -79,8 +80,9 @@ impl JobQuery {
         #[graphql(default = 100)] first: usize,
     ) -> Result<Vec<Job>> {
         let state = if failed { JobState::Failed } else { JobState::Waiting };
-        let jobs = database_of(context)?.jobs(session_of(context)?, state, first.min(PAGE_MAX)).await;
-        Ok(jobs.map_err(refused)?.into_iter().map(Job::from).collect())
+        let size = first.min(PAGE_MAX);
+        let jobs = database_of(context)?.jobs(session_of(context)?, state, size + 1).await;
+        Ok(page(context, jobs.map_err(refused)?, size).into_iter().map(Job::from).collect())
     }
 }
 

@@ -23,6 +23,7 @@ mod leftovers;
 mod member_audit;
 mod module;
 mod mutation;
+mod page;
 mod privileges;
 mod query;
 mod root;

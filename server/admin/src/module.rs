@@ -2,6 +2,7 @@
 //!
 //! Invariant: no text reaches the engine, not even for a dry run or a diff, before its sender's right is checked.
 
+use super::page::page;
 use super::context::database_of;
 use super::error::coded;
 use super::jobs::time;
@@ -71,7 +72,8 @@ impl ModuleQuery {
         context: &Context<'_>,
         #[graphql(default = 200)] first: usize,
     ) -> Result<Vec<LogLine>> {
-        Ok(database_of(context)?.function_log().into_iter().rev().take(first).map(LogLine::from).collect())
+        let lines = database_of(context)?.function_log().into_iter().rev().collect();
+        Ok(page(context, lines, first).into_iter().map(LogLine::from).collect())
     }
 }
 

@@ -3,6 +3,7 @@
 use super::big_int::BigInt;
 use super::cluster::Cluster;
 use super::collections::{Collection, Index};
+use super::page::page;
 use super::context::{database_of, session_of};
 use super::cost::OperationCost;
 use super::error::{refused, unexpected};
@@ -40,8 +41,9 @@ impl CoreQuery {
         #[graphql(default = 20)] limit: usize,
     ) -> async_graphql::Result<Vec<PastSchema>> {
         let database = database_of(context)?;
-        let history = database.schema_history(limit.min(HISTORY_MAX)).await.map_err(|error| unexpected(&error))?;
-        Ok(history.into_iter().map(PastSchema::from).collect())
+        let size = limit.min(HISTORY_MAX);
+        let history = database.schema_history(size + 1).await.map_err(|error| unexpected(&error))?;
+        Ok(page(context, history, size).into_iter().map(PastSchema::from).collect())
     }
 
     /// What applying a schema would change.
@@ -111,9 +113,9 @@ impl CoreQuery {
         context: &Context<'_>,
         #[graphql(default = 20)] limit: usize,
     ) -> async_graphql::Result<Vec<OperationCost>> {
-        let operations =
-            context.data::<Arc<QueryStats>>()?.costliest(database_of(context)?.id(), limit.min(OPERATIONS_MAX));
-        Ok(operations.into_iter().map(OperationCost::from).collect())
+        let size = limit.min(OPERATIONS_MAX);
+        let operations = context.data::<Arc<QueryStats>>()?.costliest(database_of(context)?.id(), size + 1);
+        Ok(page(context, operations, size).into_iter().map(OperationCost::from).collect())
     }
 
     /// How an operation would be executed, without executing it.

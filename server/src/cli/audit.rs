@@ -73,6 +73,7 @@ impl Audit {
             before = Some(oldest.sequence.clone());
             rows.extend(page);
         }
+        output::mention_limit(rows.len(), limit);
         if self.json {
             return output::json(&rows);
         }

@@ -129,6 +129,7 @@ impl Jobs {
             Action::List { report, failed, limit } => {
                 let variables = json!({ "failed": failed, "first": limit });
                 let jobs: Vec<Job> = report.server.client()?.admin_field(LIST, &variables)?;
+                output::mention_limit(jobs.len(), limit.into());
                 if report.json {
                     return output::json(&jobs);
                 }
@@ -160,6 +161,7 @@ impl Jobs {
             }
             Action::Log { report, limit } => {
                 let mut lines: Vec<LogLine> = report.server.client()?.admin_field(LOG, &json!({ "first": limit }))?;
+                output::mention_limit(lines.len(), limit.into());
                 lines.reverse();
                 if report.json {
                     output::json(&lines)

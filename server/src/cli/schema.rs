@@ -373,10 +373,14 @@ struct PastSchema {
     sdl: String,
 }
 
+/// The most versions that a server lists.
+const HISTORY_MAX: u32 = 100;
+
 impl History {
     fn run(self) -> Result<(), CliError> {
         let query = "query ($limit: Int!) { schemaHistory(limit: $limit) { version appliedMicros sdl } }";
         let past: HistoryResponse = self.server.client()?.admin(query, &json!({ "limit": self.limit }))?;
+        output::mention_limit(past.schema_history.len(), self.limit.min(HISTORY_MAX) as usize);
         if self.json {
             return output::json(&past.schema_history);
         }

@@ -41,6 +41,13 @@ pub fn print_info(text: &str) {
     let _ = write!(err, "{text}{end}");
 }
 
+/// Says on standard error that a list may go on, if it is as long as `--limit` allows.
+pub fn mention_limit(listed: usize, limit: usize) {
+    if listed > 0 && listed >= limit {
+        print_info(&format!("The list ends at --limit {limit}. There may be more."));
+    }
+}
+
 /// Whether standard error is a terminal.
 pub fn is_terminal() -> bool {
     io::stderr().is_terminal()
