@@ -3,6 +3,7 @@
 //! Each changed record is read just before the commit and at it. Filters, rules and selections see the whole database as of
 //! the same version as the record.
 
+use super::change_links::{RelationWrites, Relinked};
 use super::json::{JsonWriter, Written};
 use super::level::{Child, Resolver};
 use crate::catalog::{AccessOperation, ChangeKind};
@@ -12,13 +13,27 @@ use crate::plan::tree::{RecordPlan, Root, Selected};
 use crate::query::Reader;
 use crate::view::{ErasedRecords, Record};
 use crate::{PathItem, TransactionError};
+use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{ChangeKind as WriteKind, CommitChanges};
 use vivarium_storage::runtime::{self, mutant};
 use vivarium_storage::{DocumentId, FieldId, Version};
 
-/// What was read for a record's history, newest first. Each commit has one change.
-#[derive(Debug)]
-pub(crate) struct HistoryLevel(Vec<CommitLevel>);
+/// What was read for a record's history.
+#[derive(Debug, Default)]
+pub(crate) struct HistoryLevel {
+    /// Newest first. Each has one change.
+    commits: Vec<CommitLevel>,
+    warnings: Vec<String>,
+}
+
+/// What a commit did to one collection.
+#[derive(Clone, Copy)]
+pub(crate) struct CommitWrites<'a> {
+    pub(crate) commit: &'a CommitChanges,
+    /// Records that it did not write, but for which it changed what a filter or a rule reads.
+    pub(crate) concerned: &'a [DocumentId],
+    pub(crate) links: &'a [RelationWrites],
+}
 
 /// The changes of a commit that are visible to the caller.
 #[derive(Debug)]
@@ -27,6 +42,8 @@ struct CommitLevel {
     changes: Vec<Change>,
     before: State,
     after: State,
+    relinked: Relinked,
+    warnings: Vec<String>,
 }
 
 #[derive(Debug)]
@@ -54,7 +71,7 @@ enum Side {
 
 /// The purpose of reading changes, which determines the rules that apply.
 #[derive(Clone, Copy)]
-enum Purpose<'a> {
+pub(super) enum Purpose<'a> {
     Stream { filter: Option<&'a Filter>, kinds: &'a [ChangeKind] },
     History,
 }
@@ -63,18 +80,18 @@ enum Purpose<'a> {
 type Seen = Option<(Record, bool)>;
 
 /// Appends a commit's changes to a stream's list, which has `written` elements so far. May set `out.too_large`.
-/// `concerned` are records that the commit did not write, but whose relations it changed.
 pub(crate) async fn write_changes(
     resolver: &mut Resolver<'_>,
     root: &Selected<Root>,
-    (commit, concerned): (&CommitChanges, &[DocumentId]),
+    writes: CommitWrites<'_>,
     out: &mut JsonWriter<'_>,
     written: &mut usize,
 ) -> Result<(), TransactionError> {
     let Root::Changes(plan) = &root.kind else { unreachable!("a change stream has no other root field") };
     let bound = resolver.bound.changes(plan.slot);
     let purpose = Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds };
-    let level = resolver.commit(plan, (commit, concerned), purpose).await?;
+    let level = resolver.commit(plan, writes, purpose).await?;
+    level.warnings.iter().for_each(|warning| out.answer.warn(warning.clone()));
     for change in &level.changes {
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
@@ -94,37 +111,53 @@ pub(crate) async fn write_changes(
 impl Resolver<'_> {
     /// Reads one page of a record's history. Changes that the caller may not see do not count.
     pub(super) async fn history(&mut self, plan: &ChangePlan) -> Result<HistoryLevel, TransactionError> {
-        let (bound, mut levels) = (self.bound.history(plan.slot), Vec::new());
-        let Some(id) = self.reader.view.resolve(plan.collection, &bound.key).await? else {
-            return Ok(HistoryLevel(levels));
-        };
+        let (bound, mut level) = (self.bound.history(plan.slot), HistoryLevel::default());
+        let Some(id) = self.reader.view.resolve(plan.collection, &bound.key).await? else { return Ok(level) };
+        let linked = Box::pin(self.link_history(plan, id, &mut level.warnings)).await?;
         let mut through = bound.before.map_or(self.reader.view.version(), preceding);
-        while levels.len() < bound.first {
-            let wanted = bound.first - levels.len();
-            let commits = self.reader.view.versions(plan.collection, id, through, wanted).await?;
-            for commit in &commits {
-                let level = self.commit(plan, (commit, &[]), Purpose::History).await?;
-                levels.extend((!level.changes.is_empty()).then_some(level));
-                through = preceding(commit.version);
+        while level.commits.len() < bound.first {
+            let wanted = bound.first - level.commits.len();
+            let written = self.reader.view.versions(plan.collection, id, through, wanted).await?;
+            // Before the last of a full batch, there may be more writes of the record.
+            let oldest = written.last().filter(|_| written.len() == wanted).map(|commit| commit.version);
+            let relinking = linked.range(oldest.unwrap_or_default()..=through).map(|(version, _)| *version);
+            let mut commits =
+                BTreeMap::from_iter(relinking.map(|version| (version, CommitChanges { version, changes: Vec::new() })));
+            commits.extend(written.into_iter().map(|commit| (commit.version, commit)));
+            for commit in commits.values().rev() {
+                if level.commits.len() == bound.first {
+                    break;
+                }
+                let links = linked.get(&commit.version).map_or(&[][..], Vec::as_slice);
+                let found = self.commit(plan, CommitWrites { commit, concerned: &[], links }, Purpose::History).await?;
+                level.commits.extend((!found.changes.is_empty()).then_some(found));
             }
-            if commits.len() < wanted {
-                break;
-            }
+            let Some(oldest) = oldest else { break };
+            through = preceding(oldest);
         }
-        Ok(HistoryLevel(levels))
+        if level.commits.is_empty() {
+            // The record may be hidden.
+            level.warnings.clear();
+        } else if bound.has_default_size && level.commits.len() == bound.first {
+            level.warnings.push(format!(
+                "\"{}\" ends after {} changes, and there may be older ones: page with first and before.",
+                self.reader.view.collection(plan.collection).history_field(),
+                bound.first
+            ));
+        }
+        Ok(level)
     }
 
     async fn commit(
         &mut self,
         plan: &ChangePlan,
-        (commit, concerned): (&CommitChanges, &[DocumentId]),
+        writes: CommitWrites<'_>,
         purpose: Purpose<'_>,
     ) -> Result<CommitLevel, TransactionError> {
-        let (version, collection) = (commit.version, self.reader.view.collection(plan.collection));
+        let (version, collection) = (writes.commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
-        let written = commit.changes.iter().map(|change| (change.id, Some(change.kind)));
-        let writes: Vec<(DocumentId, Option<WriteKind>)> =
-            written.chain(concerned.iter().map(|id| (*id, None))).collect();
+        let (relinked, warnings) = Box::pin(self.relinked(writes.links, version, purpose)).await?;
+        let writes = writes.records(&relinked);
         let ids_unless = |absent| writes.iter().map(move |(id, write)| (*write != Some(absent)).then_some(*id));
         let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };
         let old = self.seen(plan, ids_unless(WriteKind::Created).collect(), (earlier, filtered_at), purpose).await?;
@@ -139,8 +172,9 @@ impl Resolver<'_> {
                 _ if is_erased => continue,
                 (None, Some((_, true))) => ChangeKind::Created,
                 (Some((_, false)), Some((_, true))) => ChangeKind::Entered,
-                // Without a write, the two differ only if the rule of a field has begun or ceased to mask it.
-                (Some((old, true)), Some((new, true))) if write.is_some() || old.bytes() != new.bytes() => {
+                // Without a write, the documents differ only if the rule of a field has begun or ceased to mask it.
+                (Some((old, true)), Some((new, true)))
+                    if write.is_some() || relinked.contains_key(&id) || old.bytes() != new.bytes() => {
                     ChangeKind::Updated
                 }
                 (Some((_, true)), Some((_, false))) if !mutant("feed-omits-record-leaving-filter") => ChangeKind::Left,
@@ -164,7 +198,7 @@ impl Resolver<'_> {
         let differing = differing_fields(plan, &changes, [&before, &after]);
         self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose).await?;
         self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose).await?;
-        Ok(CommitLevel { version, changes, before, after })
+        Ok(CommitLevel { version, changes, before, after, relinked, warnings })
     }
 
     /// Whether a commit takes a record that has since been erased out of the stream. Nothing else of it is reported.
@@ -248,6 +282,27 @@ impl Resolver<'_> {
     }
 }
 
+impl CommitWrites<'_> {
+    /// The records that may have changed, each with its write, if it had one.
+    fn records(self, relinked: &Relinked) -> Vec<(DocumentId, Option<WriteKind>)> {
+        let mut unwritten = BTreeSet::from_iter(self.concerned.iter().chain(relinked.keys()).copied());
+        for change in &self.commit.changes {
+            unwritten.remove(&change.id);
+        }
+        let written = self.commit.changes.iter().map(|change| (change.id, Some(change.kind)));
+        written.chain(unwritten.into_iter().map(|id| (id, None))).collect()
+    }
+}
+
+impl CommitLevel {
+    /// The names of the relations in which the two states of a record differ, as JSON.
+    fn changed_links<'p>(&self, plan: &'p ChangePlan, change: &Change) -> Vec<&'p [u8]> {
+        let fields = self.relinked.get(&change.id).filter(|_| change.before.is_some() && change.after.is_some());
+        let changed = plan.links.iter().filter(|(field, _)| fields.is_some_and(|fields| fields.contains(field)));
+        changed.map(|(_, name)| &**name).collect()
+    }
+}
+
 impl Change {
     /// Whether the record is in both states, and has different values in the field.
     fn alters(&self, field: FieldId, [before, after]: [&State; 2]) -> bool {
@@ -265,7 +320,8 @@ impl State {
 
 impl JsonWriter<'_> {
     pub(super) fn history(&mut self, plan: &ChangePlan, level: &HistoryLevel) -> Written {
-        self.list(level.0.iter(), |out, commit| out.change(plan, commit, &commit.changes[0]))
+        level.warnings.iter().for_each(|warning| self.answer.warn(warning.clone()));
+        self.list(level.commits.iter(), |out, commit| out.change(plan, commit, &commit.changes[0]))
     }
 
     fn change(&mut self, plan: &ChangePlan, level: &CommitLevel, change: &Change) -> Written {
@@ -280,8 +336,11 @@ impl JsonWriter<'_> {
             }
             ChangeField::ChangedFields(fields) => {
                 let changed = fields.iter().filter(|(field, _)| change.alters(*field, [before, after]));
-                out.list(changed, |out, (_, name)| out.raw(name))
+                let names = Vec::from_iter(changed.map(|(_, name)| &**name));
+                let names = if names.is_empty() { level.changed_links(plan, change) } else { names };
+                out.list(names.into_iter(), |out, name| out.raw(name))
             }
+            ChangeField::ChangedLinks => out.list(level.changed_links(plan, change).into_iter(), |out, name| out.raw(name)),
             ChangeField::Commit(fields) => out.commit(fields, *version),
         })
     }
@@ -311,6 +370,6 @@ fn differing_fields(plan: &ChangePlan, changes: &[Change], states: [&State; 2]) 
     fields.filter(|field| changes.iter().any(|change| change.alters(*field, states))).collect()
 }
 
-fn preceding(version: Version) -> Version {
+pub(super) fn preceding(version: Version) -> Version {
     Version(version.0.saturating_sub(1))
 }

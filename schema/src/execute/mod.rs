@@ -7,6 +7,7 @@ mod abstract_type;
 mod aggregate;
 mod call;
 mod change;
+mod change_links;
 mod json;
 mod json_aggregate;
 mod json_commit;
@@ -18,7 +19,8 @@ mod roots;
 mod unchanged_since;
 
 pub(crate) use call::Returned;
-pub(crate) use change::write_changes;
 pub(crate) use json::{JsonWriter, Placeholder, ResponseData, UNCHECKED_BYTES};
+pub(crate) use change::{CommitWrites, write_changes};
+pub(crate) use change_links::RelationWrites;
 pub(crate) use level::Resolver;
 pub(crate) use roots::read_roots;

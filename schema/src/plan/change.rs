@@ -6,10 +6,11 @@ use super::collect::CollectedField;
 use super::paging;
 use super::selection::{json_string, location};
 use super::template::Template;
-use super::tree::{CommitField, RecordPlan, Selected, Slot};
-use crate::catalog::{ChangeKind, Collection};
+use super::tree::{ChildPlan, CommitField, RecordPlan, Selected, Slot};
+use crate::catalog::{ChangeKind, Collection, Field, FieldKind};
 use crate::error::bad_argument;
 use crate::filter::Filter;
+use crate::query::RelationPath;
 use crate::record_key::RecordKey;
 use crate::{ApiError, Code, Input, ResumeToken};
 use vivarium_storage::{CollectionId, FieldId, Version};
@@ -20,6 +21,8 @@ pub(crate) struct ChangePlan {
     pub(crate) slot: usize,
     pub(crate) collection: CollectionId,
     pub(crate) fields: Vec<Selected<ChangeField>>,
+    /// The many-to-many relations whose changes the selection can show, with their names as JSON.
+    pub(crate) links: Vec<(FieldId, Box<[u8]>)>,
 }
 
 /// A field of a change.
@@ -33,6 +36,7 @@ pub(crate) enum ChangeField {
     Previous(RecordPlan),
     /// The stored fields that the caller's API shows, with their names as JSON.
     ChangedFields(Vec<(FieldId, Box<[u8]>)>),
+    ChangedLinks,
     Commit(Vec<Selected<CommitField>>),
 }
 
@@ -70,6 +74,8 @@ pub(crate) struct BoundChanges {
 pub(crate) struct BoundHistory {
     pub(crate) key: RecordKey,
     pub(crate) first: usize,
+    /// The caller did not choose `first`, and may take the page for the whole history.
+    pub(crate) has_default_size: bool,
     /// Exclusive.
     pub(crate) before: Option<Version>,
 }
@@ -122,11 +128,29 @@ impl<'d> Builder<'d> {
                 name if name == collection.changed_record_field() => {
                     ChangeField::Record(builder.record(collection, &member.selections())?)
                 }
+                "changedLinks" => ChangeField::ChangedLinks,
                 _ => return Err(unplanned(member.field())),
             })
         })?;
         self.within.pop();
-        Ok(ChangePlan { slot, collection: collection.id, fields })
+        let followed = collection.fields.iter().filter(|each| fields.iter().any(|it| self.shows_links(&it.kind, each)));
+        let links = followed.map(|each| (each.id, json_string(&each.name))).collect();
+        Ok(ChangePlan { slot, collection: collection.id, fields, links })
+    }
+
+    /// Whether a field of a change can show that the links of `relation` have changed.
+    fn shows_links(&self, field: &ChangeField, relation: &Field) -> bool {
+        let FieldKind::ManyToMany { links, .. } = relation.kind else { return false };
+        let lists_links = |child: &ChildPlan| {
+            let ChildPlan::Connection(connection) = child else { return false };
+            let Slot::List(list) = &self.slots[connection.slot] else { return false };
+            matches!(list.via, Some(RelationPath::Links { index }) if index == links)
+        };
+        match field {
+            ChangeField::ChangedFields(_) | ChangeField::ChangedLinks => !relation.hidden,
+            ChangeField::Record(record) | ChangeField::Previous(record) => record.children.iter().any(lists_links),
+            ChangeField::Typename(_) | ChangeField::Kind | ChangeField::Id | ChangeField::Commit(_) => false,
+        }
     }
 }
 
@@ -163,6 +187,7 @@ impl Binder<'_> {
         Ok(BoundHistory {
             key: self.key(self.collection(slot.collection), &slot.by, None)?,
             first: paging::page_size("first", first, self.limits)?,
+            has_default_size: first.is_none(),
             before: self.version(slot.before.as_ref(), "before")?,
         })
     }

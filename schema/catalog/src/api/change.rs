@@ -53,7 +53,7 @@ fn list_type(collection: &Collection, names: &TypeNames) -> String {
 }
 
 fn change(collection: &Collection, names: &TypeNames) -> Definition {
-    let members = vec![
+    let mut members = vec![
         Member::new("kind", format!("{}!", names.unused("ChangeKind"))),
         Member::new("id", "ID!").described("The id of the record."),
         Member::new(collection.changed_record_field(), &collection.name)
@@ -61,9 +61,13 @@ fn change(collection: &Collection, names: &TypeNames) -> Definition {
         Member::new("previous", &collection.name)
             .described("The record before the commit; null for CREATED, and if a rule now hides it."),
         Member::new("changedFields", "[String!]!")
-            .described("The stored fields that differ between the two; empty if either is null."),
+            .described("The stored fields that differ between the two, or else `changedLinks`; empty if either is null."),
         Member::new("commit", "Commit!"),
     ];
+    if collection.changed_record_field() != "changedLinks" {
+        let links = Member::new("changedLinks", "[String!]!");
+        members.push(links.described("The many-to-many relations that differ between the two."));
+    }
     Definition::new(Form::Object(&[]), names.unused(&collection.change_type()), members).by(&collection.name)
 }
 

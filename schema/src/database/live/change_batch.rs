@@ -12,7 +12,7 @@ use crate::database::request::operation::{deadline, new_json_writer, too_large};
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::response::{self, Extensions};
 use crate::erasure::has_erased_since;
-use crate::execute::{Resolver, ResponseData, write_changes};
+use crate::execute::{CommitWrites, Resolver, ResponseData, write_changes};
 use crate::query::Reader;
 use crate::view::ErasedRecords;
 use crate::{ApiError, Code, ResumeToken, TransactionError};
@@ -82,13 +82,14 @@ impl Batch {
         }
         let token = Box::pin(continuity.token_at(through, &mut transaction)).await?;
         let extensions = Extensions { token: Some(token), ..ready.extensions(request) };
+        let is_empty = changes == 0 && data.warnings.is_empty();
         let body = response::executed(request, data, &extensions, through, false).body;
         let event_id = if ready.caller.principal.claims.is_some() { token } else { through.into() };
         let took = (runtime::now() - began).saturating_sub(transaction.remote_wait());
         Ok(Batch {
             message: Message { body: body.into(), version: through, event_id },
             token,
-            is_empty: changes == 0,
+            is_empty,
             reads: (through == transaction.version()).then(|| transaction.into_reads()),
             recheck_after: subscriber.recheck_after(&ready.caller),
             took,
@@ -155,7 +156,8 @@ async fn render(
         let written = match concerned {
             Ok(concerned) => {
                 let resolver = &mut Resolver::new(reader, &ready.bound);
-                write_changes(resolver, root, (commit, &concerned), &mut out, &mut changes).await
+                let writes = CommitWrites { commit, concerned: &concerned, links: related.links(commit.version) };
+                write_changes(resolver, root, writes, &mut out, &mut changes).await
             }
             Err(abort) => Err(abort),
         };

@@ -1,5 +1,6 @@
 //! Finds the records that may enter or leave a stream without being written: because a related record or a link that
-//! its filter or its rules read has changed, or because an expiry horizon has hidden such a record from the rules.
+//! its filter or its rules read has changed, or because an expiry horizon has hidden such a record from the rules. Also
+//! reads the writes of the links that the stream reports.
 //!
 //! Invariant: every record whose visibility or match differs across a commit is written by it, or is found here.
 
@@ -9,12 +10,14 @@ use crate::catalog::{AccessOperation, Catalog, OnDelete, foreign_keys};
 use crate::database::expiry::Queue;
 use crate::database::past::{describe, too_old};
 use crate::database::request::prepared_operation::PreparedOperation;
+use crate::execute::RelationWrites;
 use crate::filter::RelationKind;
-use crate::view::{Expiring, Horizons, IndexRef, View};
+use crate::plan::tree::Root;
+use crate::view::{Expiring, Horizons, IndexRef, LinkIndexes, LinkPage, View, tombstones_of};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_consensus::{ChangePage, CommitChanges, Error, Transaction, tombstones};
+use vivarium_consensus::{ChangePage, CommitChanges, Error, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Space, Version};
 
 /// The writes around one page of a stream.
 pub(super) struct RelatedChanges<'a> {
@@ -25,6 +28,9 @@ pub(super) struct RelatedChanges<'a> {
     /// The collections whose expiry hides records that the rules read.
     expiring: BTreeSet<CollectionId>,
     writes: BTreeMap<(Version, Source), Vec<DocumentId>>,
+    /// The many-to-many relations whose changes the selection can show.
+    selected: Vec<(FieldId, LinkIndexes)>,
+    links: BTreeMap<Version, Vec<RelationWrites>>,
 }
 
 /// What the ids of a write are. The numbers are those of dependencies.
@@ -58,7 +64,11 @@ impl<'a> RelatedChanges<'a> {
             let all = catalog.collections.iter().map(|each| each.id);
             expiring.extend(all.filter(|id| catalog.may_expire(*id) && cascades(id)));
         }
-        RelatedChanges { dependencies, referenced, expiring, writes: BTreeMap::new() }
+        let Root::Changes(plan) = &ready.plan.roots[0].kind else { unreachable!("a change stream has one root field") };
+        let collection = catalog.collection(collection).expect("a plan is used with its own catalog");
+        let shown = |field: FieldId| Some((field, LinkIndexes::shown(policy, collection, collection.field(field)?)?));
+        let selected = plan.links.iter().filter_map(|(field, _)| shown(*field)).collect();
+        RelatedChanges { dependencies, referenced, expiring, writes: BTreeMap::new(), selected, links: BTreeMap::new() }
     }
 
     /// The collections whose records the filter and the rules read through relations.
@@ -109,6 +119,14 @@ impl<'a> RelatedChanges<'a> {
                 page.commits.push(CommitChanges { version, changes: Vec::new() });
             }
         }
+        for &(field, indexes) in &self.selected {
+            let found = LinkPage::read((&mut *transaction, database), indexes, (after, limit)).await?;
+            page.through = page.through.min(found.through);
+            for (version, writes) in found.commits {
+                self.links.entry(version).or_default().push(RelationWrites { field, indexes, writes });
+                page.commits.push(CommitChanges { version, changes: Vec::new() });
+            }
+        }
         // The sort is stable, so the stream's own changes are kept.
         page.commits.sort_by_key(|commit| commit.version);
         page.commits.dedup_by_key(|commit| commit.version);
@@ -155,21 +173,24 @@ impl<'a> RelatedChanges<'a> {
         Ok(Vec::from_iter(concerned))
     }
 
+    /// What a commit of the page wrote of the relations that the selection can show.
+    pub(super) fn links(&self, commit: Version) -> &[RelationWrites] {
+        self.links.get(&commit).map_or(&[], Vec::as_slice)
+    }
+
     fn written(&self, version: Version, source: Source) -> &[DocumentId] {
         self.writes.get(&(version, source)).map_or(&[], Vec::as_slice)
     }
 
     fn link_ranges(&self, database: DatabaseId) -> Vec<(Source, KeyRange)> {
-        let all = tombstones(database).start;
-        let tombstones_of = |index: IndexId| KeyRange::prefix(&[&all[..], &index.0.to_be_bytes()[..]].concat());
         let mut ranges = Vec::new();
         for (at, dependency) in self.dependencies.iter().enumerate() {
             if let RelationKind::Links { index, inverse } = dependency.relation.kind
                 && !mutant("stream-ignores-links")
             {
-                let links = dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(index)]);
+                let links = dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(database, index)]);
                 ranges.extend(links.map(|range| (Source::Linked(at), range)));
-                ranges.push((Source::Unlinked(at), tombstones_of(inverse)));
+                ranges.push((Source::Unlinked(at), tombstones_of(database, inverse)));
             }
         }
         ranges

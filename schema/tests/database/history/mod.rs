@@ -4,6 +4,7 @@ mod access;
 mod as_of;
 mod erasure;
 mod leftovers;
+mod links;
 mod references;
 mod retention;
 
