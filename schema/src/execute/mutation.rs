@@ -142,6 +142,7 @@ impl MutationAttempt<'_> {
             Action::Restore => {
                 let (ids, version) = bound.restore.as_ref().expect("a restore has its arguments");
                 let restored = self.writer().restore(collection, ids, *version).await?;
+                restored.warnings.into_iter().for_each(|warning| out.answer.warn(warning));
                 AffectedRecords { ids: restored.ids, affected: restored.affected, created: false, along: Vec::new() }
             }
             Action::Erase => self.erase(collection, &bound.erased).await?,

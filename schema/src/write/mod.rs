@@ -193,7 +193,7 @@ impl Writer<'_> {
         collection: &Collection,
         ids: &[DocumentId],
         version: Version,
-    ) -> Result<Created, TransactionError> {
+    ) -> Result<restore::Restored, TransactionError> {
         Box::pin(restore::restore(&mut self.working_set(), collection, ids, version)).await
     }
 

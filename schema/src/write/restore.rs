@@ -1,9 +1,9 @@
 //! Restoring records as they were at an older version, under today's constraints and rules.
 //!
-//! A record gets its old fields, and its old links whose other end exists. Newer links and the records that refer to it stay.
+//! A record gets its old fields and links. A relation that cannot be reset gets a warning. Records that refer to it stay.
 
 use super::authorize::Permit;
-use super::create::{Created, put_own_links};
+use super::create::put_own_links;
 use super::delete::{clear_below, link_sides};
 use super::working_set::{NESTED_MAX, WorkingSet};
 use super::{coerce, conformance, links, violation};
@@ -14,11 +14,23 @@ use crate::spelling;
 use crate::view::{Fork, LinkIndexes, Record};
 use crate::{ApiError, Code, TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_consensus::Error;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
 
 type Values = BTreeMap<FieldId, Value>;
-type MissingLinks<'a> = Vec<(LinkIndexes, DocumentId, Permit<'a>)>;
+/// Links to add or to remove, each with the permit for its other end.
+type Links<'a> = Vec<(LinkIndexes, DocumentId, Permit<'a>)>;
+
+/// The results of a restore.
+#[derive(Default)]
+pub(crate) struct Restored {
+    pub(crate) ids: Vec<DocumentId>,
+    /// How many of them were changed.
+    pub(crate) affected: usize,
+    /// One for each relation and reason for which links differ from those of the version.
+    pub(crate) warnings: BTreeSet<String>,
+}
 
 /// Restores each record in turn. Those that already match the old version do not count as affected.
 pub(super) async fn restore(
@@ -26,15 +38,16 @@ pub(super) async fn restore(
     collection: &Collection,
     ids: &[DocumentId],
     version: Version,
-) -> Result<Created, TransactionError> {
+) -> Result<Restored, TransactionError> {
     let (collection, root) = (working_set.collection(collection.id), InputPath::Root(&[]));
     if version > working_set.view.version() {
         let message = format!("Version {version} is later than the newest commit: give the version of an earlier one.");
         return Err(root.name("version").fail(Code::BadUserInput, message).into());
     }
     let old = working_set.view.fork(version)?;
-    let mut restorer = Restorer { working_set, collection, old, batch: ids.iter().copied().collect() };
-    let (mut restored, mut seen, list) = (Created::default(), BTreeSet::new(), root.name("ids"));
+    let batch = ids.iter().copied().collect();
+    let mut restorer = Restorer { working_set, collection, old, batch, unlinks_left: NESTED_MAX, warnings: BTreeSet::new() };
+    let (mut restored, mut seen, list) = (Restored::default(), BTreeSet::new(), root.name("ids"));
     // All ids are freed first: a later eviction would cascade to restored records that refer to its id.
     for id in ids {
         restorer.working_set.evict_if_expired(collection.id, *id).await?;
@@ -45,6 +58,7 @@ pub(super) async fn restore(
             restored.ids.push(*id);
         }
     }
+    restored.warnings = restorer.warnings;
     working_set.evict_superseded().await?;
     Ok(restored)
 }
@@ -70,6 +84,9 @@ struct Restorer<'r, 'a> {
     old: Fork,
     /// The records of the call, which may refer to each other.
     batch: BTreeSet<DocumentId>,
+    /// The newer links that the call may still remove.
+    unlinks_left: usize,
+    warnings: BTreeSet<String>,
 }
 
 impl<'a> Restorer<'_, 'a> {
@@ -96,8 +113,9 @@ impl<'a> Restorer<'_, 'a> {
         let spellings = restored_spellings(source, &held, &closed);
         let is_changed = current.is_none() || !given.is_empty() || spellings != held;
         let missing = self.missing_links(id, operation, &mut given, path).await?;
+        let newer = if current.is_some() { self.newer_links(id, &mut given, path).await? } else { Vec::new() };
         let permit = self.working_set.permit(operation, (collection.id, id), &given, path).await?;
-        if !is_changed && missing.is_empty() {
+        if !is_changed && missing.is_empty() && newer.is_empty() {
             return Ok(false);
         }
         sometimes("a record is restored");
@@ -138,17 +156,32 @@ impl<'a> Restorer<'_, 'a> {
         }
         working_set.confirm_revision(&permit, &revision, path).await?;
         working_set.write(revision, path).await?;
-        for (indexes, other, _) in &missing {
+        working_set.keep(permit)?;
+        self.relink(id, [&newer, &missing], path).await?;
+        Ok(true)
+    }
+
+    /// Removes and adds links of a record that is written, and checks the rules at both ends.
+    async fn relink(
+        &mut self,
+        id: DocumentId,
+        [newer, missing]: [&Links<'a>; 2],
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
+        let working_set = &mut *self.working_set;
+        for (indexes, other, _) in newer {
+            links::update(working_set, *indexes, id, &[*other], &[]).await?;
+        }
+        for (indexes, other, _) in missing {
             links::update(working_set, *indexes, id, &[], &[*other]).await?;
         }
-        working_set.keep(permit)?;
-        if working_set.is_restricted() && !missing.is_empty() {
-            for (.., permit) in &missing {
+        if working_set.is_restricted() && !(newer.is_empty() && missing.is_empty()) {
+            for (.., permit) in newer.iter().chain(missing) {
                 working_set.confirm(permit, path).await?;
             }
-            working_set.reconfirm((collection.id, id), path).await?;
+            working_set.reconfirm((self.collection.id, id), path).await?;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// The old version with all its fields, if the caller may read it.
@@ -309,7 +342,7 @@ impl<'a> Restorer<'_, 'a> {
         operation: AccessOperation,
         given: &mut Vec<FieldId>,
         path: &InputPath<'_>,
-    ) -> Result<MissingLinks<'a>, TransactionError> {
+    ) -> Result<Links<'a>, TransactionError> {
         let (collection, mut missing) = (self.collection, Vec::new());
         for side in link_sides(self.working_set.catalog).into_iter().filter(|side| side.collection == collection.id) {
             let is_side =
@@ -328,16 +361,94 @@ impl<'a> Restorer<'_, 'a> {
                 let [entry, _] = indexes.entries(self.working_set.database, id, other);
                 self.working_set.load_entries(vec![entry.clone()]).await?;
                 let is_itself = (side.other, other) == (collection.id, id);
-                if self.working_set.entry(&entry.key).is_none()
-                    && (is_itself || self.is_visible(side.other, other).await?)
-                {
+                if self.working_set.entry(&entry.key).is_some() {
+                    continue;
+                }
+                if is_itself || self.is_visible(side.other, other).await? {
                     let permit = self.working_set.permit(AccessOperation::Link, (side.other, other), &[], path).await?;
                     missing.push((indexes, other, permit));
                     given.extend(field.map(|field| field.id));
+                } else if let Some(field) = field
+                    && !(side.other == collection.id && self.batch.contains(&other))
+                    && self.could_read(side.other, other).await?
+                {
+                    self.warn(field, "a record that it was linked to is gone. Restore that record too");
                 }
             }
         }
         Ok(missing)
+    }
+
+    /// The visible links that the old version lacks, and that the caller may remove. Adds their relations to `given`.
+    /// A relation that only the other collection declares is no part of this record, and keeps its links.
+    async fn newer_links(
+        &mut self,
+        id: DocumentId,
+        given: &mut Vec<FieldId>,
+        path: &InputPath<'_>,
+    ) -> Result<Links<'a>, TransactionError> {
+        let (collection, policy, mut newer) = (self.collection, self.working_set.view.policy(), Vec::new());
+        for field in collection.fields.iter().filter(|field| matches!(field.kind, FieldKind::ManyToMany { .. })) {
+            if policy.is_some_and(|policy| !policy.shows(collection, field)) || mutant("restore-keeps-newer-links") {
+                continue;
+            }
+            let (indexes, view) = (LinkIndexes::of(collection.id, field), &mut self.working_set.view);
+            let now = view.relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
+            let mut past = view.through(&mut self.old);
+            let then = past.including_hidden().relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
+            let (now, then) = (BTreeSet::from_iter(now), BTreeSet::from_iter(then));
+            let added = Vec::from_iter(now.difference(&then).copied());
+            if policy.is_some_and(|policy| !policy.writes(field, AccessOperation::Update)) {
+                let removed = Vec::from_iter(then.difference(&now).copied());
+                if !added.is_empty() || !view.visible(indexes.forward.target, &removed).await?.is_empty() {
+                    self.warn(field, "no access rule lets you write it. Let an admin restore the record");
+                }
+            } else if now.len() > NESTED_MAX || added.len() > self.unlinks_left {
+                self.warn(field, &format!("one restore resets at most {NESTED_MAX} links. Disconnect the newer ones"));
+            } else {
+                self.unlinks_left -= added.len();
+                let permitted = self.permit_unlinks(field, added, path).await?;
+                given.extend((!permitted.is_empty()).then_some(field.id));
+                newer.extend(permitted);
+            }
+        }
+        Ok(newer)
+    }
+
+    /// The links to those of `others` that the caller may unlink.
+    async fn permit_unlinks(
+        &mut self,
+        field: &Field,
+        others: Vec<DocumentId>,
+        path: &InputPath<'_>,
+    ) -> Result<Links<'a>, TransactionError> {
+        let (indexes, mut permitted) = (LinkIndexes::of(self.collection.id, field), Vec::new());
+        for other in others {
+            match self.working_set.permit(AccessOperation::Link, (indexes.forward.target, other), &[], path).await {
+                Ok(permit) => permitted.push((indexes, other, permit)),
+                Err(TransactionError::Failed(failure)) if failure.code == Code::Forbidden => {
+                    self.warn(field, "no access rule lets you remove a newer link. Let an admin restore the record");
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(permitted)
+    }
+
+    fn warn(&mut self, field: &Field, reason: &str) {
+        let name = &self.collection.name;
+        self.warnings.insert(format!("{name}.{} is not as it was at that version: {reason}.", field.name));
+    }
+
+    /// Whether the caller can learn that a record existed at the old version.
+    async fn could_read(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, TransactionError> {
+        if !self.working_set.view.rules_hide(collection) {
+            return Ok(true);
+        }
+        match self.working_set.view.past(&mut self.old).visible(collection, &[id]).await {
+            Err(TransactionError::Consensus(Error::NotRetained { .. })) => Ok(false),
+            found => Ok(!found?.is_empty()),
+        }
     }
 
     /// Whether a record exists, though rules may hide it.

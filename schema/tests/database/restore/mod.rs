@@ -1,6 +1,7 @@
 //! `restoreXs`: records as they were, under today's constraints and rules.
 
 mod access;
+mod links;
 mod records;
 
 use crate::live::fixture::*;
