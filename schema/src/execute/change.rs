@@ -174,7 +174,8 @@ impl Resolver<'_> {
                 (Some((_, false)), Some((_, true))) => ChangeKind::Entered,
                 // Without a write, the documents differ only if the rule of a field has begun or ceased to mask it.
                 (Some((old, true)), Some((new, true)))
-                    if write.is_some() || relinked.contains_key(&id) || old.bytes() != new.bytes() => {
+                    if write.is_some() || relinked.contains_key(&id) || old.bytes() != new.bytes() =>
+                {
                     ChangeKind::Updated
                 }
                 (Some((_, true)), Some((_, false))) if !mutant("feed-omits-record-leaving-filter") => ChangeKind::Left,
@@ -340,7 +341,9 @@ impl JsonWriter<'_> {
                 let names = if names.is_empty() { level.changed_links(plan, change) } else { names };
                 out.list(names.into_iter(), |out, name| out.raw(name))
             }
-            ChangeField::ChangedLinks => out.list(level.changed_links(plan, change).into_iter(), |out, name| out.raw(name)),
+            ChangeField::ChangedLinks => {
+                out.list(level.changed_links(plan, change).into_iter(), |out, name| out.raw(name))
+            }
             ChangeField::Commit(fields) => out.commit(fields, *version),
         })
     }

@@ -19,8 +19,8 @@ mod roots;
 mod unchanged_since;
 
 pub(crate) use call::Returned;
-pub(crate) use json::{JsonWriter, Placeholder, ResponseData, UNCHECKED_BYTES};
 pub(crate) use change::{CommitWrites, write_changes};
 pub(crate) use change_links::RelationWrites;
+pub(crate) use json::{JsonWriter, Placeholder, ResponseData, UNCHECKED_BYTES};
 pub(crate) use level::Resolver;
 pub(crate) use roots::read_roots;

@@ -121,6 +121,8 @@ impl<'d> Builder<'d> {
             followed,
             consistency,
             idempotency,
+            is_preview: operation.directives.has("preview"),
+            skips_triggers: operation.directives.has("withoutTriggers"),
             introspection,
             names_user,
             services,

@@ -287,7 +287,9 @@ impl<'d> Builder<'d> {
                     let (aggregate, fields) = self.groups(field, collection, slot)?;
                     ConnectionField::Groups { aggregate: push(aggregates, aggregate), fields }
                 }
-                "groupCount" => ConnectionField::GroupCount { aggregate: push(aggregates, self.group_count(field, slot)) },
+                "groupCount" => {
+                    ConnectionField::GroupCount { aggregate: push(aggregates, self.group_count(field, slot)) }
+                }
                 _ => return Err(unplanned(field.field())),
             };
             fields.push(selected(self.lines, field, at, kind));

@@ -25,6 +25,10 @@ pub(crate) struct Plan {
     pub(crate) consistency: Option<Freshness>,
     /// `@idempotent(key:)`.
     pub(crate) idempotency: Option<Template>,
+    /// `@preview`.
+    pub(crate) is_preview: bool,
+    /// `@withoutTriggers`.
+    pub(crate) skips_triggers: bool,
     /// The selections of `__schema` and `__type`.
     pub(crate) introspection: Vec<apollo_compiler::Node<apollo_compiler::executable::Field>>,
     /// It has `me`, or `"$user.id"` in an argument.

@@ -32,8 +32,15 @@ impl Aggregate {
         let keys =
             fields.iter().map(|field| field.key_form().map(|_| GroupKey::of(field, None))).collect::<Option<_>>()?;
         let reordered = vec![None; fields.len()];
-        let groups =
-            Some(Grouping { having: None, order: Vec::new(), reordered, first: limit, has_default_size: false, offset: 0, is_paged: true });
+        let groups = Some(Grouping {
+            having: None,
+            order: Vec::new(),
+            reordered,
+            first: limit,
+            has_default_size: false,
+            offset: 0,
+            is_paged: true,
+        });
         Some(Aggregate { aggregations: Vec::new(), keys, groups })
     }
 

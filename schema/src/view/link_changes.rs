@@ -10,7 +10,7 @@ use crate::catalog::{Collection, Field, FieldKind};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{ChangePage, Error, Transaction, tombstones};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DatabaseId, DocumentId, IndexId, KeyRange, Version, key};
+use vivarium_storage::{DatabaseId, DocumentId, IndexId, Key, KeyRange, Space, Version, key};
 
 /// The links of one record that are followed: as many as one write can name.
 pub(crate) const FOLLOWED_LINKS_MAX: usize = 10_000;
@@ -145,6 +145,26 @@ impl View<'_> {
         }
     }
 
+    /// The transaction's own writes of a relation. `written` are its keys of [`Space::Index`], ascending.
+    pub(crate) fn own_link_writes(&self, indexes: LinkIndexes, written: &[Key]) -> LinkWrites {
+        let ids = |range: KeyRange| {
+            let from = written.partition_point(|key| *key < range.start);
+            let within = written[from..].iter().take_while(|key| range.covers(key));
+            within.filter_map(|key| key.last_chunk().copied().map(DocumentId)).collect()
+        };
+        LinkWrites {
+            holders: ids(entries_of(self.database, indexes.inverse)),
+            targets: ids(entries_of(self.database, indexes.forward)),
+            unlinked_holders: ids(tombstones_of(self.database, indexes.forward.id)),
+            unlinked_targets: ids(tombstones_of(self.database, indexes.inverse.id)),
+        }
+    }
+
+    /// The index entries that the transaction has written or deleted, ascending.
+    pub(crate) fn written_entries(&self) -> Vec<Key> {
+        self.transaction.written(Space::Index)
+    }
+
     /// The links that `writes` have changed between an earlier state and this view's. Their ends may be hidden.
     pub(crate) async fn links_changed_since(
         &mut self,
@@ -224,7 +244,12 @@ impl States<'_, '_> {
     }
 
     /// Takes the records with at most `links_max` links out of `ids`, and returns their changed links.
-    async fn settle(&mut self, index: IndexRef, ids: &mut Ids, links_max: usize) -> Result<Vec<Pair>, TransactionError> {
+    async fn settle(
+        &mut self,
+        index: IndexRef,
+        ids: &mut Ids,
+        links_max: usize,
+    ) -> Result<Vec<Pair>, TransactionError> {
         let (all, mut changed) = (Vec::from_iter(ids.iter().copied()), Vec::new());
         for chunk in all.chunks(PAIRS_AT_ONCE.div_ceil(links_max)) {
             let old = self.before.relatives(index, chunk, links_max + 1).await?;

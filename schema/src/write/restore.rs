@@ -46,7 +46,8 @@ pub(super) async fn restore(
     }
     let old = working_set.view.fork(version)?;
     let batch = ids.iter().copied().collect();
-    let mut restorer = Restorer { working_set, collection, old, batch, unlinks_left: NESTED_MAX, warnings: BTreeSet::new() };
+    let mut restorer =
+        Restorer { working_set, collection, old, batch, unlinks_left: NESTED_MAX, warnings: BTreeSet::new() };
     let (mut restored, mut seen, list) = (Restored::default(), BTreeSet::new(), root.name("ids"));
     // All ids are freed first: a later eviction would cascade to restored records that refer to its id.
     for id in ids {

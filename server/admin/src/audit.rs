@@ -1,9 +1,9 @@
 //! The audit logs in the control plane: one hash chain per database, and one for the cluster.
 
 use super::big_int::BigInt;
-use super::page::page;
 use super::context::{PAGE_MAX, database_of, scope, session_of};
 use super::error::refused;
+use super::page::page;
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_schema::auth::AuditEntry;
 use vivarium_schema::control::AuditLog;

@@ -1,8 +1,8 @@
 //! The queue of jobs and deliveries: its state, its rows, and the commands that pause it, retry and drop.
 
-use super::page::page;
 use super::context::{PAGE_MAX, database_of, session_of};
 use super::error::refused;
+use super::page::page;
 use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
 use vivarium_schema::database::{self, JobInfo, JobState};
 

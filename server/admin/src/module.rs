@@ -2,10 +2,10 @@
 //!
 //! Invariant: no text reaches the engine, not even for a dry run or a diff, before its sender's right is checked.
 
-use super::page::page;
 use super::context::database_of;
 use super::error::coded;
 use super::jobs::time;
+use super::page::page;
 use async_graphql::{Context, Enum, InputObject, Object, Result, SimpleObject};
 use std::sync::Arc;
 use vivarium_http::functions::FunctionServices;

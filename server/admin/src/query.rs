@@ -3,12 +3,12 @@
 use super::big_int::BigInt;
 use super::cluster::Cluster;
 use super::collections::{Collection, Index};
-use super::page::page;
 use super::context::{database_of, session_of};
 use super::cost::OperationCost;
 use super::error::{refused, unexpected};
 use super::module::{Module, ModuleInput};
 use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
+use super::page::page;
 use super::setup_warnings::SetupWarnings;
 use super::status::{Status, Verification};
 use async_graphql::{ComplexObject, Context, Json, Object, SimpleObject, Union};

@@ -60,8 +60,9 @@ fn change(collection: &Collection, names: &TypeNames) -> Definition {
             .described("The record after the commit; null for DELETED and EXPIRED."),
         Member::new("previous", &collection.name)
             .described("The record before the commit; null for CREATED, and if a rule now hides it."),
-        Member::new("changedFields", "[String!]!")
-            .described("The stored fields that differ between the two, or else `changedLinks`; empty if either is null."),
+        Member::new("changedFields", "[String!]!").described(
+            "The stored fields that differ between the two, or else `changedLinks`; empty if either is null.",
+        ),
         Member::new("commit", "Commit!"),
     ];
     if collection.changed_record_field() != "changedLinks" {

@@ -33,6 +33,13 @@ pub(super) fn directives(catalog: &Catalog, roots: &[Definition]) -> Vec<Definit
             Definition::new(Form::Directive("MUTATION"), "idempotent", vec![Member::new("key", "String!")])
                 .described("Makes a retried mutation return the first result."),
         );
+        let flag = |name: &str| Definition::new(Form::Directive("MUTATION"), name, Vec::new());
+        directives.push(flag("preview").described("Runs the mutation with its triggers, commits nothing, and lists its writes in `extensions.preview`. For admins."));
+        if !catalog.is_restricted {
+            directives.push(
+                flag("withoutTriggers").described("Fires no triggers: for a write that reverses their writes too."),
+            );
+        }
     }
     let one_of = Definition::new(Form::Directive("INPUT_OBJECT"), "oneOf", Vec::new());
     directives.push(one_of.described("Indicates an Input Object is a OneOf Input Object."));

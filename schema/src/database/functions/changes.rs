@@ -114,19 +114,24 @@ fn write_members<'v>(catalog: &Catalog, fields: &[Field], value: &dyn Fn(FieldId
         out.extend((out.last() != Some(&b'{')).then_some(b','));
         scalar::write_string(&field.name, out);
         out.push(b':');
-        match value(field.id) {
-            ValueRef::List(elements) if field.list.is_some() => {
-                out.push(b'[');
-                for (at, element) in elements.iter().enumerate() {
-                    out.extend((at > 0).then_some(b','));
-                    write_value(catalog, field.kind, element, out);
-                }
-                out.push(b']');
-            }
-            one => write_value(catalog, field.kind, one, out),
-        }
+        write_field(catalog, field, value(field.id), out);
     }
     out.push(b'}');
+}
+
+/// Appends the value of a field. A reference is `{ id }`.
+pub(in crate::database) fn write_field(catalog: &Catalog, field: &Field, value: ValueRef<'_>, out: &mut Vec<u8>) {
+    match value {
+        ValueRef::List(elements) if field.list.is_some() => {
+            out.push(b'[');
+            for (at, element) in elements.iter().enumerate() {
+                out.extend((at > 0).then_some(b','));
+                write_value(catalog, field.kind, element, out);
+            }
+            out.push(b']');
+        }
+        one => write_value(catalog, field.kind, one, out),
+    }
 }
 
 fn write_value(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>, out: &mut Vec<u8>) {

@@ -25,6 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::Semaphore;
 
 pub(crate) use changes::Reported;
+pub(super) use changes::write_field;
 pub use hook::HookRequest;
 pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;

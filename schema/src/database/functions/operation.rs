@@ -20,7 +20,7 @@ use vivarium_storage::engine::Quoted;
 use vivarium_storage::runtime::mutant;
 
 /// They choose a snapshot or a commit, which the call has already.
-const REFUSED_DIRECTIVES: [&str; 3] = ["asOf", "consistency", "idempotent"];
+const REFUSED_DIRECTIVES: [&str; 5] = ["asOf", "consistency", "idempotent", "preview", "withoutTriggers"];
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]

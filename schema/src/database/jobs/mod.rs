@@ -86,6 +86,16 @@ pub(super) fn add(execution: &Execution<'_>, transaction: &mut Transaction, due_
     Job::new(work, execution.now_micros, due_micros).put_waiting(transaction, database.id(), id, due_micros);
 }
 
+/// The calls and requests that a transaction has added so far.
+pub(super) fn added(transaction: &mut Transaction, database: DatabaseId) -> Result<Vec<Work>> {
+    let (waiting, mut added) = (JobState::Waiting.range(database), Vec::new());
+    let written = transaction.written(Space::Meta);
+    for place in written.iter().filter(|key| waiting.covers(key)).filter_map(|key| Place::parse(key)) {
+        added.extend(place.read(transaction, database)?.map(|job| job.work));
+    }
+    Ok(added)
+}
+
 /// Opens the queue with the first module, and starts and ends schedules. For the commit that activates a catalog.
 pub(super) fn activate(
     (node, database): (&Node, DatabaseId),

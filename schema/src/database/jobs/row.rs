@@ -69,7 +69,7 @@ impl JobState {
 
 impl Work {
     /// The export, or the destination.
-    pub(super) fn name(&self) -> &str {
+    pub(in crate::database) fn name(&self) -> &str {
         match self {
             Work::Call { run, .. } | Work::Schedule(Schedule { run, .. }) => run,
             Work::Delivery { request, .. } => &request.destination,
@@ -135,7 +135,7 @@ impl Place {
         )
     }
 
-    fn parse(key: &[u8]) -> Option<Place> {
+    pub(super) fn parse(key: &[u8]) -> Option<Place> {
         let (state, rest) = meta::split(MetaKind::Job, key)?.1.split_first()?;
         let (rest, id) = rest.split_last_chunk()?;
         let (lane, time) = rest.split_last_chunk()?;

@@ -188,7 +188,8 @@ impl<'a> RelatedChanges<'a> {
             if let RelationKind::Links { index, inverse } = dependency.relation.kind
                 && !mutant("stream-ignores-links")
             {
-                let links = dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(database, index)]);
+                let links =
+                    dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(database, index)]);
                 ranges.extend(links.map(|range| (Source::Linked(at), range)));
                 ranges.push((Source::Unlinked(at), tombstones_of(database, inverse)));
             }

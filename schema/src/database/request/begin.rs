@@ -104,10 +104,12 @@ impl Start<'_> {
     }
 
     /// Whether a mutation may be answered without a commit that would validate its credential: by a replay, or with its plan.
+    /// A preview commits nothing, so nothing would tell it that its snapshot is stale.
     fn may_skip_commit(&self, ready: &PreparedOperation) -> bool {
         let Request { idempotency_key, explain, .. } = self.request;
-        self.session.is_revocable()
-            && (idempotency_key.is_some() || ready.plan.idempotency.is_some() || explain.is_some())
+        ready.plan.is_preview
+            || self.session.is_revocable()
+                && (idempotency_key.is_some() || ready.plan.idempotency.is_some() || explain.is_some())
     }
 
     /// The consistency that a query requests, raised to the level that authorizing its caller requires.

@@ -3,6 +3,7 @@
 pub(crate) mod begin;
 pub(super) mod bound_mutation;
 mod cancellation;
+mod effects;
 pub(crate) mod execution;
 pub(super) mod fingerprint;
 mod freshness;
@@ -10,6 +11,8 @@ pub(super) mod mutate;
 pub(super) mod operation;
 mod operation_kind;
 pub(crate) mod prepared_operation;
+mod preview;
+mod preview_json;
 pub(crate) mod response;
 pub(super) mod syntax;
 mod versioned_record;
@@ -49,6 +52,8 @@ pub struct Request {
     pub at_least: Option<Version>,
     /// The `Idempotency-Key` header. `@idempotent(key:)` takes precedence.
     pub idempotency_key: Option<String>,
+    /// `extensions.ifPreview`: the token of a preview. The mutation commits only if it writes what that showed.
+    pub if_preview: Option<String>,
     /// The request that this one was translated from. It identifies the operation under its idempotency key, because a
     /// translation changes with the schema.
     pub original: Option<String>,

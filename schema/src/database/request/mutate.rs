@@ -100,11 +100,11 @@ pub(super) async fn run(
     })
 }
 
-struct Mutation<'a> {
-    database: &'a Database,
-    request: &'a Request,
+pub(super) struct Mutation<'a> {
+    pub(super) database: &'a Database,
+    pub(super) request: &'a Request,
     session: &'a Session,
-    ready: &'a PreparedOperation,
+    pub(super) ready: &'a PreparedOperation,
     bound: BoundMutation<'a>,
     /// Of the last attempt, if it could call a function. Its triggers run after its response is written.
     meter: Mutex<Option<Arc<Meter>>>,
@@ -128,7 +128,7 @@ impl<'a> Mutation<'a> {
     /// The response; `None` if the operation must be planned again.
     async fn outcome(&self, first: OpenTransaction) -> Result<Option<Response>, TransactionError> {
         let first = Attempt::new(self.database, first, self.ready.caller.schema.clone());
-        let options = TransactOptions::until(self.deadline);
+        let options = self.options();
         let committed = self.database.transact_request(options, Some(first), |attempt| Box::pin(self.attempt(attempt)));
         let (answer, extensions, outcome) = match committed.await? {
             Committed::Earlier(outcome) => return self.replayed(&outcome).map(Some),
@@ -142,6 +142,16 @@ impl<'a> Mutation<'a> {
         }
         let answer = ResponseData { logs: self.console(), ..answer };
         Ok(Some(response::executed(self.request, answer, &extensions, outcome.version, true)))
+    }
+
+    fn options(&self) -> TransactOptions {
+        let (options, plan) = (TransactOptions::until(self.deadline), &self.ready.plan);
+        // A preview, and a commit that is compared with one, fire their triggers in the attempt.
+        match (plan.is_preview, plan.skips_triggers || self.request.if_preview.is_some()) {
+            (true, _) => options.dry_run().without_triggers(),
+            (false, true) => options.without_triggers(),
+            (false, false) => options,
+        }
     }
 
     /// Runs the operation once; `None` if the catalog or the rights that it was planned with no longer hold.
@@ -164,8 +174,14 @@ impl<'a> Mutation<'a> {
             attempt.use_key(key.clone())?;
         }
         attempt.has_diagnostics = self.ready.caller.has_diagnostics();
+        if self.ready.plan.is_preview {
+            return Box::pin(self.preview(&mut attempt.transaction)).await.map(Some);
+        }
         let mut execution = self.execution();
         let (answer, quoted) = self.execute(&mut execution, &mut attempt.transaction).await?;
+        if let Some(token) = &self.request.if_preview {
+            Box::pin(self.compare_with_preview(token, &mut execution, &mut attempt.transaction)).await?;
+        }
         attempt.execution = (!attempt.catalog.logic.triggers.is_empty()).then(|| Box::new(execution));
         let extensions = self.ready.extensions(self.request);
         if self.key.is_some() {
@@ -176,7 +192,7 @@ impl<'a> Mutation<'a> {
         Ok(Some((answer, extensions)))
     }
 
-    fn execution(&self) -> Execution<'a> {
+    pub(super) fn execution(&self) -> Execution<'a> {
         let mut execution =
             Execution::new(self.database, self.ready.caller.clone(), self.deadline).of_request(self.request);
         #[cfg(madsim)]
@@ -190,7 +206,7 @@ impl<'a> Mutation<'a> {
         execution
     }
 
-    async fn execute(
+    pub(super) async fn execute(
         &self,
         execution: &mut Execution<'_>,
         transaction: &mut Transaction,
@@ -282,8 +298,11 @@ pub(in crate::database) fn unreadable(error: &postcard::Error) -> TransactionErr
     ApiError::new(Code::InternalServerError, format!("a stored response cannot be used: {error}")).into()
 }
 
-/// The operation's idempotency key, scoped to its database and its caller.
+/// The operation's idempotency key, scoped to its database and its caller. A preview has none.
 fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, ApiError> {
+    if ready.plan.is_preview {
+        return Ok(None);
+    }
     let directive = ready.plan.idempotency.as_ref().and_then(|template| template.bind(&ready.variables));
     let text = match (directive.as_deref(), &request.idempotency_key) {
         (Some(Input::String(text)), _) => text,

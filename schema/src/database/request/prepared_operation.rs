@@ -3,7 +3,7 @@
 use super::freshness::Freshness;
 use super::response::Extensions;
 use super::{Explain, Request};
-use super::{operation, response};
+use super::{operation, preview, response};
 use crate::access::Principal;
 use crate::api::federation;
 use crate::database::authorize::Authorization;
@@ -74,6 +74,7 @@ impl PreparedOperation {
         let (variables, plan, mut bound) = metered(&mut meter, || {
             let variables = Variables::coerce(schema, operation, request.variables.as_deref(), caller.user())?;
             let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
+            preview::check(&plan, request, &caller).map_err(|failure| vec![failure])?;
             let bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
             Ok((variables, plan, bound))
         })?;
@@ -120,7 +121,7 @@ impl PreparedOperation {
             return Extensions { cost: Some(self.bound.cost), ..Extensions::default() };
         }
         let plan = request.explain.map(|_| self.explained().tree().json());
-        Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan, token: None }
+        Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan, ..Extensions::default() }
     }
 
     pub(super) fn explained(&self) -> Explainer<'_> {

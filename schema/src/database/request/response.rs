@@ -20,6 +20,8 @@ pub(in crate::database) struct Extensions {
     pub(in crate::database) warnings: Vec<String>,
     /// The plan that `x-explain` requested.
     pub(in crate::database) plan: Option<Value>,
+    /// What a mutation with `@preview` would write, as JSON.
+    pub(in crate::database) preview: Option<String>,
     /// Of a message of a change stream. It is written only together with the version.
     pub(in crate::database) token: Option<ResumeToken>,
 }
@@ -113,8 +115,13 @@ fn patched(data: &[u8], patches: &[(usize, Placeholder)], version: Version) -> V
     out
 }
 
-fn write_extensions(extensions: &Extensions, [warnings, logs]: [&[String]; 2], version: Option<Version>, out: &mut Vec<u8>) {
-    let plain = warnings.is_empty() && extensions.plan.is_none() && logs.is_empty();
+fn write_extensions(
+    extensions: &Extensions,
+    [warnings, logs]: [&[String]; 2],
+    version: Option<Version>,
+    out: &mut Vec<u8>,
+) {
+    let plain = warnings.is_empty() && extensions.plan.is_none() && extensions.preview.is_none() && logs.is_empty();
     if extensions.cost.is_none() && plain && version.is_none() {
         return;
     }
@@ -142,6 +149,12 @@ fn write_extensions(extensions: &Extensions, [warnings, logs]: [&[String]; 2], v
             out.extend_from_slice(json!(lines).to_string().as_bytes());
             comma = b",";
         }
+    }
+    if let Some(preview) = &extensions.preview {
+        out.extend_from_slice(comma);
+        out.extend_from_slice(b"\"preview\":");
+        out.extend_from_slice(preview.as_bytes());
+        comma = b",";
     }
     if let Some(plan) = &extensions.plan {
         out.extend_from_slice(comma);

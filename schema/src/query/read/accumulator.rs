@@ -112,9 +112,10 @@ impl Total {
     pub(crate) fn compared(&self) -> ValueRef<'_> {
         match self {
             Total::Nothing => ValueRef::Null,
-            Total::Value(value) | Total::Rounded(value, _) | Total::Overflow(value) | Total::DecimalOverflow(value, _) => {
-                value.scalar().expect("totals are numbers")
-            }
+            Total::Value(value)
+            | Total::Rounded(value, _)
+            | Total::Overflow(value)
+            | Total::DecimalOverflow(value, _) => value.scalar().expect("totals are numbers"),
         }
     }
 

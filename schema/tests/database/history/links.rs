@@ -82,9 +82,17 @@ async fn a_commit_that_links_many_records_names_only_those_that_changed() {
     write(db, &format!("createTags(data: [{}])", named(0..40))).await;
     write(db, &format!("createPosts(data: [{}])", named(0..40))).await;
     // Posts and tags with many links and with few. Each post below 30 gets one more.
-    let many = format!(r#"updatePosts(where: {{ name: {{ lt: "26" }} }}, data: {{ tags: {{ connect: [{}] }} }})"#, named(0..20));
+    let many = format!(
+        r#"updatePosts(where: {{ name: {{ lt: "26" }} }}, data: {{ tags: {{ connect: [{}] }} }})"#,
+        named(0..20)
+    );
     let start = write(db, &many).await;
-    let one = |at: usize| format!(r#"p{at}: updatePost(by: {{ name: "{at}" }}, data: {{ tags: {{ connect: {{ name: "{}" }} }} }})"#, at + 10);
+    let one = |at: usize| {
+        format!(
+            r#"p{at}: updatePost(by: {{ name: "{at}" }}, data: {{ tags: {{ connect: {{ name: "{}" }} }} }})"#,
+            at + 10
+        )
+    };
     let fields = Vec::from_iter((0..30).map(one)).join(" { __typename } ");
     let end = write(db, &fields).await;
     let changed = replay(db, admin, "postChanges { changedLinks }", start, end).await.join(" ");

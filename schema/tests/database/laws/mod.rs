@@ -5,5 +5,6 @@ mod caches;
 mod changing_schema;
 mod clocks;
 mod convert;
+mod previews;
 mod refused_changes;
 mod stream_copies;

@@ -5,5 +5,6 @@ mod field_errors;
 mod input_errors;
 mod many_links;
 mod nested;
+mod previews;
 mod transactions;
 mod update_operators;

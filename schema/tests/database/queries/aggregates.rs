@@ -112,7 +112,9 @@ fn a_sum_of_quotients_is_rounded_and_overflows_only_in_its_whole_part() {
     let data = packs.map(|(kind, price, count)| format!(r#"{{ kind: {kind}, price: "{price}", count: {count} }}"#));
     app.admin().write(&format!("createPacks(data: [{}])", data.concat()));
     let sums = |filter: &str| {
-        format!("{{ packs{filter} {{ groups(by: {{ kind: true }}, orderBy: {{ unitSum: ASC }}) {{ aggregate {{ unit {{ sum }} }} }} }} }}")
+        format!(
+            "{{ packs{filter} {{ groups(by: {{ kind: true }}, orderBy: {{ unitSum: ASC }}) {{ aggregate {{ unit {{ sum }} }} }} }} }}"
+        )
     };
     let rounded = "-103.33333333333333333333333333 106.66666666666666666666666667";
     assert_eq!(app.admin().values(&sums("(where: { kind: { lt: 3 } })")), rounded);

@@ -37,7 +37,10 @@ async fn newer_links_of_the_records_own_relations_are_removed() {
     update(db, "Post", "p", r#"tags: { set: [{ name: "c" }] }"#).await;
     delete(db, "Tag", "b").await;
     let warned = warnings(&restore(db, admin, "Posts", &[post], then).await);
-    assert!(warned.contains("Post.tags is not as it was at that version: a record that it was linked to is gone"), "{warned}");
+    assert!(
+        warned.contains("Post.tags is not as it was at that version: a record that it was linked to is gone"),
+        "{warned}"
+    );
     assert_eq!(values(&ask(db, admin, LINKS).await), "a 0 1");
 }
 

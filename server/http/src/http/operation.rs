@@ -20,6 +20,8 @@ pub struct Operation {
     pub want_version: bool,
     /// `extensions.persistedQuery.sha256Hash`.
     pub hash: Option<String>,
+    /// `extensions.ifPreview`.
+    pub if_preview: Option<String>,
 }
 
 /// The raw members of the body, untyped so that an error can name the wrong one.
@@ -51,6 +53,7 @@ struct Parameters {
 struct Extensions {
     persisted_query: Option<PersistedQuery>,
     version: Option<bool>,
+    if_preview: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -79,7 +82,7 @@ impl Operation {
         let members: Members<'_> = serde_json::from_slice(body)
             .map_err(|error| wrong(format!("The body is not a GraphQL request in JSON: {error}.")))?;
         let extensions = members.extensions.map(|raw| object("extensions", raw.get())).transpose()?;
-        let (want_version, hash) = read_extensions(extensions)?;
+        let (want_version, hash, if_preview) = read_extensions(extensions)?;
         let query = members.query.map(|query| string("query", query)).transpose()?;
         Ok(Operation {
             query: query.or(hash.as_ref().map(|_| String::new())).ok_or_else(missing_query)?,
@@ -87,6 +90,7 @@ impl Operation {
             operation_name: name(members.operation_name.map(|raw| string("operationName", raw)).transpose()?),
             variables: members.variables.map(|raw| object("variables", raw.get()).map(str::to_owned)).transpose()?,
             want_version,
+            if_preview,
         })
     }
 
@@ -98,7 +102,7 @@ impl Operation {
         let parameters: Parameters =
             request.params().map_err(|error| wrong(format!("The query string is invalid: {error}.")))?;
         let extensions = json_parameter("extensions", parameters.extensions)?;
-        let (want_version, hash) = read_extensions(extensions.as_deref())?;
+        let (want_version, hash, if_preview) = read_extensions(extensions.as_deref())?;
         let query = parameters.query.filter(|query| !query.is_empty());
         Ok(Operation {
             query: query.or(hash.as_ref().map(|_| String::new())).ok_or_else(missing_query)?,
@@ -106,6 +110,7 @@ impl Operation {
             operation_name: name(parameters.operation_name),
             variables: json_parameter("variables", parameters.variables)?,
             want_version,
+            if_preview,
         })
     }
 
@@ -119,8 +124,8 @@ impl Operation {
 }
 
 impl From<Operation> for vivarium_schema::Request {
-    fn from(Operation { query, operation_name, variables, want_version, .. }: Operation) -> Self {
-        Self { query, operation_name, variables, want_version, ..Self::default() }
+    fn from(Operation { query, operation_name, variables, want_version, if_preview, .. }: Operation) -> Self {
+        Self { query, operation_name, variables, want_version, if_preview, ..Self::default() }
     }
 }
 
@@ -162,9 +167,9 @@ fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, Ht
     object(name, raw.get()).map(|object| Some(object.to_owned()))
 }
 
-/// Whether the version is wanted, and the hash of a persisted query.
-fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), HttpError> {
-    let Some(text) = extensions.filter(|text| *text != "{}") else { return Ok((false, None)) };
+/// Whether the version is wanted, the hash of a persisted query, and the token of a preview.
+fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>, Option<String>), HttpError> {
+    let Some(text) = extensions.filter(|text| *text != "{}") else { return Ok((false, None, None)) };
     let extensions: Extensions =
         serde_json::from_str(text).map_err(|error| wrong(format!("\"extensions\" is invalid: {error}.")))?;
     let hash = match extensions.persisted_query {
@@ -172,7 +177,7 @@ fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), H
         Some(PersistedQuery { version: Some(1), sha256_hash: Some(hash) }) => Some(hash),
         Some(_) => return Err(persisted_query_not_supported()),
     };
-    Ok((extensions.version.unwrap_or(false), hash))
+    Ok((extensions.version.unwrap_or(false), hash, extensions.if_preview))
 }
 
 /// Apollo clients match this exact message, and then send full queries.
@@ -207,7 +212,14 @@ mod tests {
                 .unwrap();
         assert_eq!(
             operation,
-            Operation { query: "{a}".into(), operation_name: None, variables: None, want_version: false, hash: None }
+            Operation {
+                query: "{a}".into(),
+                operation_name: None,
+                variables: None,
+                want_version: false,
+                hash: None,
+                if_preview: None
+            }
         );
     }
 
