@@ -1,7 +1,7 @@
 //! Detects lone UTF-16 surrogates in JSON. JavaScript produces them when a string is cut inside an emoji: `\uD83D`
 //! without its `\uDE80`.
 
-use crate::PathItem;
+use crate::{PathItem, untrusted_json};
 use serde_json::Value;
 
 /// The message fragment for a lone surrogate.
@@ -13,7 +13,7 @@ const MARK: &str = "\u{FFFF}\u{FFFE}";
 
 /// The path of the first lone surrogate; `None` if there is none, or the JSON is invalid for another reason.
 pub(crate) fn find(json: &str) -> Option<Vec<PathItem>> {
-    let marked: Value = serde_json::from_str(&marked(json)?).ok()?;
+    let marked: Value = untrusted_json::from_str(&marked(json)?).ok()?;
     let mut path = Vec::new();
     is_below(&marked, &mut path).then_some(path)
 }

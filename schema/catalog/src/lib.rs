@@ -32,3 +32,4 @@ pub use field_path::value_at;
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};
 pub use suggest::did_you_mean;
+pub use vivarium_pattern::untrusted_json;

@@ -1,4 +1,4 @@
-//! Regular expressions of bounded size, for filters and for SQL.
+//! Regular expressions of bounded size, for filters and for SQL. Both also share [`untrusted_json`].
 //!
 //! The `regex` crate compiles a class once for each repetition, and Unicode's `\w` takes 50 kB. A pattern like
 //! `\w{3,64}` is therefore compiled over a small alphabet, into which texts are translated. It finds the same matches.
@@ -7,6 +7,7 @@ mod alphabet;
 mod stepwise;
 #[cfg(test)]
 mod tests;
+pub mod untrusted_json;
 
 use alphabet::Alphabet;
 use regex::{Regex, RegexBuilder};

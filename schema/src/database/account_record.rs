@@ -8,7 +8,7 @@ use crate::error::bad_input;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError};
+use crate::{untrusted_json, ApiError, Code, GlobalId, Input, PathItem, TransactionError};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
@@ -69,7 +69,7 @@ impl Database {
         data_json: Option<&str>,
     ) -> Result<Vec<(String, Input)>, ApiError> {
         let refuse = |message: &str| bad_input(message, &[PathItem::Name("data".to_owned())]);
-        let data = serde_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
+        let data = untrusted_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
         let mut data = data.map_err(|_| refuse("data must be a JSON object."))?.unwrap_or_default();
         if let Some(name) = ["id", &field.name].into_iter().find(|name| data.contains_key(*name)) {
             return Err(refuse(&format!("Sign-up sets {name} itself: leave it out of data.")));

@@ -5,7 +5,7 @@ use crate::catalog::{Scalar, is_create_input};
 use crate::error::ApiErrorCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
-use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate};
+use crate::{untrusted_json, ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate};
 use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
@@ -181,7 +181,7 @@ fn parse(json: Option<&str>) -> Result<Map<String, Value>, ApiError> {
     if text.is_empty() {
         return Ok(Map::new());
     }
-    match serde_json::from_str(text) {
+    match untrusted_json::from_str(text) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(Value::Null) => Ok(Map::new()),
         Ok(_) => Err(ApiError::new(Code::BadUserInput, "The variables are not a JSON object.")),

@@ -4,7 +4,7 @@ use crate::page::Warnings;
 use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
 use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics, Providers};
-use vivarium_schema::OperationKind;
+use vivarium_schema::{OperationKind, untrusted_json};
 
 /// Builds the admin API over a server's state and query statistics.
 pub fn handler(state: AppState, metrics: &Metrics, providers: &Providers) -> AdminHandler {
@@ -18,7 +18,7 @@ pub fn handler(state: AppState, metrics: &Metrics, providers: &Providers) -> Adm
 /// As `async_graphql::http::receive_body`, without compiling its multipart parser.
 fn decode(content_type: &str, body: &[u8]) -> Result<Request, ParseRequestError> {
     content_type.parse::<mime::Mime>()?;
-    let batch = serde_json::from_slice::<BatchRequest>(body);
+    let batch = untrusted_json::from_slice::<BatchRequest>(body);
     batch.map_err(|error| ParseRequestError::InvalidRequest(Box::new(error)))?.into_single()
 }
 

@@ -29,6 +29,7 @@ mod peer_port;
 mod postgres;
 mod readiness;
 mod released;
+mod reserved_names;
 mod rest;
 mod sim;
 mod simulation;

@@ -4,7 +4,7 @@ use crate::tables::{input_json, spelling, value::to_input};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::Scalar;
 use vivarium_schema::spelling::JSON_NULL;
-use vivarium_schema::{Input, scalar};
+use vivarium_schema::{untrusted_json, Input, scalar};
 use vivarium_sql_engine::{TimeZone, Type, Value};
 
 /// The maximum depth that the scalar `JSON` accepts.
@@ -22,7 +22,7 @@ pub(super) fn convert(text: &str, ty: Type, zone: &TimeZone) -> Option<Json> {
     match ty {
         Type::Text | Type::Varchar | Type::Bpchar | Type::Time => Some(text.into()),
         Type::Json | Type::Jsonb => {
-            let (json, mut room) = (serde_json::from_str(text).ok()?, JSON_VALUES_MAX);
+            let (json, mut room) = (untrusted_json::from_str(text).ok()?, JSON_VALUES_MAX);
             is_kept(&json, JSON_DEPTH_MAX, &mut room).then_some(json)
         }
         Type::Array(element) => {

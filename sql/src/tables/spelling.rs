@@ -4,7 +4,7 @@
 
 use super::value::DAY_MICROS;
 use serde_json::Value as Json;
-use vivarium_schema::scalar;
+use vivarium_schema::{scalar, untrusted_json};
 use vivarium_sql_engine::{Type, Utc, Value};
 use vivarium_storage::runtime::mutant;
 
@@ -33,7 +33,7 @@ fn is_plain(value: &Value) -> bool {
         Value::Interval(interval) => {
             interval.months == 0 && i128::from(interval.days) == interval.span() / i128::from(DAY_MICROS)
         }
-        Value::Text(text) => serde_json::from_str::<Json>(text).is_ok_and(|json| {
+        Value::Text(text) => untrusted_json::from_str::<Json>(text).is_ok_and(|json| {
             has_plain_numbers(&json) && serde_json::to_string(&json).is_ok_and(|plain| plain == **text)
         }),
         _ => true,
@@ -60,7 +60,7 @@ fn is_equal(spelled: &Value, stored: &Value) -> bool {
             one.items.len() == other.items.len() && one.items.iter().zip(&other.items).all(|(a, b)| is_equal(a, b))
         }
         (Value::Text(one), Value::Text(other)) => {
-            let [one, other] = [one, other].map(|text| serde_json::from_str::<Json>(text).ok());
+            let [one, other] = [one, other].map(|text| untrusted_json::from_str::<Json>(text).ok());
             one.zip(other).is_some_and(|(one, other)| is_same_json(&one, &other))
         }
         _ => spelled == stored,

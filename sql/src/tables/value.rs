@@ -12,7 +12,7 @@ use vivarium_schema::catalog::{
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::search::point::Point;
 use vivarium_schema::search::vector;
-use vivarium_schema::{Catalog, GlobalId, Input};
+use vivarium_schema::{untrusted_json, Catalog, GlobalId, Input};
 use vivarium_sql_engine::{EnumId, Error, Interval, NO_MODIFIER, Numeric, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, ValueRef};
 
@@ -200,7 +200,7 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         Value::Float(_) => Input::Number(value.to_text(ty, &Utc)?),
         Value::Numeric(number) => Input::Number(decimal_digits(number)?),
         Value::Text(json) if ty == Type::Json => {
-            let json = serde_json::from_str(json);
+            let json = untrusted_json::from_str(json);
             json_input(&json.map_err(|error| {
                 Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("invalid input for type json: {error}"))
             })?)

@@ -5,7 +5,7 @@ use super::caller_value;
 use super::directive::DirectiveUse;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, Shape, Shapes};
-use crate::Input;
+use crate::{Input, untrusted_json};
 use crate::access::Parameter;
 use crate::catalog::{DECIMAL_DIGITS_MAX, Default, Precision, Scalar};
 use crate::scalar;
@@ -188,7 +188,7 @@ fn plus_micros(each: DirectiveUse<'_>) -> Option<i64> {
 
 /// The value of `@default(json:)`, if it is valid. Unlike a literal, it can have members with any name.
 fn json_default(field: &FieldShape<'_>, each: DirectiveUse<'_>) -> Option<Input> {
-    let input = Input::from_json(&mut serde_json::from_str(each.text("json")?).ok()?);
+    let input = Input::from_json(&mut untrusted_json::from_str(each.text("json")?).ok()?);
     let fits = input != Input::Null && (field.list.is_none() || matches!(input, Input::List(_)));
     (fits && scalar::coerce(Scalar::Json, None, &input).is_ok()).then_some(input)
 }

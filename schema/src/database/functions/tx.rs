@@ -8,7 +8,7 @@ use crate::database::MAIN_NAME;
 use crate::database::jobs::Work;
 use crate::database::request::execution::Execution;
 use crate::scalar::{self, Scalar};
-use crate::{ApiError, Catalog, Code, Input, did_you_mean};
+use crate::{untrusted_json, ApiError, Catalog, Code, Input, did_you_mean};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use hmac::{Hmac, Mac};
@@ -124,7 +124,7 @@ impl Tx {
     /// # Errors
     /// What ends the call.
     pub(super) fn answer(&mut self, question: &str, meter: &Meter) -> Result<String, ApiError> {
-        let answered = serde_json::from_str(question).map_err(|error| misuse(question, &error));
+        let answered = untrusted_json::from_str(question).map_err(|error| misuse(question, &error));
         match answered.and_then(|question| self.value(question, meter)) {
             Ok(value) => Ok(format!("{{\"value\":{value}}}")),
             Err(Refusal::Throw(message)) => Ok(json!({ "error": message }).to_string()),

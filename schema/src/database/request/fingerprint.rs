@@ -4,7 +4,7 @@
 //! returns them with their keys in another order.
 
 use super::Request;
-use crate::scalar;
+use crate::{scalar, untrusted_json};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -13,7 +13,7 @@ pub(in crate::database) type Fingerprint = [u8; 32];
 /// The fingerprint over the canonical form of the variables.
 pub(in crate::database) fn of(request: &Request) -> Fingerprint {
     let given = request.variables.as_deref().unwrap_or_default();
-    let canonical = serde_json::from_str(given).map(|mut variables: Value| {
+    let canonical = untrusted_json::from_str(given).map(|mut variables: Value| {
         variables.sort_all_objects();
         shorten(&mut variables);
         variables.to_string()

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use vivarium_schema::bulk::{Bulk, BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
 use vivarium_schema::reinstate::{RestoreStep, Restores};
-use vivarium_schema::{ApiError, Code, Database, Session, TransactionError};
+use vivarium_schema::{untrusted_json, ApiError, Code, Database, Session, TransactionError};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 
@@ -131,7 +131,7 @@ where
     let written = offload(
         parse_time(&body),
         Box::pin(async move {
-            let batch: Batch = serde_json::from_slice(&body)
+            let batch: Batch = untrusted_json::from_slice(&body)
                 .map_err(|error| HttpError::bad_request(format!("The body is not a batch of records: {error}.")))?;
             drop(body);
             work(database, batch).await.map_err(refusal)

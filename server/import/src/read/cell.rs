@@ -7,7 +7,7 @@ use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, Reference};
 use super::{datetime, tagged};
 use serde_json::{Number, Value};
-use vivarium_catalog::GlobalId;
+use vivarium_catalog::{GlobalId, untrusted_json};
 use vivarium_catalog::catalog::{Catalog, Field, FieldKind, Scalar};
 use vivarium_catalog::scalar::Representation;
 
@@ -159,14 +159,14 @@ impl CellType {
             // The server refuses other labels, and lists the values.
             CellType::Enum(labels) => labels.find(text).unwrap_or(text).into(),
             CellType::Json | CellType::Members(_) => {
-                let value = serde_json::from_str(text);
+                let value = untrusted_json::from_str(text);
                 let value = value.map_err(|_| {
                     InputError::invalid("The cell must hold JSON: a list as [\"a\", \"b\"], a string in quotes.")
                 })?;
                 self.read_json(value, options, notation)?
             }
             CellType::List(one) if text.starts_with('[') => {
-                let items = serde_json::from_str(text).map_err(|_| InputError::invalid(LIST))?;
+                let items = untrusted_json::from_str(text).map_err(|_| InputError::invalid(LIST))?;
                 if one.is_named() { self.read_json(items, options, notation)? } else { items }
             }
             CellType::List(one) => {

@@ -9,6 +9,7 @@ use super::options::{DateOrder, InputError, ReadOptions};
 use super::reference::{COLUMN, FIELD, ReferenceKey};
 use super::{datetime, tagged};
 use serde_json::Value;
+use vivarium_catalog::untrusted_json;
 use vivarium_storage::runtime::mutant;
 
 /// The notation of a column.
@@ -100,7 +101,7 @@ impl Evidence {
             }
             CellType::List(one) if !one.is_named() => {}
             CellType::List(_) | CellType::Members(_) => {
-                if let Ok(value) = serde_json::from_str(text) {
+                if let Ok(value) = untrusted_json::from_str(text) {
                     self.add_json(kind, value, line, options);
                 }
             }

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
-use vivarium_catalog::spelling;
+use vivarium_catalog::{spelling, untrusted_json};
 
 /// Member names whose fields are cached; a file with more has data in its names.
 const NAMES_MAX: usize = 2_000;
@@ -180,7 +180,7 @@ impl Objects {
                         [b'"' | b'[' | b'{', ..] => true,
                         _ => matches!(kind, CellType::Record(_) | CellType::List(_)),
                     };
-                    is_telling.then(|| serde_json::from_str(raw.get()).ok())?
+                    is_telling.then(|| untrusted_json::from_str(raw.get()).ok())?
                 });
             }
             return Ok(());
@@ -309,7 +309,7 @@ impl Objects {
     }
 
     fn parse(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
-        let reason = match serde_json::from_slice(text) {
+        let reason = match untrusted_json::from_slice(text) {
             Ok(Members(members)) => {
                 lines.note(text);
                 if self.wrapper.has_features {

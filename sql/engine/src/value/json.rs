@@ -6,6 +6,7 @@ use std::{
 };
 
 pub(crate) use serde_json::Value as Json;
+use vivarium_pattern::untrusted_json;
 
 use super::{NESTING_MAX, check_size};
 use crate::{Error, Numeric, Result, Session, SqlState, Type, Value};
@@ -13,7 +14,7 @@ use crate::{Error, Numeric, Result, Session, SqlState, Type, Value};
 pub(crate) fn parse(text: &str) -> Result<Json> {
     // A tree takes up to 40 times the memory of its text.
     check_size(text.bytes().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count() * size_of::<Json>())?;
-    serde_json::from_str(text).map_err(|error| {
+    untrusted_json::from_str(text).map_err(|error| {
         Error::new(SqlState::INVALID_TEXT_REPRESENTATION, "invalid input syntax for type json")
             .with_detail(error.to_string())
     })

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
+use vivarium_schema::untrusted_json;
 use vivarium_schema::access::{ADMIN, Claims, MONITOR};
 use vivarium_schema::auth::{Digest, Jwt};
 
@@ -58,7 +59,7 @@ impl<'a> Unverified<'a> {
         let (message, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
         let (header, claims) = message.split_once('.').ok_or(MALFORMED)?;
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| MALFORMED);
-        let object = |part: &str| serde_json::from_slice::<Claims>(&decode(part)?).map_err(|_| MALFORMED);
+        let object = |part: &str| untrusted_json::from_slice::<Claims>(&decode(part)?).map_err(|_| MALFORMED);
         let header = object(header)?;
         if REFUSED_PARAMETERS.iter().any(|name| header.contains_key(*name)) {
             return Err(Invalid("the header has crit, jku, jwk or x5u"));
@@ -94,7 +95,7 @@ impl<'a> Unverified<'a> {
 /// The `iss` that a token claims.
 pub fn claimed_issuer(token: &str) -> Option<String> {
     let claims = token.split('.').nth(1).filter(|_| token.len() <= TOKEN_BYTES_MAX)?;
-    let claims: Claims = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
+    let claims: Claims = untrusted_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
     claims.get("iss")?.as_str().map(str::to_owned)
 }
 

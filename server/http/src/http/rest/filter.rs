@@ -8,7 +8,7 @@ use crate::http::response::HttpError;
 use serde_json::{Map, Number, Value, json};
 use vivarium_schema::api::{list_operators, operators};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
-use vivarium_schema::{Catalog, did_you_mean};
+use vivarium_schema::{untrusted_json, Catalog, did_you_mean};
 
 /// A `where`, and the parameter that each part of it came from.
 #[derive(Default)]
@@ -274,12 +274,12 @@ impl<'a> Resolver<'a> {
 
 /// `50.7,7.1,5000` as the operand of `near`.
 fn circle(text: &str) -> Option<Value> {
-    let [latitude, longitude, meters]: [Number; 3] = serde_json::from_str(&format!("[{text}]")).ok()?;
+    let [latitude, longitude, meters]: [Number; 3] = untrusted_json::from_str(&format!("[{text}]")).ok()?;
     Some(json!({ "point": { "latitude": latitude, "longitude": longitude }, "meters": meters }))
 }
 
 fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, HttpError> {
-    let parsed = parameters.get(name).map(serde_json::from_str).transpose();
+    let parsed = parameters.get(name).map(untrusted_json::from_str).transpose();
     parsed.map_err(|error| invalid(name, &format!("is not a JSON object: {error}.")))
 }
 
@@ -308,7 +308,7 @@ pub fn typed(scalar: Scalar, text: &str) -> Value {
         Scalar::Json => |_| true,
         _ => return text.into(),
     };
-    serde_json::from_str(text).ok().filter(fits).unwrap_or_else(|| text.into())
+    untrusted_json::from_str(text).ok().filter(fits).unwrap_or_else(|| text.into())
 }
 
 /// `-total,customer.name` as sort keys, or GraphQL's `orderBy` as JSON. The database checks the names against the caller's API.
@@ -317,7 +317,7 @@ pub fn typed(scalar: Scalar, text: &str) -> Value {
 /// 400 for a malformed path.
 pub fn order(text: &str) -> Result<Value, HttpError> {
     if text.starts_with(['{', '[']) {
-        return serde_json::from_str(text).map_err(|error| invalid("orderBy", &format!("is not JSON: {error}.")));
+        return untrusted_json::from_str(text).map_err(|error| invalid("orderBy", &format!("is not JSON: {error}.")));
     }
     let key = |key: &str| {
         // An unescaped `+` arrives as a space.

@@ -9,7 +9,7 @@ use poem::Response;
 use poem::http::{HeaderValue, StatusCode, header};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use vivarium_schema::Code;
+use vivarium_schema::{Code, untrusted_json};
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 
@@ -60,7 +60,7 @@ impl Problem {
 
     /// Rewrites GraphQL argument paths to locations in the request.
     pub fn locate(&mut self, body: &[u8], parameters: &Parameters, origins: &[Origin]) {
-        let body = serde_json::from_slice(body).unwrap_or(Value::Null);
+        let body = untrusted_json::from_slice(body).unwrap_or(Value::Null);
         self.errors.iter_mut().for_each(|error| error.locate(&body, parameters, origins));
     }
 

@@ -12,7 +12,7 @@ use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use vivarium_schema::Code;
+use vivarium_schema::{Code, untrusted_json};
 use vivarium_storage::Version;
 
 static PREFER: HeaderName = HeaderName::from_static("prefer");
@@ -119,7 +119,7 @@ impl RestRequest {
 
     /// The request in a canonical form, which identifies it under its idempotency key. Outcomes are stored with its hash.
     pub fn canonical(&self) -> String {
-        let mut body = serde_json::from_slice(&self.body).unwrap_or(Value::Null);
+        let mut body = untrusted_json::from_slice(&self.body).unwrap_or(Value::Null);
         body.sort_all_objects();
         let parameters: BTreeMap<&str, &str> = self.parameters.iter().collect();
         let headers = (&self.if_match, &self.if_none_match, self.prefers_minimal);
@@ -157,7 +157,7 @@ pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> R
 /// # Errors
 /// 400.
 pub fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, HttpError> {
-    serde_json::from_slice(body).map_err(|error| HttpError::bad_request(format!("The body cannot be read: {error}.")))
+    untrusted_json::from_slice(body).map_err(|error| HttpError::bad_request(format!("The body cannot be read: {error}.")))
 }
 
 /// Parses a body that must be an object. serde alone would fill a struct from a list too.
