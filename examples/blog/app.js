@@ -13,7 +13,7 @@ export async function publishArticle({ draft }, tx) {
   const tags = await saveTags(tx, draft.tags);
   const { createArticle } = await tx.admin(
     `mutation ($data: ArticleCreate!) { createArticle(data: $data) { article { id } } }`,
-    { data: { ...draft, slug, tags: { connect: tags }, author: { connect: { id: "$user.id" } } } },
+    { data: { ...draft, slug, tags: { connect: tags }, author: { connect: { id: userId(tx) } } } },
   );
   return createArticle.article;
 }
@@ -73,4 +73,9 @@ async function saveTags(tx, names) {
     { tags },
   );
   return tags;
+}
+
+/** @param {Tx} tx */
+function userId(tx) {
+  return tx.user?.id ?? tx.fail("NO_USER", "Sign in as a user.");
 }

@@ -27,7 +27,7 @@ export async function checkout({ items }, tx) {
     `mutation ($data: OrderCreate!) {
       createOrder(data: $data) { order { id lines { aggregate { amount { sum } } } } }
     }`,
-    { data: { customer: { connect: { id: "$user.id" } }, lines: { create: lines } } },
+    { data: { customer: { connect: { id: userId(tx) } }, lines: { create: lines } } },
   );
   const { id } = createOrder.order;
   const { updateOrder } = await tx.admin(
@@ -181,4 +181,9 @@ function dayOf(time) {
  */
 function mail(tx, to, subject, text) {
   tx.send("mail", { path: "/messages", json: { to, subject, text } });
+}
+
+/** @param {Tx} tx */
+function userId(tx) {
+  return tx.user?.id ?? tx.fail("NO_USER", "Sign in as a user.");
 }

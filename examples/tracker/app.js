@@ -21,13 +21,13 @@ export function sendAccountMail({ to, kind, token }, tx) {
 export async function changeEmail({ email }, tx) {
   const token = tx.token();
   await tx.admin(
-    `mutation ($email: Email!, $token: String!) {
-      deleteEmailChanges(where: { user: { id: { eq: "$user.id" } } }) { affectedCount }
-      createEmailChange(data: { user: { connect: { id: "$user.id" } }, email: $email, token: $token }) {
+    `mutation ($me: ID!, $email: Email!, $token: String!) {
+      deleteEmailChanges(where: { user: { id: { eq: $me } } }) { affectedCount }
+      createEmailChange(data: { user: { connect: { id: $me } }, email: $email, token: $token }) {
         emailChange { id }
       }
     }`,
-    { email, token },
+    { me: userId(tx), email, token },
   );
   mail(tx, email, "Confirm your new address", `${SITE}/confirm#${token}`);
   return true;
@@ -49,11 +49,11 @@ export async function confirmEmail({ token }, tx) {
 
   // A new login counts as not verified, unless the same write says otherwise.
   await tx.admin(
-    `mutation ($id: ID!, $email: Email!, $now: DateTime!) {
+    `mutation ($id: ID!, $me: ID!, $email: Email!, $now: DateTime!) {
       deleteEmailChange(by: { id: $id }) { deletedId }
-      updateUser(by: { id: "$user.id" }, data: { email: $email, verifiedAt: $now }) { user { id } }
+      updateUser(by: { id: $me }, data: { email: $email, verifiedAt: $now }) { user { id } }
     }`,
-    { id: change.id, email: change.email, now: tx.now },
+    { id: change.id, me: userId(tx), email: change.email, now: tx.now },
   );
   mail(tx, change.user.email, "Your address has changed", `You now sign in as ${change.email}.`);
   return change.user.id;
@@ -64,12 +64,12 @@ export async function confirmEmail({ token }, tx) {
 /** @type {Functions["foundOrg"]} */
 export async function foundOrg({ name }, tx) {
   const { createOrg } = await tx.admin(
-    `mutation ($name: String!) {
-      createOrg(data: { name: $name, members: { create: [{ role: OWNER, user: { connect: { id: "$user.id" } } }] } }) {
+    `mutation ($me: ID!, $name: String!) {
+      createOrg(data: { name: $name, members: { create: [{ role: OWNER, user: { connect: { id: $me } } }] } }) {
         org { id }
       }
     }`,
-    { name },
+    { me: userId(tx), name },
   );
   return createOrg.org;
 }
@@ -78,11 +78,11 @@ export async function foundOrg({ name }, tx) {
 export async function invite({ org, email, role }, tx) {
   email = email.toLowerCase();
   const { sender, invitee } = await tx.run(
-    `query ($org: ID!, $email: String!) {
-      sender: member(by: { org_user: { org: $org, user: "$user.id" } }) { id role org { name } }
+    `query ($org: ID!, $me: ID!, $email: String!) {
+      sender: member(by: { org_user: { org: $org, user: $me } }) { id role org { name } }
       invitee: members(where: { org: { id: { eq: $org } }, user: { email: { eq: $email } } }) { totalCount }
     }`,
-    { org, email },
+    { org, me: userId(tx), email },
   );
   if (sender?.role !== "OWNER") return tx.fail("NOT_ALLOWED", "Only an owner can invite.");
   if (invitee.totalCount > 0) return tx.fail("ALREADY_MEMBER", "This user is a member already.");
@@ -113,14 +113,14 @@ export async function acceptInvitation({ token }, tx) {
   if (me?.email !== invitation.email) return tx.fail("WRONG_ADDRESS", "This invitation is for another address.");
 
   await tx.admin(
-    `mutation ($id: ID!, $org: ID!, $role: Role!) {
+    `mutation ($id: ID!, $org: ID!, $me: ID!, $role: Role!) {
       deleteInvitation(by: { id: $id }) { deletedId }
       upsertMember(
-        by: { org_user: { org: $org, user: "$user.id" } }
-        create: { org: { connect: { id: $org } }, user: { connect: { id: "$user.id" } }, role: $role }
+        by: { org_user: { org: $org, user: $me } }
+        create: { org: { connect: { id: $org } }, user: { connect: { id: $me } }, role: $role }
       ) { created }
     }`,
-    { id: invitation.id, org: invitation.org.id, role: invitation.role },
+    { id: invitation.id, org: invitation.org.id, me: userId(tx), role: invitation.role },
   );
   return invitation.org.id;
 }
@@ -143,12 +143,12 @@ async function findInvitation(tx, token) {
 /** @type {Functions["openIssue"]} */
 export async function openIssue({ team, title, body }, tx) {
   const { members } = await tx.run(
-    `query ($team: ID!) {
+    `query ($team: ID!, $me: ID!) {
       members(where: {
-        user: { id: { eq: "$user.id" } }, role: { ne: GUEST }, org: { teams: { some: { id: { eq: $team } } } }
+        user: { id: { eq: $me } }, role: { ne: GUEST }, org: { teams: { some: { id: { eq: $team } } } }
       }) { totalCount }
     }`,
-    { team },
+    { team, me: userId(tx) },
   );
   if (members.totalCount === 0) return tx.fail("NOT_ALLOWED", "You cannot open issues in this team.");
 
@@ -231,4 +231,9 @@ function* pages(list) {
  */
 function mail(tx, to, subject, text) {
   tx.send("mail", { path: "/messages", json: { to, subject, text } });
+}
+
+/** @param {Tx} tx */
+function userId(tx) {
+  return tx.user?.id ?? tx.fail("NO_USER", "Sign in as a user.");
 }

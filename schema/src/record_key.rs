@@ -151,7 +151,7 @@ pub(crate) fn global_id(collection: &Collection, input: &Input, path: &InputPath
     })
 }
 
-/// Whether an `ID` is the `"$user.id"` of a caller that has no record. Any other caller's was replaced by its id.
+/// Whether an `ID` is a `"$user.id"` that no id has replaced: its caller has no record, or a function has passed it as data.
 pub(crate) fn is_missing_user(catalog: &Catalog, input: &Input) -> bool {
     catalog.account.is_some() && matches!(input, Input::String(text) if text == USER_ID)
 }

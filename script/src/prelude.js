@@ -2,7 +2,7 @@
 // The first module of every engine: `tx`, `console`, and a clock and random numbers that come from the host.
 //
 // The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", { log },
-// { fail }, { later }, { send } and { verify }. Operations wait in a queue until the host resumes the call.
+// { fail }, { literal }, { later }, { send } and { verify }. Operations wait in a queue until the host resumes the call.
 // The host trusts nothing here, so code that tampers with a built-in harms only itself.
 
 /** @typedef {{ text: string, error: Error, resolve(data: unknown): void, reject(error: Error): void }} Operation */
@@ -120,6 +120,11 @@ function operate(isAdmin, document, variables) {
   return new Promise((resolve, reject) => queue.push({ text, error, resolve, reject }));
 }
 
+/** A text may have been cut inside a character. @param {unknown} value */
+function wellFormed(value) {
+  return typeof value === "string" ? value.toWellFormed() : value;
+}
+
 /** @param {unknown} name */
 function checkName(name) {
   if (typeof name === "function") throw new TypeError(`give an export by its name, as the string "${name.name}"`);
@@ -136,11 +141,21 @@ const tx = {
     return ask("now");
   },
   token: () => ask("token"),
-  fail: (/** @type {unknown} */ reason, /** @type {unknown} */ message) => ask({ fail: { reason, message } }),
+  /** @param {unknown} reason @param {unknown} message */
+  fail(reason, message) {
+    try {
+      ask({ fail: { reason: wellFormed(reason), message: wellFormed(message) } });
+    } finally {
+      // Whatever was thrown before the host had the question, this one ends the call.
+      host('{"fail":{}}');
+    }
+  },
   /** @param {unknown} name @param {unknown} argument @param {unknown} delay */
   later(name, argument, delay) {
     checkName(name);
-    if (arguments.length === 2 && typeof argument === "string" && /^PT?\d[\d.DHMSTW]*$/.test(argument)) {
+    const isLikeDelay = arguments.length === 2 && typeof argument === "string" && /^PT?\d[\d.DHMSTW]*$/.test(argument);
+    // A text that the module does not have as a literal is data.
+    if (isLikeDelay && ask({ literal: argument })) {
       throw new TypeError("tx.later: the delay is the third argument, after that of the job");
     }
     ask({ later: { name, argument, delay } });

@@ -99,7 +99,7 @@ impl Database {
             ApiError { message: message.replacen("The variable $", "The member ", 1), ..failure }
         };
         let variables =
-            Variables::coerce(&caller.api.generated().schema, &prepared.operation, Some(&variables), caller.user())
+            Variables::coerce(&caller.api.generated().schema, &prepared.operation, Some(&variables), caller.user(), caller.user_id_text)
                 .map_err(|failures| chained(failures.into_iter().map(reworded).collect()))?;
         let Some(Input::Object(mut data)) = variables.get(0).cloned() else {
             unreachable!("the variable is an object")

@@ -9,6 +9,7 @@ use crate::auth::Identity;
 use crate::commit::OpenTransaction;
 use crate::migrate::Upgrades;
 use crate::plan::Limits;
+use crate::plan::variables::UserIdText;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
 use crate::{Catalog, GlobalId, Session, TransactionError, auth};
@@ -39,6 +40,8 @@ pub(crate) struct Authorization {
     pub(super) upgrades: Option<Arc<Upgrades>>,
     /// `@asOf`.
     pub(super) as_of: Option<Version>,
+    /// For the variables of its operation.
+    pub(super) user_id_text: UserIdText,
 }
 
 /// Callers with equal rights get equal results.
@@ -250,7 +253,7 @@ impl Authorization {
         restriction: Option<Arc<Restriction>>,
         fresh_until: Option<u64>,
     ) -> Authorization {
-        Authorization { schema, api, principal, restriction, fresh_until, upgrades: None, as_of: None }
+        Authorization { schema, api, principal, restriction, fresh_until, upgrades: None, as_of: None, user_id_text: UserIdText::Caller }
     }
 
     pub(crate) fn policy(&self) -> Option<&Policy> {

@@ -26,6 +26,15 @@ pub(super) const USER: usize = usize::MAX;
 /// The steps of the meter for the coercion of one value.
 const VALUE_STEPS: usize = 64;
 
+/// What the text `$user.id` is where the value of a variable has it as an `ID`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UserIdText {
+    /// The id of the caller's record.
+    Caller,
+    /// A text that is no record's id.
+    Data,
+}
+
 /// Variable values, by their index in the operation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variables {
@@ -63,6 +72,7 @@ impl Variables {
         operation: &Operation,
         json: Option<&str>,
         user: Option<GlobalId>,
+        user_id_text: UserIdText,
     ) -> Result<Variables, Vec<ApiError>> {
         let caller = Variables { user, ..Variables::default() };
         let definitions = operation.variables.as_slice();
@@ -73,7 +83,7 @@ impl Variables {
             let cut = json.and_then(surrogate::find).and_then(|path| Some((path.first().and_then(named)?, path)));
             let Some((variable, path)) = cut else { return vec![failure] };
             let failure =
-                Coercion { schema, definitions, path, caller: &caller, names_user: false }.failure(surrogate::HALF);
+                Coercion { schema, definitions, path, caller: &caller, user_id_text, names_user: false }.failure(surrogate::HALF);
             let definition = definitions.iter().find(|definition| definition.name.as_str() == variable);
             let argument = definition.and_then(|definition| argument(&operation.selection_set, &definition.name));
             vec![placed(failure, argument.as_deref())]
@@ -83,7 +93,7 @@ impl Variables {
             !definitions.iter().any(|definition| definition.name == **name)
         };
         let unknown: Vec<String> = given.keys().map(String::as_str).filter(is_unknown).map(str::to_owned).collect();
-        let mut coercion = Coercion { schema, definitions, path: Vec::new(), caller: &caller, names_user: false };
+        let mut coercion = Coercion { schema, definitions, path: Vec::new(), caller: &caller, user_id_text, names_user: false };
         let mut values = Vec::with_capacity(definitions.len());
         let (mut failures, mut warnings) = (Vec::new(), Vec::new());
         for definition in definitions {
@@ -195,6 +205,7 @@ struct Coercion<'a> {
     path: Vec<PathItem>,
     /// Only the value of [`USER`].
     caller: &'a Variables,
+    user_id_text: UserIdText,
     names_user: bool,
 }
 
@@ -259,7 +270,7 @@ impl Coercion<'_> {
                     Err(self.failure(format!("{message} {}.{meant}", values.join(", "))))
                 }
             },
-            _ if name == "ID" && value.as_str() == Some(USER_ID) => {
+            _ if name == "ID" && value.as_str() == Some(USER_ID) && self.user_id_text == UserIdText::Caller => {
                 self.names_user = true;
                 Ok(self.caller.get(USER).cloned().expect("the caller has this value"))
             }

@@ -353,7 +353,11 @@ impl<'a> Coercer<'a> {
             FieldKind::Scalar(Scalar::Id)
                 if self.origin == Origin::Application && record_key::is_missing_user(self.catalog, input) =>
             {
-                let message = format!("{owner}.{}: this caller is no user, so it has no $user.id.", field.name);
+                let message = format!(
+                    "{owner}.{}: this caller is no user, so it has no $user.id. In the variables of a function that text \
+                     names no caller at all: pass tx.user.id.",
+                    field.name
+                );
                 Err(path.fail(Code::BadUserInput, message))
             }
             FieldKind::Scalar(scalar) => {

@@ -142,11 +142,28 @@ impl Logic {
         self.module.as_ref().is_some_and(|module| module.exports.iter().any(|export| export == name))
     }
 
+    /// Whether the module's source has this text in quotes. Any other text of a call has come to it as data.
+    pub fn has_literal(&self, text: &str) -> bool {
+        self.module.as_ref().is_some_and(|module| module.line_of_literal(text).is_some())
+    }
+
     /// The exports that the SDL names. One may occur several times.
     pub fn named_exports(&self) -> impl Iterator<Item = &str> {
         let functions = self.functions.iter().map(|each| &each.field.name);
         let others = self.triggers.iter().map(|each| &each.run).chain(self.hooks.iter().map(|each| &each.run));
         functions.chain(others).chain(self.schedules.iter().map(|each| &each.run)).chain(&self.mail).map(String::as_str)
+    }
+}
+
+impl Module {
+    /// The line, from 1, on which its source first has exactly this text in quotes. That may be inside an operation.
+    pub fn line_of_literal(&self, text: &str) -> Option<usize> {
+        const QUOTES: [char; 3] = ['"', '\'', '`'];
+        let is_quoted = |at: &usize| {
+            self.text[..*at].ends_with(QUOTES) && self.text[at + text.len()..].trim_start_matches('\\').starts_with(QUOTES)
+        };
+        let at = self.text.match_indices(text).map(|(at, _)| at).find(is_quoted)?;
+        Some(self.text[..at].matches('\n').count() + 1)
     }
 }
 

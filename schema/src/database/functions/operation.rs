@@ -5,12 +5,14 @@
 use super::JSON_BYTES_MAX;
 use super::meter::exceeded;
 use super::tx::Purpose;
+use crate::access::USER_ID;
 use crate::database::Request;
 use crate::database::request::bound_mutation::BoundMutation;
 use crate::database::request::execution::Execution;
 use crate::database::request::operation;
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::execute::ResponseData;
+use crate::plan::variables::UserIdText;
 use crate::{ApiError, Code, TransactionError};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -86,7 +88,8 @@ impl Execution<'_> {
             variables: ask.variables.map(|it| it.get().to_owned()),
             ..Request::default()
         };
-        let caller = if ask.is_admin { self.caller.unrestricted() } else { self.caller.clone() };
+        let mut caller = if ask.is_admin { self.caller.unrestricted() } else { self.caller.clone() };
+        caller.user_id_text = self.user_id_text(&request);
         let prepared = PreparedOperation::new(self.database, caller, &request).await;
         let ready = prepared.map_err(|failures| self.unprepared(&request, failures, ask.is_admin))?;
         check(&ready, purpose).map_err(Refusal::Misuse)?;
@@ -107,6 +110,13 @@ impl Execution<'_> {
         }
         data.push(b'}');
         Ok(String::from_utf8(data).expect("JSON is text"))
+    }
+
+    /// A function's variables may hold a client's text. Only a module that writes `"$user.id"` itself means the caller.
+    fn user_id_text(&self, request: &Request) -> UserIdText {
+        let is_given = request.variables.as_ref().is_some_and(|variables| variables.contains(USER_ID));
+        let is_meant = is_given && self.caller.schema.catalog.logic.has_literal(USER_ID);
+        if is_meant || mutant("function-variable-names-caller") { UserIdText::Caller } else { UserIdText::Data }
     }
 
     async fn read(

@@ -66,6 +66,8 @@ enum Question<'a> {
         reason: Option<Value>,
         message: Option<Value>,
     },
+    /// Whether the module's source has this text in quotes.
+    Literal(String),
     Later {
         name: String,
         #[serde(borrow)]
@@ -146,7 +148,9 @@ impl Tx {
                 }
                 Ok("null".to_owned())
             }
+            (Question::Fail { reason: None, .. }, _) if mutant("malformed-fail-can-be-caught") => throw("no reason"),
             (Question::Fail { reason, message }, _) => Err(rejection(reason, message)),
+            (Question::Literal(text), _) => Ok(self.catalog.logic.has_literal(&text).to_string()),
             (Question::Verify { text, signature }, Purpose::Hook(secret)) => {
                 let is_valid = is_signed(secret, &text, &signature);
                 self.is_verified |= is_valid;

@@ -46,6 +46,7 @@ export const record = (argument, tx) => log(tx, argument);
 export function staff({ none }) {
   return none.name;
 }
+const DELAY = "PT30M";
 "#;
 
 pub async fn apply(database: &Database, schema: &str, module: Option<&str>) -> Result<Applied, Error> {

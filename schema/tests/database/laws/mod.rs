@@ -5,6 +5,7 @@ mod caches;
 mod changing_schema;
 mod clocks;
 mod convert;
+mod data_and_guards;
 mod previews;
 mod refused_changes;
 mod stream_copies;

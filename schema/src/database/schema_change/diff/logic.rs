@@ -1,6 +1,7 @@
 //! Changes of functions, their inputs, triggers, hooks, schedules and the module.
 
 use super::{Differ, Difference, Effect, Safety};
+use crate::access::USER_ID;
 use crate::api::{argument_type, broken_operations, result_type};
 use crate::catalog::{Argument, Catalog, RootFunction, Schedule, Trigger};
 use crate::database::jobs;
@@ -37,6 +38,17 @@ impl Differ<'_> {
         }
         for sentence in broken_module(self.previous, self.next) {
             self.add("functions", Safety::Breaking, sentence);
+        }
+        if self.previous.version != self.next.version
+            && let Some(module) = &next.module
+            && let Some(line) = module.line_of_literal(USER_ID)
+        {
+            let warning = format!(
+                "{}:{line}: Warning: the module has \"{USER_ID}\". So that text is the caller's id in all its \
+                 variables, also if a client has sent it. Pass tx.user.id instead.",
+                module.name
+            );
+            self.add("functions", Safety::Safe, warning);
         }
     }
 
