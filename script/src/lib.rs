@@ -16,7 +16,7 @@ pub use heap::HEAP_STEP_BYTES;
 pub use module::Module;
 pub use thrown::Thrown;
 
-/// The owner of an engine. Its methods run on the engine's thread, and must not wait.
+/// The owner of an engine. Its methods run on the engine's thread, and only [`Host::may_continue`] may wait.
 ///
 /// After a refusal the engine fails in some way, which code may observe. So the host must remember that it has refused,
 /// and ignore what the call yields from then on.

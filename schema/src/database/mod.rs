@@ -260,10 +260,10 @@ impl Database {
         let memory = MemoryBudget::new(limits.node_memory_bytes_max);
         let shared = Shared {
             subscriptions: Arc::default(),
+            engines: functions::Engines::new(&limits, &memory),
             requests: Arc::new(RequestMemory::new(&memory)),
             vector_memory: VectorCache::budget(&memory, limits.vector_cache_bytes_max),
             memory,
-            engines: functions::Engines::new(&limits),
             outbox: jobs::Outbox::default(),
             failures: background::Failures::default(),
         };

@@ -62,7 +62,7 @@ pub struct Limits {
     pub vector_cache_bytes_max: usize,
     /// Interrupts of the functions of one attempt. One comes after 10,000 calls or loop turns.
     pub function_interrupts_max: u32,
-    /// Their time in the engine, in milliseconds.
+    /// Their CPU time in the engine, in milliseconds.
     pub function_time_ms: u64,
     /// The heap of one engine.
     pub function_heap_bytes_max: usize,
@@ -70,6 +70,9 @@ pub struct Limits {
     pub function_operations_max: usize,
     /// Engines at once on one node; further calls wait.
     pub engines_max: usize,
+    /// The part of the engines and of their turns that `public` may take. A server copies it from `[rate_limits]`.
+    #[serde(skip)]
+    pub public_share_percent: usize,
 }
 
 impl Limits {
@@ -134,6 +137,7 @@ impl Default for Limits {
             function_operations_max: 1_000,
             function_heap_bytes_max: 32 << 20,
             engines_max: 64,
+            public_share_percent: 25,
             node_memory_bytes_max: usize::MAX,
             vector_cache_bytes_max: 1 << 30,
         }

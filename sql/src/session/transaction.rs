@@ -11,9 +11,11 @@ use super::temporary_function::TemporaryFunctions;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
+use std::future::poll_fn;
+use std::pin::pin;
 use vivarium_schema::interactive::{Interactive, Mode};
 use vivarium_sql_engine::{Error, Result, SqlState};
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, Instant, WorkMeter};
 
 /// Savepoints of one block. Clients that set one for each statement release it again.
 const SAVEPOINTS_MAX: usize = 1_000;
@@ -232,7 +234,17 @@ impl Session<'_> {
         // A commit is not abandoned when the statement is cancelled: its outcome would be unknown.
         let attempts = self.replay.as_mut().map(|replay| &mut replay.attempts);
         let deadline = runtime::now() + std::time::Duration::from_millis(self.context.database.limits().timeout_ms);
-        self.context.port.handle.block_on(open.commit(attempts, deadline)).map(drop).map_err(of_abort)
+        let meter = WorkMeter::default();
+        let mut commit = pin!(meter.measure(open.commit(attempts, deadline)));
+        let committed = self.context.port.handle.block_on(poll_fn(|waker| {
+            let polled = commit.as_mut().poll(waker);
+            // A trigger waits for an engine.
+            if meter.is_queued() {
+                self.context.pause();
+            }
+            polled
+        }));
+        committed.map(drop).map_err(of_abort)
     }
 
     pub(super) fn roll_back(&mut self) {

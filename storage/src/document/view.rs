@@ -1,6 +1,6 @@
 //! Reads from a validated document without copies, allocation or errors.
 //!
-//! UTF-8 is validated again on each read: this crate has no unsafe code, and the standard library's check takes a few
+//! UTF-8 is validated again on each read: skipping it would need unsafe code, and the standard library's check takes a few
 //! nanoseconds for typical strings.
 
 use super::encode::ROW_BYTES;

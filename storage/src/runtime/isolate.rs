@@ -1,9 +1,10 @@
 //! Runs users' code, which cannot always be interrupted, on threads that do nothing else.
 //!
-//! Invariant: such work occupies at most half of the cores, or one. In simulation it runs inline, and takes no time.
+//! Invariant: no work waits for other work here, so the callers bound the threads. In simulation work runs inline, and
+//! takes no time.
 
 #[cfg(not(madsim))]
-pub use threads::isolate;
+pub use threads::{isolate, isolated_cores};
 
 /// Runs `work` at once.
 #[cfg(madsim)]
@@ -14,58 +15,129 @@ pub async fn isolate<T: Send + 'static>(
     Some((work(), std::time::Duration::ZERO))
 }
 
+/// Inline work must never wait for a core.
+#[cfg(madsim)]
+pub const fn isolated_cores() -> usize {
+    usize::MAX
+}
+
 #[cfg(not(madsim))]
 mod threads {
-    use crate::runtime::{Instant, now, thread, timeout};
+    use crate::runtime::os_thread::{OsThread, own_cpu_time};
+    use crate::runtime::{thread, timeout};
     use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-    use std::sync::mpsc::{Sender, channel};
-    use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+    use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
     use std::time::Duration;
     use tokio::sync::oneshot;
 
-    type Work = Box<dyn FnOnce() + Send>;
+    /// Work that is close to its limit may be off the CPU for long. Its clock is read no more often than this.
+    const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(5);
 
-    /// The result of `work` and the time that it ran; `None` as soon as it has run for `limit`. It then goes on
-    /// unobserved. The wait for a thread does not count. Dropping this future cancels work that has not begun.
+    /// The threads without work. The last one has the warmest caches.
+    static IDLE: Mutex<Vec<Vacancy>> = Mutex::new(Vec::new());
+
+    type Work = Box<dyn FnOnce(OsThread, Vacancy) + Send>;
+
+    /// Gives a thread its next work. Dropping it ends the thread.
+    struct Vacancy(oneshot::Sender<Work>);
+
+    enum Progress {
+        Sent,
+        /// With the thread's CPU time at the start.
+        Running(OsThread, Duration),
+        Ended,
+        Abandoned,
+    }
+
+    /// Abandons the work when it is dropped.
+    struct Observer(Arc<Mutex<Progress>>);
+
+    /// The cores that users' code may occupy: half of all, or one.
+    pub fn isolated_cores() -> usize {
+        static CORES: OnceLock<usize> = OnceLock::new();
+        *CORES.get_or_init(|| std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).max(1)))
+    }
+
+    /// The result of `work` and its CPU time; `None` once it has used more than `limit` and still runs. It is then
+    /// abandoned, as by dropping this future: it goes on unobserved at the lowest priority, and its thread ends with it.
     ///
     /// # Panics
-    /// When `work` panics.
+    /// When `work` panics, or the operating system cannot create a thread.
     pub async fn isolate<T: Send + 'static>(
         limit: Duration,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<(T, Duration)> {
-        let ((sender, mut result), began) = (oneshot::channel(), Arc::new(OnceLock::<Instant>::new()));
-        let start = began.clone();
-        let queued = queue().send(Box::new(move || {
-            if !sender.is_closed() {
-                let began = *start.get_or_init(now);
-                // The receiver is gone if the work was late.
-                let _ = sender.send((catch_unwind(AssertUnwindSafe(work)), now() - began));
+        let (sender, mut result) = oneshot::channel();
+        let observer = Observer(Arc::new(Mutex::new(Progress::Sent)));
+        let progress = observer.0.clone();
+        start(Box::new(move |thread, vacancy| {
+            let began = own_cpu_time();
+            if !advance(&progress, Progress::Running(thread, began)) {
+                lock(&IDLE).push(vacancy);
+                return;
+            }
+            let outcome = catch_unwind(AssertUnwindSafe(work));
+            if advance(&progress, Progress::Ended) {
+                // First, so that the caller's next work finds this thread.
+                lock(&IDLE).push(vacancy);
+                // The receiver may have gone just now.
+                let _ = sender.send((outcome, own_cpu_time() - began));
             }
         }));
-        queued.expect("the threads never end");
         let mut left = limit;
         loop {
-            if let Ok(sent) = timeout(left, &mut result).await {
-                let (result, took) = sent.expect("work that is awaited runs");
-                return Some((result.unwrap_or_else(|panic| resume_unwind(panic)), took));
+            if let Ok(sent) = timeout(left.max(CHECK_INTERVAL_MIN), &mut result).await {
+                let (outcome, took) = sent.expect("work that is awaited runs");
+                return Some((outcome.unwrap_or_else(|panic| resume_unwind(panic)), took));
             }
-            left = limit.checked_sub(began.get().map_or(Duration::ZERO, |began| now() - *began))?;
+            left = limit.checked_sub(observer.cpu_time().unwrap_or_default())?;
         }
     }
 
-    /// Its length is bounded by the callers.
-    fn queue() -> &'static Sender<Work> {
-        static QUEUE: OnceLock<Sender<Work>> = OnceLock::new();
-        QUEUE.get_or_init(|| {
-            let (sender, receiver) = channel::<Work>();
-            let receiver = Arc::new(Mutex::new(receiver));
-            for _ in 0..std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).max(1)) {
-                let receiver = receiver.clone();
-                let next = move || receiver.lock().unwrap_or_else(PoisonError::into_inner).recv().ok();
-                thread("function", move || std::iter::from_fn(next).for_each(|work| work()));
+    fn start(work: Work) {
+        let idle = lock(&IDLE).pop();
+        match idle {
+            Some(Vacancy(sender)) => assert!(sender.send(work).is_ok(), "an idle thread waits for work"),
+            None => drop(thread("function", move || serve(work))),
+        }
+    }
+
+    fn serve(first: Work) {
+        let thread = OsThread::current();
+        let mut next = Some(first);
+        while let Some(work) = next {
+            let (sender, receiver) = oneshot::channel();
+            work(thread, Vacancy(sender));
+            next = receiver.blocking_recv().ok();
+        }
+    }
+
+    /// False if the work is abandoned.
+    fn advance(progress: &Mutex<Progress>, next: Progress) -> bool {
+        !matches!(std::mem::replace(&mut *lock(progress), next), Progress::Abandoned)
+    }
+
+    impl Observer {
+        /// `None` unless the work runs.
+        fn cpu_time(&self) -> Option<Duration> {
+            let progress = lock(&self.0);
+            let Progress::Running(thread, began) = *progress else { return None };
+            thread.cpu_time()?.checked_sub(began)
+        }
+    }
+
+    impl Drop for Observer {
+        fn drop(&mut self) {
+            // Under the lock, so that the thread still has this work.
+            let mut progress = lock(&self.0);
+            if let Progress::Running(thread, _) = std::mem::replace(&mut *progress, Progress::Abandoned) {
+                thread.lower_priority();
             }
-            sender
-        })
+        }
+    }
+
+    /// No holder of these locks leaves a state half changed.
+    fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+        mutex.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,5 @@
-//! Measures how long a request has run on the threads for long requests, so that admission control can react to it.
+//! Measures how long a request has run on the threads for long requests, and whether it waits in a queue, so that
+//! admission control can react to it.
 
 use super::BoxFuture;
 use std::future::Future;
@@ -6,7 +7,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 tokio::task_local! {
     static CURRENT: WorkMeter;
@@ -31,9 +32,63 @@ struct Shared {
     exceeded: Notify,
     steps: AtomicUsize,
     steps_max: Option<usize>,
+    /// Bounds the requests that are queued at once.
+    places: Option<Arc<Semaphore>>,
+    is_queued: AtomicBool,
+    queued_changed: Notify,
+}
+
+/// Marks a request as queued until it is dropped.
+pub struct Queued {
+    meter: Option<WorkMeter>,
+    _place: Option<OwnedSemaphorePermit>,
+}
+
+/// Notes that the calling request begins to wait for a resource that only some requests need. It waits for one at a
+/// time. `None` if its meter has no place left for that.
+pub fn enter_queue() -> Option<Queued> {
+    let on_pool = OFFLOADED.try_with(|observed| observed.meter.clone()).ok().flatten();
+    let Some(meter) = on_pool.or_else(|| CURRENT.try_with(WorkMeter::clone).ok()) else { return Some(Queued { meter: None, _place: None }) };
+    let place = meter.0.places.clone().map(Semaphore::try_acquire_owned).transpose().ok()?;
+    meter.0.is_queued.store(true, Ordering::SeqCst);
+    meter.0.queued_changed.notify_one();
+    Some(Queued { meter: Some(meter), _place: place })
+}
+
+impl Drop for Queued {
+    fn drop(&mut self) {
+        if let Some(meter) = &self.meter {
+            meter.0.is_queued.store(false, Ordering::SeqCst);
+            meter.0.queued_changed.notify_one();
+        }
+    }
 }
 
 impl WorkMeter {
+    /// A meter whose request needs one of these permits while it is queued.
+    pub fn with_places(places: Arc<Semaphore>) -> WorkMeter {
+        WorkMeter(Arc::new(Shared { places: Some(places), ..Shared::default() }))
+    }
+
+    /// Whether the request is in [`enter_queue`]'s wait.
+    pub fn is_queued(&self) -> bool {
+        self.0.is_queued.load(Ordering::SeqCst)
+    }
+
+    /// Resolves once the request is queued. This and [`WorkMeter::until_dequeued`] support one observer at a time.
+    pub async fn until_queued(&self) {
+        while !self.is_queued() {
+            self.0.queued_changed.notified().await;
+        }
+    }
+
+    /// Resolves once the request is not queued.
+    pub async fn until_dequeued(&self) {
+        while self.is_queued() {
+            self.0.queued_changed.notified().await;
+        }
+    }
+
     /// A meter that ends a request after so many [steps](crate::meter::charge), as its deadline would on any machine.
     pub fn with_steps_max(steps: usize) -> WorkMeter {
         WorkMeter(Arc::new(Shared { steps_max: Some(steps), ..Shared::default() }))

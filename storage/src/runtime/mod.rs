@@ -10,6 +10,8 @@ mod meter;
 pub mod mutation_testing;
 mod network;
 mod offload;
+#[cfg(not(madsim))]
+mod os_thread;
 mod probes;
 mod scheduler;
 mod task;
@@ -32,9 +34,9 @@ use std::time::Duration;
 pub use disk::{DiskModel, set_disk_model};
 pub use disk::{DiskWriter, buggify_small_log_queue, disk_latency};
 pub use held_time::CLOCK_TOLERANCE_MICROS;
-pub use isolate::isolate;
+pub use isolate::{isolate, isolated_cores};
 #[cfg(not(madsim))]
-pub use meter::WorkMeter;
+pub use meter::{Queued, WorkMeter, enter_queue};
 pub use network::{MessageFault, message_fault, reset_due};
 #[cfg(madsim)]
 pub use network::{note_sent, set_network, set_wiretap};
@@ -228,6 +230,16 @@ pub async fn sleep(duration: Duration) {
 #[allow(clippy::disallowed_methods)]
 pub async fn timeout<F: Future>(duration: Duration, future: F) -> Result<F::Output, Elapsed> {
     tokio::time::timeout(duration, future).await
+}
+
+/// Marks a request as queued.
+#[cfg(madsim)]
+pub struct Queued;
+
+/// A simulated node has no admission control, so a request may always wait.
+#[cfg(madsim)]
+pub const fn enter_queue() -> Option<Queued> {
+    Some(Queued)
 }
 
 /// A version as a timestamp, as returned by `commit.time`.

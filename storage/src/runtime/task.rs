@@ -165,7 +165,7 @@ impl Drop for Task {
 /// Starts a thread, for work that blocks on the disk. Simulation has none: there the same work runs inline.
 ///
 /// # Panics
-/// If the operating system cannot create the thread. A node starts its threads once, before it serves.
+/// If the operating system cannot create the thread.
 #[cfg(not(madsim))]
 #[allow(clippy::disallowed_methods)]
 pub fn thread(name: &'static str, body: impl FnOnce() + Send + 'static) -> std::thread::JoinHandle<()> {

@@ -1,6 +1,7 @@
 //! One call of an export: starts an engine, runs the operations that it asks for, and queues what it sends.
 
-use super::engine::Engine;
+use super::engine::{Claim, Engine};
+use super::fair_queue::Party;
 use super::meter::exceeded;
 use super::operation::{FailedOperation, Refusal};
 use super::tx::{Purpose, Tx};
@@ -78,8 +79,9 @@ impl Execution<'_> {
                     .into());
             };
             transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline: self.deadline });
-            let module = database.compiled(module, self.deadline).await?;
-            let mut engine = Engine::admit(database, self.meter(), self.deadline).await?;
+            let party = self.party.clone().unwrap_or_else(|| Party::of(database.id(), &self.caller.principal));
+            let module = database.compiled(module, &party, self.deadline).await?;
+            let mut engine = Engine::admit(Claim::new(database, party, export), self.meter(), self.deadline).await?;
             engine.connect(Tx::new(self, export, purpose.clone()));
             let ended = self.drive(transaction, &mut engine, module, Invocation { export, argument, purpose }).await;
             database.counters().function_calls.fetch_add(1, Relaxed);

@@ -1,25 +1,32 @@
-//! The host of one engine: holds it to its limits, and runs its steps on the threads for functions.
+//! The host of one engine: holds it to its limits, and runs its steps on threads that take turns at the cores.
 //!
 //! Invariant: an engine's permit and memory are given back only when the engine is gone, also if it was abandoned.
 
+use super::fair_queue::{Party, Ticket};
 use super::lock;
 use super::meter::{Meter, exceeded};
+use super::scheduler::{Abandoned, Origin, Scheduler};
 use super::tx::Tx;
+use crate::database::MAIN;
+use crate::plan::Limits;
 use crate::memory::Reservation;
 use crate::{ApiError, Code, Database, TransactionError};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::oneshot::error::TryRecvError;
 use vivarium_consensus::Error;
 use vivarium_script::{Call, HEAP_STEP_BYTES, Host};
 use vivarium_storage::runtime::{self, Instant};
+
+/// A turn at a core: about a millisecond, beside which the change of threads is cheap.
+const TURN_INTERRUPTS: u32 = 5;
 
 /// The handle of an engine's owner. Dropping it stops the engine at its next interrupt.
 pub(super) struct Engine {
     host: Arc<EngineHost>,
     meter: Arc<Meter>,
     deadline: Instant,
-    /// Its time so far.
+    /// Its CPU time so far.
     pub(super) took: Duration,
 }
 
@@ -30,34 +37,65 @@ struct EngineHost(Mutex<State>);
 
 struct State {
     meter: Arc<Meter>,
-    /// `None` while a module is checked for a schema change, of which a database has one at a time.
-    share: Option<(OwnedSemaphorePermit, Reservation)>,
+    claim: Claim,
+    _permit: Ticket,
+    /// Its place in the queue for a core, or the core. `None` between its steps.
+    turn: Option<Ticket>,
+    /// Since it last joined that queue.
+    interrupts: u32,
+    /// Set from when its owner has left a running step, until that step notices.
+    abandoned: Option<Abandoned>,
     /// `None` for top-level code alone.
     tx: Option<Tx>,
     /// Why the call has to end. Whatever it does afterwards is ignored.
     stop: Option<ApiError>,
 }
 
-impl Engine {
-    /// Waits until the node has room for another engine.
-    pub(super) async fn admit(
-        database: &Database,
-        meter: Arc<Meter>,
-        deadline: Instant,
-    ) -> Result<Engine, TransactionError> {
-        let permit = until(deadline, database.inner.shared.engines.permits.clone().acquire_owned()).await?;
-        let engine = Engine::unaccounted(meter, deadline);
-        let mut state = lock(&engine.host.0);
-        state.share = Some((permit.expect("the semaphore is never closed"), database.memory().reserve()));
-        state.grow(HEAP_STEP_BYTES)?;
-        drop(state);
-        Ok(engine)
+/// Who wants an engine, and what it draws on.
+pub(super) struct Claim {
+    scheduler: Arc<Scheduler>,
+    party: Party,
+    origin: Origin,
+    /// `None` while a module is checked for a schema change.
+    memory: Option<Reservation>,
+}
+
+impl Claim {
+    pub(super) fn new(database: &Database, party: Party, export: &str) -> Claim {
+        let scheduler = database.inner.shared.engines.scheduler.clone();
+        Claim { scheduler, origin: Origin::new(&party, export), party, memory: Some(database.memory().reserve()) }
     }
 
-    /// An engine that takes no permit, and no share of the node's memory.
-    pub(super) fn unaccounted(meter: Arc<Meter>, deadline: Instant) -> Engine {
-        let state = State { meter: meter.clone(), share: None, tx: None, stop: None };
-        Engine { host: Arc::new(EngineHost(Mutex::new(state))), meter, deadline, took: Duration::ZERO }
+    /// For the check of a module, which needs no node. The checks of a process share engines of their own.
+    pub(super) fn for_check(digest: &str) -> Claim {
+        static CHECKS: LazyLock<Arc<Scheduler>> = LazyLock::new(|| Scheduler::new(&Limits::default()));
+        let party = Party::background(MAIN);
+        Claim { scheduler: CHECKS.clone(), origin: Origin::new(&party, digest), party, memory: None }
+    }
+}
+
+impl Engine {
+    /// Waits until it is the claim's turn for an engine. Meanwhile its request needs no slot of admission control.
+    pub(super) async fn admit(claim: Claim, meter: Arc<Meter>, deadline: Instant) -> Result<Engine, TransactionError> {
+        claim.scheduler.check_abandoned(&claim.origin)?;
+        let (permit, mut granted) = claim.scheduler.engines.join(&claim.party);
+        if granted.try_recv().is_err() {
+            let overloaded = || ApiError::new(Code::Unavailable, "Too many calls wait for an engine. Try again later.");
+            let _queued = runtime::enter_queue().ok_or_else(overloaded)?;
+            until(deadline, granted).await?.expect("the ticket is alive");
+        }
+        let mut state = State {
+            meter: meter.clone(),
+            claim,
+            _permit: permit,
+            turn: None,
+            interrupts: 0,
+            abandoned: None,
+            tx: None,
+            stop: None,
+        };
+        state.grow(HEAP_STEP_BYTES)?;
+        Ok(Engine { host: Arc::new(EngineHost(Mutex::new(state))), meter, deadline, took: Duration::ZERO })
     }
 
     pub(super) fn connect(&self, tx: Tx) {
@@ -76,14 +114,20 @@ impl Engine {
         &mut self,
         work: impl FnOnce(&Arc<dyn Host>) -> T + Send + 'static,
     ) -> Result<T, TransactionError> {
-        let (host, left): (Arc<dyn Host>, _) = (self.host.clone(), self.meter.time_left());
-        let ran = until(self.deadline, runtime::isolate(left, move || work(&host))).await?;
+        let host = self.host.clone();
+        let in_turns = move || {
+            let value = host.take_turn().then(|| work(&(host.clone() as Arc<dyn Host>)));
+            lock(&host.0).turn = None;
+            value
+        };
+        let left = self.meter.time_left();
+        let ran = until(self.deadline, runtime::isolate(left, in_turns)).await?;
         let took = ran.as_ref().map_or(left, |(_, took)| *took);
         self.meter.count_time(took);
         self.took += took;
         match (lock(&self.host.0).stop.clone(), ran) {
             (Some(stop), _) => Err(stop.into()),
-            (None, Some((value, took))) if took <= left => Ok(value),
+            (None, Some((Some(value), took))) if took <= left => Ok(value),
             (None, _) => Err(self.meter.out_of_time().into()),
         }
     }
@@ -102,7 +146,33 @@ impl Engine {
 
 impl Drop for Engine {
     fn drop(&mut self) {
-        lock(&self.host.0).stop.get_or_insert_with(|| ApiError::new(Code::Cancelled, String::new()));
+        let state = &mut *lock(&self.host.0);
+        state.stop.get_or_insert_with(|| ApiError::new(Code::Cancelled, String::new()));
+        if state.turn.as_ref().is_some_and(Ticket::has_permit) {
+            state.abandoned = Some(state.claim.scheduler.abandon(&state.claim.origin));
+        }
+        // The next step gets the core. If this one waits for it, that wakes it.
+        state.turn = None;
+    }
+}
+
+impl EngineHost {
+    /// Blocks the engine's thread until it has a core, after those whose turn comes first. False if the call has to end.
+    fn take_turn(&self) -> bool {
+        let joined = lock(&self.0).unless_stopped(|state| {
+            // Before it gives up its core, so that it keeps that if its turn is next again.
+            let (turn, granted) = state.claim.scheduler.cores.join(&state.claim.party);
+            state.turn = Some(turn);
+            state.interrupts = 0;
+            Ok(granted)
+        });
+        let Some(mut granted) = joined else { return false };
+        let has_core = match granted.try_recv() {
+            Err(TryRecvError::Empty) => granted.blocking_recv().is_ok(),
+            received => received.is_ok(),
+        };
+        let check = |state: &mut State| state.claim.scheduler.check_abandoned(&state.claim.origin);
+        has_core && lock(&self.0).unless_stopped(check).is_some()
     }
 }
 
@@ -115,7 +185,7 @@ impl State {
                 limit,
             ));
         }
-        let Some((_, reservation)) = &mut self.share else { return Ok(()) };
+        let Some(reservation) = &mut self.claim.memory else { return Ok(()) };
         reservation.resize(heap_bytes).map_err(|short| {
             let message = format!("There is no memory left for a function in {}. Try again later.", short.name);
             ApiError::new(Code::Unavailable, message).with("limit", short.bytes_max)
@@ -140,7 +210,16 @@ impl Host for EngineHost {
     }
 
     fn may_continue(&self) -> bool {
-        lock(&self.0).unless_stopped(|state| state.meter.count_interrupt()).is_some()
+        let mut state = lock(&self.0);
+        // An engine that is interrupted is in no built-in.
+        state.abandoned = None;
+        if state.unless_stopped(|state| state.meter.count_interrupt()).is_none() {
+            return false;
+        }
+        state.interrupts += 1;
+        let has_turn_left = state.interrupts < TURN_INTERRUPTS;
+        drop(state);
+        has_turn_left || self.take_turn()
     }
 
     fn may_grow(&self, heap_bytes: usize) -> bool {

@@ -7,6 +7,7 @@ mod call;
 mod changes;
 mod engine;
 mod failure;
+mod fair_queue;
 mod hook;
 mod log;
 mod mail;
@@ -15,17 +16,19 @@ mod module;
 mod operation;
 mod outgoing;
 mod root;
+mod scheduler;
 mod trigger;
 mod tx;
 
 use super::Database;
+use crate::memory::{Limit, MemoryBudget};
 use crate::plan::Limits;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use tokio::sync::Semaphore;
 
 pub(crate) use changes::Reported;
 pub(super) use changes::write_field;
+pub(super) use fair_queue::Party;
 pub use hook::HookRequest;
 pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;
@@ -50,7 +53,9 @@ pub struct Endpoints {
 
 /// What the functions of all databases of a node share.
 pub(super) struct Engines {
-    permits: Arc<Semaphore>,
+    scheduler: Arc<scheduler::Scheduler>,
+    /// The part of the node's budget that the heaps of `public` may take.
+    public_memory: MemoryBudget,
     /// By database name.
     endpoints: OnceLock<BTreeMap<String, Arc<Endpoints>>>,
 }
@@ -66,9 +71,13 @@ pub(super) struct Functions {
 }
 
 impl Engines {
-    pub(super) fn new(limits: &Limits) -> Engines {
-        let permits = Arc::new(Semaphore::new(limits.engines_max.clamp(1, Semaphore::MAX_PERMITS)));
-        Engines { permits, endpoints: OnceLock::new() }
+    pub(super) fn new(limits: &Limits, memory: &MemoryBudget) -> Engines {
+        let share = (memory.bytes_max() / 100).saturating_mul(limits.public_share_percent);
+        let public_memory = memory.share(Limit {
+            name: "the share of public (rate_limits.public_share_percent)",
+            bytes_max: share.max(limits.function_heap_bytes_max),
+        });
+        Engines { scheduler: scheduler::Scheduler::new(limits), public_memory, endpoints: OnceLock::new() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! A module's source: checked when it is applied, and compiled once on each node that calls it.
 
-use super::engine::Engine;
-use super::{Meter, lock};
+use super::engine::{Claim, Engine};
+use super::{Meter, Party, lock};
 use crate::catalog::Module;
 use crate::database::request::fingerprint::hash;
 use crate::plan::Limits;
@@ -44,15 +44,14 @@ impl ModuleSource {
         }
         let deadline = runtime::now() + Duration::from_millis(limits.timeout_ms);
         let source = (name.clone(), text.clone());
-        let mut engine = Engine::unaccounted(Arc::new(Meter::new(limits, false)), deadline);
-        let exports =
-            engine.step(move |host| vivarium_script::Module::compile(&source.0, &source.1, host)?.exports(host));
+        let digest = hash([name.as_bytes(), text.as_bytes()].into_iter()).map(|byte| format!("{byte:02x}")).concat();
+        let claim = Claim::for_check(&digest);
+        let exports = async move {
+            let mut engine = Engine::admit(claim, Arc::new(Meter::new(limits, false)), deadline).await?;
+            engine.step(move |host| vivarium_script::Module::compile(&source.0, &source.1, host)?.exports(host)).await
+        };
         match exports.await {
-            Ok(Ok(exports)) => {
-                let digest =
-                    hash([name.as_bytes(), text.as_bytes()].into_iter()).map(|byte| format!("{byte:02x}")).concat();
-                Ok(Some(Module { name, text, digest, exports }))
-            }
+            Ok(Ok(exports)) => Ok(Some(Module { name, text, digest, exports })),
             Ok(Err(thrown)) => {
                 let missing = thrown.message.strip_prefix("ReferenceError: ").and_then(|rest| rest.split(' ').next());
                 let is_common_js = missing.is_some_and(|name| ["exports", "module", "require"].contains(&name));
@@ -80,6 +79,7 @@ impl Database {
     pub(super) async fn compiled(
         &self,
         module: &Module,
+        party: &Party,
         deadline: Instant,
     ) -> Result<vivarium_script::Module, TransactionError> {
         let known =
@@ -87,7 +87,8 @@ impl Database {
         if let Some(compiled) = known() {
             return Ok(compiled);
         }
-        let mut engine = Engine::admit(self, Arc::new(Meter::new(self.limits(), false)), deadline).await?;
+        let claim = Claim::new(self, party.clone(), &module.digest);
+        let mut engine = Engine::admit(claim, Arc::new(Meter::new(self.limits(), false)), deadline).await?;
         let (database, module) = (self.clone(), module.clone());
         let compiled = engine.step(move |host| {
             // The calls that arrive together after a change of the module take turns here.

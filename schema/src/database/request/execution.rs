@@ -2,7 +2,7 @@
 
 use crate::database::authorize::Authorization;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::database::functions::Meter;
+use crate::database::functions::{Meter, Party};
 use crate::database::{Database, Request};
 use crate::write::{Deferred, Sequences};
 use std::sync::Arc;
@@ -21,6 +21,8 @@ pub(crate) struct Execution<'a> {
     pub(in crate::database) request_id: &'a str,
     /// Whether errors and the console of functions are shown to the client.
     pub(in crate::database) has_diagnostics: bool,
+    /// Whose turns at the engines its functions take, if not the caller's.
+    pub(in crate::database) party: Option<Party>,
     /// Made on first use.
     pub(in crate::database) meter: Option<Arc<Meter>>,
 }
@@ -38,6 +40,7 @@ impl<'a> Execution<'a> {
             deadline,
             deferred: Deferred::default(),
             request_id: "",
+            party: None,
             meter: None,
         }
     }
@@ -48,7 +51,8 @@ impl<'a> Execution<'a> {
         schema: Arc<CompiledSchema>,
         deadline: Instant,
     ) -> Execution<'a> {
-        Execution::new(database, database.authorize_principal(schema, Arc::default(), None), deadline)
+        let caller = database.authorize_principal(schema, Arc::default(), None);
+        Execution { party: Some(Party::background(database.id())), ..Execution::new(database, caller, deadline) }
     }
 
     pub(super) fn of_request(self, request: &'a Request) -> Execution<'a> {

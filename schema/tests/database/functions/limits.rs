@@ -3,9 +3,11 @@
 use super::fixture::*;
 use crate::fixtures::server::Server;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use vivarium_schema::plan::Limits;
+use vivarium_storage::runtime;
 
-async fn limited(limits: Limits) -> Server {
+pub async fn limited(limits: Limits) -> Server {
     let server = Server::with("", limits).await;
     apply(&server.database, SCHEMA, Some(MODULE)).await.unwrap();
     start_jobs(&server.database);
@@ -60,6 +62,34 @@ fn a_slow_built_in_is_abandoned_and_holds_up_no_other_request() {
         create(db, "Note", "a", "").await;
         assert_eq!(logged(db).await, [""; 0]);
         assert!(db.memory().bytes() > 0, "the engine still runs, and still counts");
+    });
+}
+
+#[test]
+fn abandoned_built_ins_leave_the_cores_and_are_bounded_for_each_function_and_class() {
+    run(async {
+        let server = limited(Limits { function_time_ms: 100, engines_max: 1_000, ..Limits::default() }).await;
+        let db = &server.database;
+        let slow = "'a'.repeat(4e6).indexOf('a'.repeat(2e6) + 'b')";
+        for _ in 0..runtime::isolated_cores() + 3 {
+            assert_error(&call(db, &public(), slow).await, "QUERY_TOO_COMPLEX", "limits.function_time_ms");
+        }
+        assert_error(&call(db, &public(), slow).await, "UNAVAILABLE", "cannot be interrupted");
+        assert_eq!(values(&ask(db, &public(), "{ echo(items: []) }").await), "p");
+        assert_eq!(values(&call(db, &role("staff"), "return 1").await), "1");
+    });
+}
+
+#[test]
+fn time_without_a_cpu_does_not_count() {
+    run(async {
+        let limit = Duration::from_millis(50);
+        let (wake, woken) = std::sync::mpsc::channel();
+        let mut step = std::pin::pin!(runtime::isolate(limit, move || woken.recv().unwrap()));
+        assert!(runtime::timeout(4 * limit, &mut step).await.is_err(), "it is not abandoned");
+        wake.send(7).unwrap();
+        let (value, took) = step.await.unwrap();
+        assert!(value == 7 && took < limit, "{took:?}");
     });
 }
 

@@ -4,7 +4,7 @@ mod calls;
 pub mod fixture;
 mod hooks;
 mod jobs;
-mod limits;
+pub mod limits;
 mod schema_changes;
 mod triggers;
 

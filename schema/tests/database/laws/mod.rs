@@ -7,5 +7,6 @@ mod clocks;
 mod convert;
 mod data_and_guards;
 mod previews;
+mod engine_turns;
 mod refused_changes;
 mod stream_copies;

@@ -76,6 +76,13 @@ pub struct RateLimitSettings {
     pub ipv6_prefix_bits: u8,
 }
 
+impl RateLimitSettings {
+    /// The part of each shared limit that public callers may use.
+    pub fn public_percent(&self) -> usize {
+        if self.public_share_percent == 0 { 100 } else { usize::from(self.public_share_percent) }
+    }
+}
+
 impl Default for RateLimitSettings {
     fn default() -> RateLimitSettings {
         RateLimitSettings {

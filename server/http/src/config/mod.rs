@@ -297,8 +297,8 @@ impl Settings {
             http: flags.exposure.apply_to(file.http)?,
             sql: SqlSettings { listen: flags.sql_listen.or(file.sql.listen), ..file.sql },
             auth,
+            limits: Limits { public_share_percent: file.rate_limits.public_percent(), ..file.limits },
             rate_limits: file.rate_limits,
-            limits: file.limits,
             storage: file.storage,
             explicit_memory: file.explicit_memory,
         };

@@ -2,11 +2,13 @@
 //!
 //! Every request starts in the first lane. A query that exceeds its lane's work budget moves to the next lane; if that is full,
 //! the query is cancelled and restarts when a slot frees up. Invariant: a waiting query holds no slot, snapshot or records.
+//! A request that waits for an engine gives up its slot too, unless it is in the last lane, whose slots stand for memory.
 
 use super::response::{HttpError, retry_after};
 use crate::config::{HttpSettings, RateLimitSettings};
 use poem::http::{StatusCode, header};
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -31,6 +33,10 @@ pub struct Admission {
     lanes: [Lane; 3],
     /// The share of each lane that public callers may hold. They need a slot of both.
     public: [Lane; 3],
+    /// The places of the requests that wait for an engine.
+    engine_queue: Arc<Semaphore>,
+    /// Those of public callers.
+    public_engine_queue: Arc<Semaphore>,
     /// The lanes of databases with a quota of concurrent operations, by database and quota.
     databases: Mutex<BTreeMap<(DatabaseId, u32), Arc<Lane>>>,
     /// The node's memory budget, and what a long query counts in it.
@@ -58,9 +64,13 @@ impl Admission {
     pub fn new(settings: &HttpSettings, limits: &RateLimitSettings) -> Admission {
         let medium = settings.requests_max.div_ceil(MEDIUM_SHARE);
         let sizes = [settings.requests_max, medium, settings.long_queries_max.unwrap_or(medium)];
-        let percent = public_percent(limits);
+        let percent = limits.public_percent();
         let share = |whole: usize| whole.saturating_mul(percent).div_ceil(100);
+        let accepted = settings.requests_max.saturating_add(settings.requests_waiting_max);
+        let places = |count: usize| Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS)));
         Admission {
+            engine_queue: places(accepted),
+            public_engine_queue: places(share(accepted)),
             lanes: sizes.map(|slots| Lane::new(slots, settings.requests_waiting_max)),
             public: sizes.map(|slots| Lane::new(share(slots), share(settings.requests_waiting_max))),
             databases: Mutex::default(),
@@ -99,6 +109,16 @@ impl Admission {
         Slot::enter(&self.lanes[0], Some(&self.public[0])).await
     }
 
+    /// Runs an admitted request that may write. It stays in the first lane: a restart could repeat its commit.
+    pub async fn run_write<F: Future>(&self, slot: Slot<'_>, request: F) -> F::Output {
+        let meter = self.meter(&slot);
+        tokio::select! {
+            biased;
+            output = meter.measure(request) => output,
+            never = self.hold(slot, 0, &meter) => match never {},
+        }
+    }
+
     /// Runs an admitted query. `start` is called again after each cancellation, so the query must have no side effects.
     ///
     /// # Errors
@@ -114,7 +134,7 @@ impl Admission {
         let mut level = 0;
         loop {
             {
-                let meter = WorkMeter::default();
+                let meter = self.meter(&slot);
                 let mut query = pin!(meter.measure(start()));
                 loop {
                     let Some(&budget) = BUDGETS.get(level) else {
@@ -125,17 +145,36 @@ impl Admission {
                         });
                         return Ok(query.await);
                     };
+                    let mut held = pin!(self.hold(slot, level, &meter));
                     tokio::select! {
                         biased;
                         output = &mut query => return Ok(output),
                         () = meter.exceeds(budget) => level += 1,
+                        never = &mut held => match never {},
                     }
                     let Some(next) = Slot::try_enter(&self.lanes[level], share(level)) else { break };
                     slot = next;
                 }
             }
-            drop(slot);
             slot = timeout_at(deadline, Slot::enter(&self.lanes[level], share(level))).await.map_err(|_| busy())??;
+        }
+    }
+
+    fn meter(&self, slot: &Slot<'_>) -> WorkMeter {
+        let places = if slot.public.is_some() { &self.public_engine_queue } else { &self.engine_queue };
+        WorkMeter::with_places(Arc::clone(places))
+    }
+
+    /// Holds a slot of the lane `level`, except while the request waits for an engine. Then the request runs on at once,
+    /// or its engine would be idle; but it queues for a slot again, and so still keeps newer requests out.
+    async fn hold(&self, slot: Slot<'_>, level: usize, meter: &WorkMeter) -> Infallible {
+        let share = slot.public.is_some().then(|| &self.public[level]);
+        let mut held = Some(slot);
+        loop {
+            meter.until_queued().await;
+            drop(held);
+            meter.until_dequeued().await;
+            held = Slot::enter(&self.lanes[level], share).await.ok();
         }
     }
 }
@@ -219,11 +258,6 @@ mod held {
             self.0.add_permits(1);
         }
     }
-}
-
-/// The part of each shared limit that public callers may use.
-pub fn public_percent(limits: &RateLimitSettings) -> usize {
-    if limits.public_share_percent == 0 { 100 } else { usize::from(limits.public_share_percent) }
 }
 
 fn busy() -> HttpError {

@@ -1,6 +1,6 @@
 //! Runs operations for every transport: within the caller's limits, through admission control, and with statistics.
 
-use super::admission::{Lane, Slot, public_percent};
+use super::admission::{Lane, Slot};
 use super::context::RequestContext;
 use super::guard;
 use super::occupancy::HolderSlot;
@@ -42,7 +42,7 @@ impl Allowance {
         Allowance {
             timeout: timeout.min(options.operation_max),
             cost_max: [public(options.rate_limits.public_cost_max), quotas.cost].into_iter().flatten().min(),
-            visitor_percent: guard::is_public(caller).then(|| public_percent(&options.rate_limits)),
+            visitor_percent: guard::is_public(caller).then(|| options.rate_limits.public_percent()),
             quota: quotas.concurrent_operations.map(|slots| service.admission().database_lane(database.id(), slots)),
         }
     }
@@ -134,9 +134,8 @@ pub async fn execute(
         let query = pin!(admission.run_query(slot, deadline, start).instrument(span.clone()));
         supervision.run(query).await?
     } else {
-        // A mutation keeps its slot: restarting it in another lane could repeat its commit.
-        let mutation =
-            pin!(database.execute(Arc::clone(&request), session).instrument(span.clone()).map(Ok::<_, HttpError>));
+        let mutation = admission.run_write(slot, database.execute(Arc::clone(&request), session));
+        let mutation = pin!(mutation.instrument(span.clone()).map(Ok::<_, HttpError>));
         supervision.run(mutation).await?
     };
     let elapsed = began.elapsed();

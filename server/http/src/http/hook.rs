@@ -32,7 +32,7 @@ pub async fn handle(
     let name = name.ok_or_else(|| HttpError::of(Code::NotFound, "The path of a hook is /hooks/NAME."))?;
     let body = read_text(context, &mut request).await?;
     let allowance = Allowance::of(service, caller, database);
-    let _slots = allowance.admit(service, caller).await?;
+    let (_within_quota, slot) = allowance.admit(service, caller).await?;
     let headers = request.headers().iter();
     let headers = headers.map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into()));
     let call = HookRequest {
@@ -44,7 +44,7 @@ pub async fn handle(
         has_diagnostics: context.is_development(),
     };
     let began = Instant::now();
-    let answer = database.call_hook(call).await;
+    let answer = service.admission().run_write(slot, database.call_hook(call)).await;
     let (elapsed, code) = (began.elapsed(), answer.as_ref().err().map(|failure| failure.code));
     service.counters().answered(true, elapsed, &[]);
     database.counters().count_operation(elapsed, answer.is_err());

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a statement is charged like a request to `/graphql` from the same address.
 
-use super::admission::{Lane, public_percent};
+use super::admission::Lane;
 use super::context::RequestContext;
 use super::response::HttpError;
 use super::route::Route;
@@ -208,7 +208,7 @@ impl Guard for SqlGuard {
             backend: Arc::clone(backend),
             memory: self.memory(),
         };
-        let percent = public_percent(&options.rate_limits);
+        let percent = options.rate_limits.public_percent();
         let listed = self.service.metrics().sessions.add(&self.id, session, &options.sql, percent)?;
         *self.session() = Some(listed);
         Ok(())
@@ -228,7 +228,7 @@ impl Guard for SqlGuard {
 
     fn memory(&self) -> MemoryBudget {
         let ((caller, database), options) = (self.caller(), self.service.options());
-        let public = guard::is_public(caller).then(|| public_percent(&options.rate_limits));
+        let public = guard::is_public(caller).then(|| options.rate_limits.public_percent());
         self.memory.get_or_init(|| self.service.metrics().sessions.budget(database, &options.sql, public)).clone()
     }
 

@@ -3,6 +3,8 @@
 use super::fixture::*;
 use crate::app::{UNLIMITED, data, query, refused};
 use crate::harness::cluster::until;
+use std::io::Write;
+use std::net::TcpStream;
 
 #[test]
 fn an_endless_loop_and_a_memory_bomb_fail_alone() {
@@ -23,6 +25,32 @@ fn an_endless_loop_and_a_memory_bomb_fail_alone() {
         });
     }
     assert_eq!((app.entries().len(), data(&app.ask("{ double(n: 2) }"))["double"].as_u64()), (0, Some(4)));
+}
+
+#[test]
+fn calls_that_wait_for_an_engine_hold_no_slot() {
+    const CALLS: usize = 12;
+    let limits = "[limits]\nengines_max = 1\nfunction_interrupts_max = 4000000000\nfunction_time_ms = 600000\n";
+    let app = Application::with(&format!("{UNLIMITED}{limits}[http]\nrequests_max = 2"), &[]);
+    let running = || app.administer("{ runningOperations { id } }")["runningOperations"].as_array().unwrap().len();
+    let post = |path: &str, body: String| {
+        let host = app.server.url.trim_start_matches("http://");
+        let mut connection = TcpStream::connect(host).unwrap();
+        let head = format!("host: {host}\r\nauthorization: Bearer {}\r\ncontent-type: application/json", app.admin);
+        write!(connection, "POST {path} HTTP/1.1\r\n{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+        connection
+    };
+    let mut connections = vec![post("/graphql", query(r#"mutation { misbehave(how: "loop") }"#).to_string())];
+    until("the engine is taken", || (running() == 1).then_some(()));
+    for _ in 0..CALLS / 4 {
+        connections.push(post("/graphql", query("{ double(n: 2) }").to_string()));
+        connections.push(post("/graphql", query(r#"mutation { misbehave(how: "loop") }"#).to_string()));
+        connections.push(post("/rest/notes", r#"{"text":"a"}"#.to_owned()));
+        connections.push(post("/admin/sql", r#"{"sql":"INSERT INTO notes (text) VALUES ('a')"}"#.to_owned()));
+    }
+    until("all calls are admitted", || (running() == 1 + CALLS).then_some(()));
+    assert_eq!(app.entries(), [""; 0]);
+    assert_eq!(running(), 1 + CALLS);
 }
 
 #[test]

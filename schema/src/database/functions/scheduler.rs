@@ -1,0 +1,113 @@
+//! Shares a node's engines, and the cores that they run on, among its callers.
+//!
+//! Invariant: a step that is abandoned gives up its core and keeps its engine, so there are no more threads than engines.
+
+use super::fair_queue::{Class, FairQueue, Party, Share};
+use super::lock;
+use crate::plan::Limits;
+use crate::{ApiError, Code};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use vivarium_storage::{DatabaseId, runtime};
+
+/// Of the engines. The rest is left for other callers.
+const PARTY_PERCENT_MAX: usize = 75;
+const BACKGROUND_PERCENT_MAX: usize = 50;
+/// Background work gets one turn for so many of `public`: few, but it never starves.
+const BACKGROUND_COST_FACTOR: u64 = 4;
+/// A function is refused once so many more of its steps are abandoned than can run at once.
+const ABANDONED_EXTRA_MAX: usize = 3;
+
+pub(super) struct Scheduler {
+    /// A call holds a permit for as long as its engine exists.
+    pub(super) engines: Arc<FairQueue>,
+    /// A step holds a permit while it computes.
+    pub(super) cores: Arc<FairQueue>,
+    /// The abandoned steps that still compute.
+    abandoned: Mutex<BTreeMap<Origin, usize>>,
+    abandoned_max: usize,
+}
+
+/// An export, as called by one class. What visitors do to a function must not take it from signed-in callers.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Origin(Class, DatabaseId, String);
+
+/// Counts an abandoned step until it is dropped.
+pub(super) struct Abandoned(Arc<Scheduler>, Origin);
+
+impl Origin {
+    pub(super) fn new(party: &Party, export: &str) -> Origin {
+        Origin(party.class, party.database, export.to_owned())
+    }
+}
+
+impl Scheduler {
+    pub(super) fn new(limits: &Limits) -> Arc<Scheduler> {
+        let engines = limits.engines_max.max(1);
+        let cores = runtime::isolated_cores();
+        let public_percent = limits.public_share_percent.clamp(1, 100);
+        let part = |percent: usize| engines.saturating_mul(percent).div_ceil(100);
+        let client_cost = public_percent as u64;
+        let public_cost = client_cost.max(100 - client_cost);
+        let share = |turn_cost, percent| Share { turn_cost, permits_max: part(percent), party_permits_max: engines };
+        let shares = [
+            Share { party_permits_max: part(PARTY_PERCENT_MAX), ..share(client_cost, 100) },
+            share(public_cost, public_percent),
+            share(public_cost * BACKGROUND_COST_FACTOR, BACKGROUND_PERCENT_MAX),
+        ];
+        // A step gives up its core after a short turn, so any class may have all that the others leave.
+        let unlimited = shares.map(|share| Share { permits_max: cores, party_permits_max: cores, ..share });
+        Arc::new(Scheduler {
+            engines: FairQueue::new(engines, shares),
+            cores: FairQueue::new(cores, unlimited),
+            abandoned: Mutex::default(),
+            abandoned_max: cores.saturating_add(ABANDONED_EXTRA_MAX),
+        })
+    }
+
+    pub(super) fn abandon(self: &Arc<Scheduler>, origin: &Origin) -> Abandoned {
+        *lock(&self.abandoned).entry(origin.clone()).or_default() += 1;
+        Abandoned(self.clone(), origin.clone())
+    }
+
+    /// Fails while too many steps of this origin are abandoned. Each further one could take an engine for hours.
+    pub(super) fn check_abandoned(&self, origin: &Origin) -> Result<(), ApiError> {
+        if lock(&self.abandoned).get(origin).is_none_or(|count| *count < self.abandoned_max) {
+            return Ok(());
+        }
+        let message = "Earlier calls of this function are still in a built-in that cannot be interrupted, such as a search \
+                       in a very long text. Try again when they have ended.";
+        Err(ApiError::new(Code::Unavailable, message))
+    }
+}
+
+impl Drop for Abandoned {
+    fn drop(&mut self) {
+        let mut all = lock(&self.0.abandoned);
+        let count = all.get_mut(&self.1).expect("it was counted");
+        *count -= 1;
+        if *count == 0 {
+            all.remove(&self.1);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_go_before_jobs_and_no_class_starves() {
+        let scheduler = Scheduler::new(&Limits { engines_max: 1, ..Limits::default() });
+        let party = |class| Party { class, database: DatabaseId(1), name: String::new() };
+        let (blocker, _) = scheduler.engines.join(&party(Class::Background));
+        let classes = [Class::Background, Class::Public, Class::Client];
+        let arrivals = classes.into_iter().flat_map(|class| [class; 40]);
+        let mut tickets = Vec::from_iter(arrivals.map(|class| (class, scheduler.engines.join(&party(class)).0)));
+        drop(blocker);
+        let mut serve = || tickets.remove(tickets.iter().position(|(_, ticket)| ticket.has_permit()).unwrap()).0;
+        let served = Vec::from_iter((0..35).map(|_| serve()));
+        assert!(!served[..16].contains(&Class::Background), "{served:?}");
+        assert_eq!(classes.map(|class| served.iter().filter(|each| **each == class).count()), [1, 9, 25]);
+    }
+}

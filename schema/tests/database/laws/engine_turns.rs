@@ -1,0 +1,119 @@
+//! Engines and their cores are shared fairly. These tests count turns, and their heavy calls never end by themselves.
+
+use crate::fixtures::rng::Rng;
+use crate::fixtures::server::{Server, request};
+use crate::functions::fixture::*;
+use crate::functions::limits::limited;
+use vivarium_schema::plan::Limits;
+use vivarium_storage::runtime::mutation_testing::law_seeds;
+use vivarium_storage::runtime::{self, Task, WorkMeter};
+
+const CALLERS: [&str; 4] = ["visitor", "ann", "bob", "cay"];
+const CALLS: usize = 24;
+
+async fn with_engines(engines_max: usize) -> Server {
+    let patient = Limits { function_interrupts_max: u32::MAX, function_time_ms: 600_000, ..Limits::default() };
+    limited(Limits { engines_max, ..patient }).await
+}
+
+/// Starts a call that logs `line`, and then runs `rest`.
+fn start(database: &Database, caller: &str, line: &str, rest: &str) -> (Task, WorkMeter) {
+    let session = if caller == "visitor" { public() } else { role(caller) };
+    let query = format!("{{ {} }}", field("read", &format!("console.log('{line}'); {rest}")));
+    let meter = WorkMeter::default();
+    let call = meter.measure(database.execute(request(&query, Json::Null).into(), &session));
+    (runtime::spawn("call", async move { drop(call.await) }), meter)
+}
+
+/// The rests of the lines that begin so.
+fn lines(database: &Database, start: &str) -> Vec<String> {
+    database.function_log().iter().filter_map(|line| Some(line.text.strip_prefix(start)?.to_owned())).collect()
+}
+
+/// The callers in the order in which the only engine serves them, if they arrive in this order while it is taken.
+async fn serve(database: &Database, seed: u64, arrivals: &[&str]) -> Vec<String> {
+    let first = format!("first of {seed}.");
+    let (blocker, _) = start(database, "dan", &first, "for (;;);");
+    until("the engine is taken", async || !lines(database, &first).is_empty()).await;
+    let mut calls = Vec::new();
+    for caller in arrivals {
+        let (call, meter) = start(database, caller, &format!("{seed}: {caller}"), "");
+        meter.until_queued().await;
+        calls.push(call);
+    }
+    blocker.end().await;
+    for call in calls {
+        call.join().await;
+    }
+    lines(database, &format!("{seed}: "))
+}
+
+#[test]
+fn callers_take_turns_and_visitors_get_their_share() {
+    run(async {
+        let server = with_engines(1).await;
+        for seed in law_seeds(4, 1) {
+            let mut rng = Rng::new(seed);
+            let mut arrivals = Vec::new();
+            while arrivals.len() < CALLS {
+                arrivals.extend(vec![*rng.pick(&CALLERS); rng.between(1, 8)]);
+            }
+            let served = serve(&server.database, seed, &arrivals).await;
+            assert_eq!(served.len(), arrivals.len());
+            for turns in 1..served.len() {
+                let (before, after) = served.split_at(turns);
+                let had = |caller: &str| before.iter().filter(|each| *each == caller).count();
+                let waits = |caller: &str| after.iter().any(|each| each == caller);
+                let context = format!("seed {seed}, after {turns} turns of {served:?}");
+                for behind in CALLERS[1..].iter().filter(|caller| waits(caller)) {
+                    assert!(CALLERS[1..].iter().all(|ahead| had(ahead) <= had(behind) + 1), "{context}");
+                    assert!(4 * had("visitor") <= turns + 4, "{context}");
+                }
+                assert!(!waits("visitor") || turns <= 4 * had("visitor") + 4, "{context}");
+            }
+        }
+    });
+}
+
+#[test]
+fn endless_calls_of_some_leave_engines_and_turns_to_others() {
+    run(async {
+        let server = with_engines(8).await;
+        let db = &server.database;
+        let busy = "await log(tx, 'a'); await log(tx, 'b'); for (let n = 0; n < 1e5; n++); return 1";
+        let check = async |expected: &[(&str, usize)]| {
+            let have_begun = || expected.iter().all(|(line, count)| lines(db, line).len() >= *count);
+            until("they have their engines", async || have_begun()).await;
+            assert_eq!(values(&call(db, &Session::admin(), busy).await), "1");
+            expected.iter().for_each(|(line, count)| assert_eq!(lines(db, line).len(), *count, "{line}"));
+        };
+        let of_ann = Vec::from_iter((0..9).map(|_| start(db, "ann", "ann", "for (;;);")));
+        check(&[("ann", 6)]).await;
+        drop(of_ann);
+        let _of_visitors = Vec::from_iter((0..9).map(|_| start(db, "visitor", "visitor", "for (;;);")));
+        let jobs = "for (let n = 0; n < 9; n++) tx.later('write', { code: 'console.log(`job`); for (;;);' })";
+        values(&call(db, &Session::admin(), jobs).await);
+        check(&[("visitor", 2), ("job", 4)]).await;
+    });
+}
+
+#[test]
+fn the_heaps_of_visitors_leave_memory_to_others() {
+    run(async {
+        let memory = Limits { node_memory_bytes_max: 32 << 20, function_heap_bytes_max: 8 << 20, ..Limits::default() };
+        let server = limited(Limits { function_interrupts_max: u32::MAX, function_time_ms: 600_000, ..memory }).await;
+        let db = &server.database;
+        let allocate = "const kept = new ArrayBuffer(5 << 20);";
+        let _holder = start(db, "visitor", "", &format!("{allocate} console.log('holds'); for (;;);"));
+        until("a visitor holds its heap", async || !lines(db, "holds").is_empty()).await;
+        assert_error(&call(db, &public(), allocate).await, "UNAVAILABLE", "public_share_percent");
+        assert_eq!(values(&call(db, &role("ann"), &format!("{allocate} return 1")).await), "1");
+    });
+}
+
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "laws::engine_turns::";
+        engines_serve_in_arrival_order: "callers_take_turns_and_visitors_get_their_share",
+    }
+}

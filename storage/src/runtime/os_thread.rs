@@ -1,0 +1,59 @@
+//! The CPU time and the priority of a thread. Only Linux lets one thread read and set those of another.
+
+use std::time::Duration;
+
+/// A thread of this process. It must be alive while this is used.
+#[derive(Clone, Copy)]
+pub(super) struct OsThread {
+    #[cfg(target_os = "linux")]
+    id: rustix::process::Pid,
+    clock: Option<libc::clockid_t>,
+}
+
+/// The CPU time that the calling thread has used.
+pub(super) fn own_cpu_time() -> Duration {
+    read(libc::CLOCK_THREAD_CPUTIME_ID).expect("a thread can read its own clock")
+}
+
+impl OsThread {
+    /// The CPU time that it has used, if the system tells.
+    pub(super) fn cpu_time(self) -> Option<Duration> {
+        read(self.clock?)
+    }
+}
+
+#[cfg(target_os = "linux")]
+impl OsThread {
+    #[expect(unsafe_code, reason = "rustix has no clocks of other threads")]
+    pub(super) fn current() -> OsThread {
+        let mut clock = 0;
+        // SAFETY: the thread is alive, and the pointer is valid for the call.
+        let status = unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &raw mut clock) };
+        OsThread { id: rustix::thread::gettid(), clock: (status == 0).then_some(clock) }
+    }
+
+    /// Leaves it only the CPU time that no other thread wants. This cannot be undone.
+    pub(super) fn lower_priority(self) {
+        const NICEST: i32 = 19;
+        if let Err(error) = rustix::process::setpriority_process(Some(self.id), NICEST) {
+            tracing::debug!(%error, "cannot lower the priority of a thread");
+        }
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+impl OsThread {
+    pub(super) fn current() -> OsThread {
+        OsThread { clock: None }
+    }
+
+    pub(super) fn lower_priority(self) {}
+}
+
+#[expect(unsafe_code, reason = "rustix has no clocks of other threads")]
+fn read(clock: libc::clockid_t) -> Option<Duration> {
+    let mut time = std::mem::MaybeUninit::<libc::timespec>::uninit();
+    // SAFETY: the pointer is valid for the call, which fills it if it succeeds.
+    let time = unsafe { (libc::clock_gettime(clock, time.as_mut_ptr()) == 0).then(|| time.assume_init()) }?;
+    Some(Duration::new(time.tv_sec.try_into().ok()?, time.tv_nsec.try_into().ok()?))
+}
