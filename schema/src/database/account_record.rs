@@ -8,7 +8,7 @@ use crate::error::bad_input;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{untrusted_json, ApiError, Code, GlobalId, Input, PathItem, TransactionError};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, untrusted_json};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
@@ -98,9 +98,14 @@ impl Database {
             let message = failure.message.replacen(&format!("The variable $data.{} ", field.name), "The login ", 1);
             ApiError { message: message.replacen("The variable $", "The member ", 1), ..failure }
         };
-        let variables =
-            Variables::coerce(&caller.api.generated().schema, &prepared.operation, Some(&variables), caller.user(), caller.user_id_text)
-                .map_err(|failures| chained(failures.into_iter().map(reworded).collect()))?;
+        let variables = Variables::coerce(
+            &caller.api.generated().schema,
+            &prepared.operation,
+            Some(&variables),
+            caller.user(),
+            caller.user_id_text,
+        )
+        .map_err(|failures| chained(failures.into_iter().map(reworded).collect()))?;
         let Some(Input::Object(mut data)) = variables.get(0).cloned() else {
             unreachable!("the variable is an object")
         };

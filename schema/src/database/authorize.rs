@@ -253,7 +253,16 @@ impl Authorization {
         restriction: Option<Arc<Restriction>>,
         fresh_until: Option<u64>,
     ) -> Authorization {
-        Authorization { schema, api, principal, restriction, fresh_until, upgrades: None, as_of: None, user_id_text: UserIdText::Caller }
+        Authorization {
+            schema,
+            api,
+            principal,
+            restriction,
+            fresh_until,
+            upgrades: None,
+            as_of: None,
+            user_id_text: UserIdText::Caller,
+        }
     }
 
     pub(crate) fn policy(&self) -> Option<&Policy> {

@@ -5,7 +5,7 @@ use crate::catalog::{Scalar, is_create_input};
 use crate::error::ApiErrorCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
-use crate::{untrusted_json, ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate, untrusted_json};
 use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
@@ -82,8 +82,8 @@ impl Variables {
         let mut given = parse(json).map_err(|failure| {
             let cut = json.and_then(surrogate::find).and_then(|path| Some((path.first().and_then(named)?, path)));
             let Some((variable, path)) = cut else { return vec![failure] };
-            let failure =
-                Coercion { schema, definitions, path, caller: &caller, user_id_text, names_user: false }.failure(surrogate::HALF);
+            let failure = Coercion { schema, definitions, path, caller: &caller, user_id_text, names_user: false }
+                .failure(surrogate::HALF);
             let definition = definitions.iter().find(|definition| definition.name.as_str() == variable);
             let argument = definition.and_then(|definition| argument(&operation.selection_set, &definition.name));
             vec![placed(failure, argument.as_deref())]
@@ -93,7 +93,8 @@ impl Variables {
             !definitions.iter().any(|definition| definition.name == **name)
         };
         let unknown: Vec<String> = given.keys().map(String::as_str).filter(is_unknown).map(str::to_owned).collect();
-        let mut coercion = Coercion { schema, definitions, path: Vec::new(), caller: &caller, user_id_text, names_user: false };
+        let mut coercion =
+            Coercion { schema, definitions, path: Vec::new(), caller: &caller, user_id_text, names_user: false };
         let mut values = Vec::with_capacity(definitions.len());
         let (mut failures, mut warnings) = (Vec::new(), Vec::new());
         for definition in definitions {

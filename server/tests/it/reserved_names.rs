@@ -9,7 +9,8 @@ fn nested(levels: usize) -> Value {
     let mut text = "1".to_owned();
     for _ in 0..levels {
         let escaped = text.replace('\\', "\\u005c").replace('"', "\\u0022");
-        text = format!(r#"{}{{"\u0024serde_json::private::RawValue":"{escaped}"}}{}"#, "[".repeat(120), "]".repeat(120));
+        text =
+            format!(r#"{}{{"\u0024serde_json::private::RawValue":"{escaped}"}}{}"#, "[".repeat(120), "]".repeat(120));
     }
     json!({ "$serde_json::private::RawValue": text })
 }
@@ -20,7 +21,8 @@ fn json_cannot_nest_without_a_limit() {
     let schema = dir.write("schema.graphql", "type Entry @collection { id: ID! text: String! }");
     let server = Server::start(&["--data", &dir.text("data"), "--schema", &schema]);
     let deep = nested(150);
-    let mutation = "mutation ($text: String!) @idempotent(key: \"k\") { createEntry(data: { text: $text }) { entry { text } } }";
+    let mutation =
+        "mutation ($text: String!) @idempotent(key: \"k\") { createEntry(data: { text: $text }) { entry { text } } }";
     let requests = [
         ("/graphql", json!({ "query": mutation, "variables": { "text": deep } })),
         ("/admin/graphql", json!({ "query": "{ __typename }", "variables": { "text": deep } })),

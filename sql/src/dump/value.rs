@@ -4,7 +4,7 @@ use crate::tables::{input_json, spelling, value::to_input};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::Scalar;
 use vivarium_schema::spelling::JSON_NULL;
-use vivarium_schema::{untrusted_json, Input, scalar};
+use vivarium_schema::{Input, scalar, untrusted_json};
 use vivarium_sql_engine::{TimeZone, Type, Value};
 
 /// The maximum depth that the scalar `JSON` accepts.

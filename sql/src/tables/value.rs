@@ -12,7 +12,7 @@ use vivarium_schema::catalog::{
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::search::point::Point;
 use vivarium_schema::search::vector;
-use vivarium_schema::{untrusted_json, Catalog, GlobalId, Input};
+use vivarium_schema::{Catalog, GlobalId, Input, untrusted_json};
 use vivarium_sql_engine::{EnumId, Error, Interval, NO_MODIFIER, Numeric, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, ValueRef};
 

@@ -48,7 +48,9 @@ pub struct Queued {
 /// time. `None` if its meter has no place left for that.
 pub fn enter_queue() -> Option<Queued> {
     let on_pool = OFFLOADED.try_with(|observed| observed.meter.clone()).ok().flatten();
-    let Some(meter) = on_pool.or_else(|| CURRENT.try_with(WorkMeter::clone).ok()) else { return Some(Queued { meter: None, _place: None }) };
+    let Some(meter) = on_pool.or_else(|| CURRENT.try_with(WorkMeter::clone).ok()) else {
+        return Some(Queued { meter: None, _place: None });
+    };
     let place = meter.0.places.clone().map(Semaphore::try_acquire_owned).transpose().ok()?;
     meter.0.is_queued.store(true, Ordering::SeqCst);
     meter.0.queued_changed.notify_one();

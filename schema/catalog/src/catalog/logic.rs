@@ -160,7 +160,8 @@ impl Module {
     pub fn line_of_literal(&self, text: &str) -> Option<usize> {
         const QUOTES: [char; 3] = ['"', '\'', '`'];
         let is_quoted = |at: &usize| {
-            self.text[..*at].ends_with(QUOTES) && self.text[at + text.len()..].trim_start_matches('\\').starts_with(QUOTES)
+            self.text[..*at].ends_with(QUOTES)
+                && self.text[at + text.len()..].trim_start_matches('\\').starts_with(QUOTES)
         };
         let at = self.text.match_indices(text).map(|(at, _)| at).find(is_quoted)?;
         Some(self.text[..at].matches('\n').count() + 1)

@@ -4,7 +4,7 @@
 
 use crate::catalog::{Catalog, ColumnType, Field, FieldKind, Precision, Scalar};
 use crate::scalar::Representation;
-use crate::{untrusted_json, GlobalId, Input, scalar};
+use crate::{GlobalId, Input, scalar, untrusted_json};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::value::Decimal;
 use vivarium_storage::{Value, ValueRef};
@@ -214,7 +214,8 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
             }
         }
         Representation::Vector => {
-            let parsed = text(input).and_then(|text| Some(Input::from_json(&mut untrusted_json::from_str(&text).ok()?)));
+            let parsed =
+                text(input).and_then(|text| Some(Input::from_json(&mut untrusted_json::from_str(&text).ok()?)));
             let input = parsed.as_ref().unwrap_or(input);
             check_components(coerce(input)?, input)
         }

@@ -5,10 +5,10 @@ use super::caller_value;
 use super::directive::DirectiveUse;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, Shape, Shapes};
-use crate::{Input, untrusted_json};
 use crate::access::Parameter;
 use crate::catalog::{DECIMAL_DIGITS_MAX, Default, Precision, Scalar};
 use crate::scalar;
+use crate::{Input, untrusted_json};
 use apollo_compiler::Node;
 use apollo_compiler::ast::Value;
 

@@ -82,6 +82,7 @@ impl Execution<'_> {
             let party = self.party.clone().unwrap_or_else(|| Party::of(database.id(), &self.caller.principal));
             let module = database.compiled(module, &party, self.deadline).await?;
             let mut engine = Engine::admit(Claim::new(database, party, export), self.meter(), self.deadline).await?;
+            engine.allow_argument(argument.len());
             engine.connect(Tx::new(self, export, purpose.clone()));
             let ended = self.drive(transaction, &mut engine, module, Invocation { export, argument, purpose }).await;
             database.counters().function_calls.fetch_add(1, Relaxed);

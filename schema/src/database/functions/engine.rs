@@ -2,14 +2,14 @@
 //!
 //! Invariant: an engine's permit and memory are given back only when the engine is gone, also if it was abandoned.
 
-use super::fair_queue::{Party, Ticket};
-use super::lock;
+use super::fair_queue::{Class, Party, Ticket};
 use super::meter::{Meter, exceeded};
 use super::scheduler::{Abandoned, Origin, Scheduler};
 use super::tx::Tx;
+use super::{PAYLOAD_BYTES_MAX, lock};
 use crate::database::MAIN;
-use crate::plan::Limits;
 use crate::memory::Reservation;
+use crate::plan::Limits;
 use crate::{ApiError, Code, Database, TransactionError};
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
@@ -20,6 +20,8 @@ use vivarium_storage::runtime::{self, Instant};
 
 /// A turn at a core: about a millisecond, beside which the change of threads is cheap.
 const TURN_INTERRUPTS: u32 = 5;
+/// Enough for the worst case, a list of empty objects.
+const HEAP_BYTES_PER_JSON_BYTE: usize = 64;
 
 /// The handle of an engine's owner. Dropping it stops the engine at its next interrupt.
 pub(super) struct Engine {
@@ -37,6 +39,7 @@ struct EngineHost(Mutex<State>);
 
 struct State {
     meter: Arc<Meter>,
+    heap_bytes_max: usize,
     claim: Claim,
     _permit: Ticket,
     /// Its place in the queue for a core, or the core. `None` between its steps.
@@ -62,8 +65,14 @@ pub(super) struct Claim {
 
 impl Claim {
     pub(super) fn new(database: &Database, party: Party, export: &str) -> Claim {
-        let scheduler = database.inner.shared.engines.scheduler.clone();
-        Claim { scheduler, origin: Origin::new(&party, export), party, memory: Some(database.memory().reserve()) }
+        let engines = &database.inner.shared.engines;
+        let budget = if party.class == Class::Public { &engines.public_memory } else { database.memory() };
+        Claim {
+            scheduler: engines.scheduler.clone(),
+            origin: Origin::new(&party, export),
+            party,
+            memory: Some(budget.reserve()),
+        }
     }
 
     /// For the check of a module, which needs no node. The checks of a process share engines of their own.
@@ -86,6 +95,7 @@ impl Engine {
         }
         let mut state = State {
             meter: meter.clone(),
+            heap_bytes_max: meter.heap_bytes_max,
             claim,
             _permit: permit,
             turn: None,
@@ -96,6 +106,13 @@ impl Engine {
         };
         state.grow(HEAP_STEP_BYTES)?;
         Ok(Engine { host: Arc::new(EngineHost(Mutex::new(state))), meter, deadline, took: Duration::ZERO })
+    }
+
+    /// Makes room in the heap for an argument that is larger than a client's can be: the records of a trigger.
+    pub(super) fn allow_argument(&self, bytes: usize) {
+        let mut state = lock(&self.host.0);
+        let room = bytes.saturating_sub(PAYLOAD_BYTES_MAX) * HEAP_BYTES_PER_JSON_BYTE;
+        state.heap_bytes_max = state.heap_bytes_max.saturating_add(room);
     }
 
     pub(super) fn connect(&self, tx: Tx) {
@@ -178,7 +195,7 @@ impl EngineHost {
 
 impl State {
     fn grow(&mut self, heap_bytes: usize) -> Result<(), ApiError> {
-        let limit = self.meter.heap_bytes_max;
+        let limit = self.heap_bytes_max;
         if heap_bytes > limit.max(HEAP_STEP_BYTES) {
             return Err(exceeded(
                 &format!("needs more than {limit} bytes of memory (limits.function_heap_bytes_max)"),

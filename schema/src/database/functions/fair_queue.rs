@@ -96,7 +96,8 @@ impl FairQueue {
 
     /// The receiver resolves when the ticket has a permit, and fails if it is dropped before.
     pub(super) fn join(self: &Arc<FairQueue>, party: &Party) -> (Ticket, oneshot::Receiver<()>) {
-        let party = if mutant("engines-serve-in-arrival-order") { Party::background(party.database) } else { party.clone() };
+        let party =
+            if mutant("engines-serve-in-arrival-order") { Party::background(party.database) } else { party.clone() };
         let (sender, granted) = oneshot::channel();
         let mut state = lock(&self.0);
         state.tickets += 1;

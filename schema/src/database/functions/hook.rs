@@ -74,7 +74,8 @@ async fn attempt_hook<'a>(
     let hook = hook.ok_or_else(|| ApiError::new(Code::NotFound, "There is no hook of this name."))?;
     let mut execution = Execution::anonymous(database, attempt.schema.clone(), deadline);
     (execution.request_id, execution.has_diagnostics) = (&request.request_id, request.has_diagnostics);
-    execution.party = Some(Party { class: Class::Public, database: database.id(), name: format!("hook:{}", hook.name) });
+    execution.party =
+        Some(Party { class: Class::Public, database: database.id(), name: format!("hook:{}", hook.name) });
     let Some(secret) = database.endpoints().and_then(|endpoints| endpoints.secrets.get(&hook.secret).cloned()) else {
         let reason =
             format!("This node's configuration has no secret \"{}\" in [functions.secret_files].", hook.secret);

@@ -10,6 +10,8 @@ use std::time::Duration;
 const JOBS_MAX: usize = 1_000;
 /// A loop must not flood the log.
 const LINES_MAX: usize = 100;
+/// So many bytes of changes add one percent to the limits, as one change does.
+const CHANGE_BYTES: usize = 10 << 10;
 
 /// The allowance of one attempt.
 pub(in crate::database) struct Meter {
@@ -24,6 +26,8 @@ pub(in crate::database) struct Meter {
 
 #[derive(Default)]
 struct Used {
+    /// What the changes for triggers have added to the limits on steps, time and operations, in percent.
+    extra_percent: usize,
     interrupts: u32,
     time: Duration,
     operations: usize,
@@ -31,6 +35,12 @@ struct Used {
     job_bytes: usize,
     lines: usize,
     console: Vec<String>,
+}
+
+impl Used {
+    fn raised(&self, limit: u128) -> u128 {
+        limit.saturating_mul(100 + self.extra_percent as u128) / 100
+    }
 }
 
 impl Meter {
@@ -50,18 +60,26 @@ impl Meter {
         lock(&self.used).console.clone()
     }
 
+    /// Raises the limits for a trigger's batch, so that they bound its work for each change, whatever their number.
+    pub(super) fn allow_changes(&self, count: usize, bytes: usize) {
+        lock(&self.used).extra_percent += count + bytes / CHANGE_BYTES;
+    }
+
     pub(super) fn count_interrupt(&self) -> Result<(), ApiError> {
         let (mut used, limit) = (lock(&self.used), self.interrupts_max);
         used.interrupts = used.interrupts.saturating_add(1);
-        if used.interrupts <= limit {
+        if u128::from(used.interrupts) <= used.raised(limit.into()) {
             return Ok(());
         }
         let turns = u64::from(limit) * 10_000;
         Err(exceeded(&format!("makes more than {turns} calls or loop turns (limits.function_interrupts_max)"), limit))
     }
 
+    /// For the next step. One step never gets more than the setting, because a built-in keeps its core for that long.
     pub(super) fn time_left(&self) -> Duration {
-        self.time_max.saturating_sub(lock(&self.used).time)
+        let used = lock(&self.used);
+        let nanos = used.raised(self.time_max.as_nanos()).saturating_sub(used.time.as_nanos());
+        Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX)).min(self.time_max)
     }
 
     pub(super) fn count_time(&self, time: Duration) {
@@ -80,7 +98,7 @@ impl Meter {
     pub(super) fn count_operation(&self) -> Result<(), ApiError> {
         let (mut used, limit) = (lock(&self.used), self.operations_max);
         used.operations += 1;
-        if used.operations <= limit {
+        if used.operations as u128 <= used.raised(limit as u128) {
             return Ok(());
         }
         Err(exceeded(&format!("runs more than {limit} operations (limits.function_operations_max)"), limit))
@@ -91,7 +109,7 @@ impl Meter {
         (used.jobs, used.job_bytes) = (used.jobs + 1, used.job_bytes + payload_bytes);
         let (what, limit) = if payload_bytes > PAYLOAD_BYTES_MAX {
             (format!("adds a job or a request of more than {PAYLOAD_BYTES_MAX} bytes"), PAYLOAD_BYTES_MAX)
-        } else if used.jobs > JOBS_MAX {
+        } else if used.jobs > JOBS_MAX + used.extra_percent {
             (format!("adds more than {JOBS_MAX} jobs and requests"), JOBS_MAX)
         } else if used.job_bytes > JSON_BYTES_MAX {
             (format!("adds more than {JSON_BYTES_MAX} bytes of jobs and requests"), JSON_BYTES_MAX)

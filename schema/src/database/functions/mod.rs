@@ -38,8 +38,8 @@ pub(super) use tx::date_time;
 
 /// The largest body of a hook or a reply, and the largest job. Each is kept in memory, or on every node.
 pub const PAYLOAD_BYTES_MAX: usize = 256 << 10;
-/// The largest operation, answer to one, result of a call, or argument of a trigger. An engine holds it as text and as
-/// values.
+/// The largest operation, answer to one, result of a call, or batch of changes for a trigger. An engine holds it as
+/// text and as values.
 const JSON_BYTES_MAX: usize = 4 << 20;
 
 /// What a node's configuration offers to the functions of one database.

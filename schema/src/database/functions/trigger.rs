@@ -1,13 +1,14 @@
 //! Triggers: the last writes of a transaction before its dual write and its commit.
 //!
 //! Invariant: each net change is reported once to each trigger that watches it, in the transaction that made it.
+//! Neither the number nor the size of the changes refuses a write: a client cannot choose what a deletion cascades to.
 
 use super::JSON_BYTES_MAX;
 use super::changes::{Change, Reported};
 use super::meter::exceeded;
 use crate::catalog::{Catalog, Trigger};
 use crate::database::request::execution::Execution;
-use crate::{ApiError, Code, TransactionError};
+use crate::{ApiError, TransactionError};
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{BoxFuture, sometimes};
 
@@ -32,11 +33,11 @@ impl Execution<'_> {
                     if watched.is_empty() {
                         continue;
                     }
-                    let argument =
-                        if round < ROUNDS_MAX { argument(&catalog, trigger, &watched) } else { Err(endless()) };
-                    let argument = argument.map_err(|failure| self.over_limit(&trigger.run, failure, Vec::new()))?;
+                    if round >= ROUNDS_MAX {
+                        return Err(self.over_limit(&trigger.run, endless(), Vec::new()).into());
+                    }
                     sometimes("a trigger runs");
-                    self.call_writer(transaction, &trigger.run, argument).await?;
+                    self.call_in_batches(transaction, &catalog, trigger, &watched).await?;
                 }
                 if self.meter().operations() == operations {
                     break;
@@ -45,23 +46,41 @@ impl Execution<'_> {
             Ok(())
         })
     }
+
+    async fn call_in_batches(
+        &mut self,
+        transaction: &mut Transaction,
+        catalog: &Catalog,
+        trigger: &Trigger,
+        mut changes: &[&Change],
+    ) -> Result<(), TransactionError> {
+        while !changes.is_empty() {
+            let (argument, count) = first_batch(catalog, trigger, changes);
+            self.meter().allow_changes(count, argument.len());
+            self.call_writer(transaction, &trigger.run, argument).await?;
+            changes = &changes[count..];
+        }
+        Ok(())
+    }
 }
 
-fn argument(catalog: &Catalog, trigger: &Trigger, changes: &[&Change]) -> Result<String, ApiError> {
+/// The changes that fit into one argument, or else the first alone, and their number.
+fn first_batch(catalog: &Catalog, trigger: &Trigger, changes: &[&Change]) -> (String, usize) {
     let collection = catalog.collection(trigger.collection).expect("a catalog resolves its triggers");
     let mut out = vec![b'['];
-    for (at, change) in changes.iter().enumerate() {
-        out.extend((at > 0).then_some(b','));
+    let mut count = 0;
+    for change in changes {
+        let end = out.len();
+        out.extend((count > 0).then_some(b','));
         change.write_json(catalog, collection, &mut out);
-        if out.len() > JSON_BYTES_MAX {
-            let message = format!(
-                "The changes for a trigger take more than {JSON_BYTES_MAX} bytes: write fewer records at once."
-            );
-            return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", JSON_BYTES_MAX));
+        if count > 0 && out.len() > JSON_BYTES_MAX {
+            out.truncate(end);
+            break;
         }
+        count += 1;
     }
     out.push(b']');
-    Ok(String::from_utf8(out).expect("JSON is text"))
+    (String::from_utf8(out).expect("JSON is text"), count)
 }
 
 fn endless() -> ApiError {

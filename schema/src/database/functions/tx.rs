@@ -8,7 +8,7 @@ use crate::database::MAIN_NAME;
 use crate::database::jobs::Work;
 use crate::database::request::execution::Execution;
 use crate::scalar::{self, Scalar};
-use crate::{untrusted_json, ApiError, Catalog, Code, Input, did_you_mean};
+use crate::{ApiError, Catalog, Code, Input, did_you_mean, untrusted_json};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use hmac::{Hmac, Mac};

@@ -72,7 +72,8 @@ impl PreparedOperation {
         let bytes_max = limits.memory_bytes_max.saturating_add(request.parsed_bytes());
         let mut meter = Meter::default().until(operation::deadline(limits, request)).keeping(bytes_max);
         let (variables, plan, mut bound) = metered(&mut meter, || {
-            let variables = Variables::coerce(schema, operation, request.variables.as_deref(), caller.user(), caller.user_id_text)?;
+            let variables =
+                Variables::coerce(schema, operation, request.variables.as_deref(), caller.user(), caller.user_id_text)?;
             let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
             preview::check(&plan, request, &caller).map_err(|failure| vec![failure])?;
             let bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;

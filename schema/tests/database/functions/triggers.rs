@@ -1,12 +1,15 @@
 //! Triggers on every way in.
 
 use super::fixture::*;
+use super::limits::limited;
 use crate::auth::fixture::hash;
+use crate::fixtures::server::Server;
 use serde_json::json;
 use std::time::Duration;
 use vivarium_schema::Input;
 use vivarium_schema::control::Accounts;
 use vivarium_schema::interactive::{Interactive, Mode, SchemaEdit};
+use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime;
 
 const TASKS: &str = r#"
@@ -64,6 +67,52 @@ fn a_record_has_its_stored_fields_and_an_erasure_says_so() {
         let created = json!([{ "kind": "CREATED", "id": id, "changedFields": [], "before": null, "after": task }]);
         let erased = json!([{ "kind": "DELETED", "id": id, "changedFields": [], "before": task, "after": null, "erased": true }]);
         assert_eq!(logged(db).await, [created.to_string(), erased.to_string()]);
+    });
+}
+
+const PAGES: &str = r#"
+    type Book @collection { id: ID! name: String! @unique pages: [Page!]! @relation(inverse: "book", onDelete: SET_NULL) }
+    type Page @collection @trigger(run: "count", on: [UPDATED, DELETED]) {
+      id: ID! name: String @unique text: String more: JSON book: Book @relation(inverse: "pages")
+    }"#;
+
+async fn with_pages(limits: Limits, count: &str, pages: Json) -> Server {
+    let server = limited(Limits { function_time_ms: 20_000, ..limits }).await;
+    apply(&server.database, &format!("{SCHEMA}{PAGES}"), Some(&format!("{MODULE}{count}"))).await.unwrap();
+    let mutation = r#"mutation ($pages: [PageCreateWithoutBook!]) { createBook(data: { name: "b", pages: { create: $pages } }) { __typename } }"#;
+    server.data(mutation, json!({ "pages": pages })).await;
+    server
+}
+
+#[test]
+fn many_changes_arrive_in_batches_each_with_its_part_of_the_limits() {
+    run(async {
+        let count = "export async function count(changes, tx) {
+            for (const _ of changes) await tx.run('{ __typename }');
+            await log(tx, changes.map((it) => it.id).join(' '));
+        }";
+        let pages = json!(vec![json!({ "text": "x".repeat(20_000) }); 120]);
+        let server = with_pages(Limits { function_operations_max: 100, ..Limits::default() }, count, pages).await;
+        let db = &server.database;
+        write(db, r#"deleteBook(by: { name: "b" })"#).await;
+        let ids = values(&ask(db, &Session::admin(), "{ pages(first: 200) { nodes { id } } }").await);
+        let batches = logged(db).await;
+        assert_eq!((batches.len(), batches.join(" ")), (2, ids));
+    });
+}
+
+#[test]
+fn a_record_of_any_size_can_be_updated_and_erased() {
+    run(async {
+        let count =
+            "export const count = ([{ kind, before }], tx) => log(tx, [kind, before.text.length, before.more.length]);";
+        let pages = json!([{ "name": "p", "text": "x".repeat(4_500_000), "more": vec![json!({}); 50_000] }]);
+        let server = with_pages(Limits { function_heap_bytes_max: 2 << 20, ..Limits::default() }, count, pages).await;
+        let db = &server.database;
+        update(db, "Page", "p", "book: { disconnect: true }").await;
+        let id = values(&ask(db, &Session::admin(), "{ pages { nodes { id } } }").await);
+        write(db, &format!("erasePages(ids: [{id:?}])")).await;
+        assert_eq!(logged(db).await, [r#"["UPDATED",4500000,50000]"#, r#"["DELETED",4500000,50000]"#]);
     });
 }
 

@@ -15,7 +15,8 @@ const PROBES: &str = r#"
     type Thing @collection { id: ID! owner: User other: ID any: JSON }
     type Probe @collection @trigger(run: "probed") @access(to: [CREATE], role: "public") { id: ID! code: String! }"#;
 const PROBED: &str = "export const probed = ([{ after }], tx) => write(after, tx);";
-const VERIFY: &str = "tx.verify('The quick brown fox jumps over the lazy dog', '97yD9DBThCSxMpjmqm+xQ+9NWaFJRhdZl0edvC0aPNg=');";
+const VERIFY: &str =
+    "tx.verify('The quick brown fox jumps over the lazy dog', '97yD9DBThCSxMpjmqm+xQ+9NWaFJRhdZl0edvC0aPNg=');";
 
 /// Each gives the id of the user that `v` names, among other things.
 const ID_USES: [&str; 6] = [
@@ -55,14 +56,17 @@ const CATCHES: [&str; 3] =
 #[derive(Debug)]
 enum Expected {
     /// There is none.
-    RolledBack { is_rejected: bool },
+    RolledBack {
+        is_rejected: bool,
+    },
     FindsUser(bool),
     Value(Json),
     ValueOrRefusal(Json),
 }
 
 fn draw_value(rng: &mut Rng, id: &str) -> Json {
-    let text = *rng.pick(&[id, id, "$user.id", "$user.id", "$user.id", "$$user.id", "$user.name", "$jwt.sub", "$v", "P1D"]);
+    let text =
+        *rng.pick(&[id, id, "$user.id", "$user.id", "$user.id", "$$user.id", "$user.name", "$jwt.sub", "$v", "P1D"]);
     match rng.below(10) {
         0 => json!({ "$serde_json::private::RawValue": json!(text).to_string() }),
         1 => json!([{ "$serde_json::private::Number": "1" }]),
@@ -79,7 +83,10 @@ fn draw_use(rng: &mut Rng, id: &str, number: u64) -> (String, Expected) {
         false if text.contains("::private::") => (*rng.pick(&VALUE_USES), Expected::ValueOrRefusal(value)),
         false => (*rng.pick(&VALUE_USES), Expected::Value(value)),
     };
-    let code = format!("const v = JSON.parse({}); await log(tx, [{number}, await {used}.catch(() => 'refused')]);", json!(text));
+    let code = format!(
+        "const v = JSON.parse({}); await log(tx, [{number}, await {used}.catch(() => 'refused')]);",
+        json!(text)
+    );
     (code, expected)
 }
 
@@ -121,7 +128,8 @@ async fn check_seed(seed: u64) {
     let id = user_id(db, "ann").await.to_string();
     let mut cases = Vec::new();
     for number in 0..CASES {
-        let (code, expected) = if rng.percent(60) { draw_use(&mut rng, &id, number) } else { draw_failure(&mut rng, number) };
+        let (code, expected) =
+            if rng.percent(60) { draw_use(&mut rng, &id, number) } else { draw_failure(&mut rng, number) };
         let error = run_somehow(&mut rng, db, &ann, &code).await;
         cases.push((number, code, expected, error));
     }

@@ -6,7 +6,7 @@ mod changing_schema;
 mod clocks;
 mod convert;
 mod data_and_guards;
-mod previews;
 mod engine_turns;
+mod previews;
 mod refused_changes;
 mod stream_copies;

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use vivarium_schema::bulk::{Bulk, BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
 use vivarium_schema::reinstate::{RestoreStep, Restores};
-use vivarium_schema::{untrusted_json, ApiError, Code, Database, Session, TransactionError};
+use vivarium_schema::{ApiError, Code, Database, Session, TransactionError, untrusted_json};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 

@@ -7,9 +7,9 @@ use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, Reference};
 use super::{datetime, tagged};
 use serde_json::{Number, Value};
-use vivarium_catalog::{GlobalId, untrusted_json};
 use vivarium_catalog::catalog::{Catalog, Field, FieldKind, Scalar};
 use vivarium_catalog::scalar::Representation;
+use vivarium_catalog::{GlobalId, untrusted_json};
 
 /// How a cell's text is parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]

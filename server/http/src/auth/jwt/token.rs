@@ -8,9 +8,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
-use vivarium_schema::untrusted_json;
 use vivarium_schema::access::{ADMIN, Claims, MONITOR};
 use vivarium_schema::auth::{Digest, Jwt};
+use vivarium_schema::untrusted_json;
 
 /// Room for the 200 groups that Entra lists at most.
 pub const TOKEN_BYTES_MAX: usize = 16 << 10;

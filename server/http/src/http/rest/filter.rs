@@ -8,7 +8,7 @@ use crate::http::response::HttpError;
 use serde_json::{Map, Number, Value, json};
 use vivarium_schema::api::{list_operators, operators};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
-use vivarium_schema::{untrusted_json, Catalog, did_you_mean};
+use vivarium_schema::{Catalog, did_you_mean, untrusted_json};
 
 /// A `where`, and the parameter that each part of it came from.
 #[derive(Default)]

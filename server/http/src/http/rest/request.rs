@@ -157,7 +157,8 @@ pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> R
 /// # Errors
 /// 400.
 pub fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, HttpError> {
-    untrusted_json::from_slice(body).map_err(|error| HttpError::bad_request(format!("The body cannot be read: {error}.")))
+    untrusted_json::from_slice(body)
+        .map_err(|error| HttpError::bad_request(format!("The body cannot be read: {error}.")))
 }
 
 /// Parses a body that must be an object. serde alone would fill a struct from a list too.
