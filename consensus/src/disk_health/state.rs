@@ -19,7 +19,7 @@ pub enum DiskSpace {
     /// All writes are taken.
     #[default]
     Enough,
-    /// Only writes that remove data, and writes of metadata, are taken.
+    /// Only writes that remove data, and writes of metadata that does not count as data, are taken.
     BelowReserve,
     /// Deletes need room for history too, and have used up their part of the reserve. Only metadata is written.
     Exhausted,

@@ -4,9 +4,10 @@ use super::{Transaction, tombstone};
 use crate::Result;
 use crate::conflict_check::uncommitted_cell;
 use crate::state_machine::FeatureLevel;
-use vivarium_storage::cipher::{SEALED_DOCUMENT_OVERHEAD, Sealed};
-use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
+use vivarium_storage::cipher::{SEALED_DOCUMENT_OVERHEAD, SEALED_VALUE_OVERHEAD, Sealed};
+use vivarium_storage::key::{InQuota, MetaGuards};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{Cell, DatabaseId, Key, MetaKind, Space, Version};
 
 impl Transaction {
     /// One cell of [`Space::Meta`], own writes included, without adding it to the read set.
@@ -16,12 +17,12 @@ impl Transaction {
     pub fn peek(&self, key: &Key) -> Result<Option<Cell>> {
         match self.writes.get(Space::Meta, key) {
             Some(written) => Ok(written.map(uncommitted_cell)),
-            None => self.peek_stored(key)?.map(|cell| self.open_confidential(key, cell)).transpose(),
+            None => self.peek_stored(key)?.map_or(Ok(None), |cell| self.open_confidential(key, cell)),
         }
     }
 
     /// As [`Transaction::peek`], in any space: it may read from another node. Not for links, since it ignores
-    /// tombstones.
+    /// tombstones. A sealed cell of [`Space::Meta`] stays sealed, and so needs no key.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -47,21 +48,44 @@ impl Transaction {
         self.snapshot.catalog_version(database)
     }
 
-    /// Whether the buffered writes add more bytes of documents, index entries and key-value pairs than they remove.
+    /// The id of the cluster.
+    pub fn cluster(&self) -> uuid::Uuid {
+        self.node.identity.cluster
+    }
+
+    /// Leaves the write to this cell of [`Space::Meta`] out of the reserve and the quota, although its kind counts. Only
+    /// for cells whose number is bounded.
+    pub fn exempt(&mut self, key: Key) {
+        self.exempt.insert(key);
+    }
+
+    /// Whether the buffered writes add more bytes that count towards a quota than they remove.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
     pub fn grows_data(&self) -> BoxFuture<'_, Result<bool>> {
-        Box::pin(async move { self.data_bytes().await.map(|(added, removed)| added > removed) })
+        Box::pin(async move {
+            let (added, removed) = self.data_bytes(|guards| guards.quota == InQuota::Counted).await?;
+            Ok(added > removed)
+        })
     }
 
-    /// The bytes of data that the buffered writes add, and those that they replace or delete.
-    pub(super) fn data_bytes(&self) -> BoxFuture<'_, Result<(usize, usize)>> {
+    /// The bytes of data that the buffered writes add, and those that they replace or delete. Data is documents, index
+    /// entries, key-value pairs, and the kinds of metadata that `counts` accepts.
+    pub(super) fn data_bytes(&self, counts: fn(MetaGuards) -> bool) -> BoxFuture<'_, Result<(usize, usize)>> {
         Box::pin(async move {
             let (mut added, mut removed) = (0, 0);
-            for space in [Space::Document, Space::Index, Space::KeyValue] {
+            for space in [Space::Document, Space::Index, Space::KeyValue, Space::Meta] {
                 let mut keys = self.written(space);
-                keys.retain(|key| !(space == Space::Index && tombstone::is_tombstone(key)));
+                keys.retain(|key| match space {
+                    Space::Index => !tombstone::is_tombstone(key),
+                    // A planted bug: no metadata counts.
+                    Space::Meta if mutant("queue-is-not-counted") => false,
+                    Space::Meta => {
+                        MetaKind::of(key).is_some_and(|kind| counts(kind.guards())) && !self.exempt.contains(key)
+                    }
+                    _ => true,
+                });
                 for (key, stored) in keys.iter().zip(self.peek_many(space, &keys).await?) {
                     added += self.writes.get(space, key).flatten().map_or(0, |value| key.len() + value.len());
                     removed += stored.map_or(0, |cell| key.len() + plain_length(space, &cell.value));
@@ -114,6 +138,9 @@ impl Transaction {
 
 /// The length that a stored value had among the buffered writes.
 fn plain_length(space: Space, stored: &[u8]) -> usize {
-    let is_sealed = space == Space::Document && Sealed::document(stored).is_some();
-    stored.len() - if is_sealed { SEALED_DOCUMENT_OVERHEAD } else { 0 }
+    match space {
+        Space::Document if Sealed::document(stored).is_some() => stored.len() - SEALED_DOCUMENT_OVERHEAD,
+        Space::Meta if Sealed::value(stored).is_some() => stored.len() - SEALED_VALUE_OVERHEAD,
+        _ => stored.len(),
+    }
 }

@@ -68,6 +68,8 @@ pub struct Transaction {
     purpose: Option<ReadPurpose<'static>>,
     /// The keys of [`Transaction::put_confidential`].
     confidential: BTreeSet<Key>,
+    /// The keys of [`Transaction::exempt`].
+    exempt: BTreeSet<Key>,
     /// False after [`Transaction::leave_sealed`].
     opens_documents: bool,
 }
@@ -98,6 +100,7 @@ impl Transaction {
             skipped: ShardSet::EMPTY,
             purpose: None,
             confidential: BTreeSet::new(),
+            exempt: BTreeSet::new(),
             opens_documents: true,
         }
     }

@@ -10,8 +10,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_storage::cipher::{Fingerprint, Generation, Sealed};
 use vivarium_storage::engine::Bytes;
+use vivarium_storage::key::AfterLostKey;
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, Key, Space};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, Key, MetaKind, Space};
 
 impl Transaction {
     /// The keyring of a database, own writes included. It does not join the read set.
@@ -74,7 +75,11 @@ impl Transaction {
 
     /// Writes a cell `[prefix][database]...` of [`Space::Meta`] that is sealed if any collection of its database is.
     /// Only [`Transaction::peek`] opens it.
+    ///
+    /// # Panics
+    /// If [`MetaKind::guards`] says that cells of its kind are never sealed.
     pub fn put_confidential(&mut self, key: Key, value: Vec<u8>) {
+        assert!(after_lost_key(&key) != AfterLostKey::Unaffected, "a sealed kind says what a lost key does to it");
         self.confidential.insert(key.clone());
         self.put(Space::Meta, key, value);
     }
@@ -122,10 +127,14 @@ impl Transaction {
         Ok(())
     }
 
-    pub(super) fn open_confidential(&self, key: &[u8], cell: Cell) -> Result<Cell> {
-        let Some(sealed) = Sealed::value(&cell.value) else { return Ok(cell) };
+    pub(super) fn open_confidential(&self, key: &[u8], cell: Cell) -> Result<Option<Cell>> {
+        let Some(sealed) = Sealed::value(&cell.value) else { return Ok(Some(cell)) };
         let keyring = self.keyring(DatabaseId(number_at(key, 1)))?.unwrap_or_default();
-        Ok(Cell { value: keyring.open_value(key, sealed)?[..].into(), ..cell })
+        let may_be_absent = || after_lost_key(key) == AfterLostKey::Absent && keyring.require_current().is_ok();
+        match keyring.open_value(key, sealed) {
+            Err(Error::KeyMissing(_)) if may_be_absent() => Ok(None),
+            opened => Ok(Some(Cell { value: opened?[..].into(), ..cell })),
+        }
     }
 
     /// Replaces the buffered writes with their stored form. No document may be read afterwards.
@@ -185,6 +194,10 @@ impl Transaction {
 
 /// The keyring of the previous document in a batch.
 type LastKeyring = Option<(DatabaseId, Option<Arc<Keyring>>)>;
+
+fn after_lost_key(key: &[u8]) -> AfterLostKey {
+    MetaKind::of(key).map_or(AfterLostKey::Unaffected, |kind| kind.guards().lost_key)
+}
 
 /// An id in a key. A shorter key has 0, which is no database and no collection.
 fn number_at(key: &[u8], at: usize) -> u32 {

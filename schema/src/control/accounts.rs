@@ -7,6 +7,7 @@ use crate::auth::{
 };
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
+use vivarium_storage::MetaKind;
 use vivarium_storage::runtime::BoxFuture;
 
 /// The password accounts of a database, as their owners use them.
@@ -77,7 +78,7 @@ impl<'f> Accounts<'f> {
     /// one. Any later use of it ends the session.
     ///
     /// # Errors
-    /// As [`Accounts::password_of_session`].
+    /// As [`Accounts::password_of_session`]; `DISK_FULL` while a disk is exhausted, and the token then stays valid.
     pub fn refresh(self, token: &'f Secret) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
             let session = &Session::token(Token::parse(token.expose()).ok_or_else(needs_session)?);
@@ -85,6 +86,7 @@ impl<'f> Accounts<'f> {
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
                         let (id, mut account) = attempt.own_session(session).await?;
+                        attempt.transaction.check_room_for(MetaKind::Credential)?;
                         account.refresh_session(&mut attempt.transaction, (id, token), self.database.node().runtime())
                     })
                 })

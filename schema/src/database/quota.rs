@@ -13,7 +13,7 @@ impl Database {
         self.inner.registration.quotas(self.node())
     }
 
-    /// Counts the bytes of all records, index entries and key-value pairs, before compression. The byte quota
+    /// Counts the bytes of all records, index entries, key-value pairs and jobs, before compression. The byte quota
     /// is compared with the latest result.
     ///
     /// # Errors
@@ -21,7 +21,7 @@ impl Database {
     pub fn measure(&self) -> BoxFuture<'_, Result<u64, TransactionError>> {
         Box::pin(async move {
             let mut bytes = 0;
-            for (space, range) in registry::data_ranges(self.id()) {
+            for (space, range) in registry::quota_ranges(self.id()) {
                 bytes += self.node().measure(space, range).await?;
             }
             self.inner.measured_bytes.store(bytes, Ordering::Relaxed);
@@ -35,7 +35,7 @@ impl Database {
         if self.inner.measured_bytes.load(Ordering::Relaxed) < limit || !transaction.grows_data().await? {
             return Ok(());
         }
-        let message = "The database has reached its storage quota. Nothing was written: delete records, or have the quota raised.";
+        let message = "The database has reached its storage quota. Nothing was written: delete records or jobs, or have the quota raised.";
         Err(ApiError::new(Code::Forbidden, message).with("quota", "bytes").into())
     }
 }

@@ -25,7 +25,7 @@ pub struct DatabaseInfo {
 /// The limits of a database. Null means no limit.
 #[derive(SimpleObject)]
 pub struct Quotas {
-    /// The size of its records and index entries.
+    /// The size of its records, index entries, key-value pairs and jobs.
     bytes: Option<BigInt>,
     /// Requests per second on each node.
     requests_per_second: Option<u32>,

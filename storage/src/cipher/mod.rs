@@ -12,4 +12,4 @@ mod tests;
 pub use blinder::Blinder;
 pub use data_key::DataKey;
 pub use master_keys::{Fingerprint, MasterKeys, WrappedKey};
-pub use sealed::{Generation, SEALED_DOCUMENT_OVERHEAD, Sealed};
+pub use sealed::{Generation, SEALED_DOCUMENT_OVERHEAD, SEALED_VALUE_OVERHEAD, Sealed};

@@ -19,6 +19,8 @@ const FRAME_BYTES: usize = CIPHERTEXT_START + MAX_TAG_LEN + CHECKSUM_BYTES;
 
 /// How many bytes sealing adds to a document.
 pub const SEALED_DOCUMENT_OVERHEAD: usize = SALT_BYTES + MAX_TAG_LEN + size_of::<u16>();
+/// How many bytes sealing adds to any other value.
+pub const SEALED_VALUE_OVERHEAD: usize = FRAME_BYTES;
 
 /// The number of one of a database's data keys, from 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

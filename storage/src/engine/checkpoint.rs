@@ -7,13 +7,13 @@ use super::cell::{history_end, split_past_key};
 use super::chunks::{Chunk, Chunks, HEADER, KIND_BEGIN, KIND_END, KIND_ROWS, Row, TableRows, chunk_crc};
 use super::fjall::{Rows, Table};
 use super::header::{KEY_CHANGE_COVERAGE, REQUIRED_LEVEL_KEY, encode_position, put_position};
-use super::lost::LOST_PREFIX;
 use super::shards::{Holdings, KEY_HOLDINGS, ShardSet, restrict_row};
 use super::snapshot::Snapshot;
 use super::store::{StagedTables, Store};
 use super::{META_INTERNAL_END, Position, Space, StoreOptions};
+use crate::key::InBackup;
 use crate::runtime::{buggify, mutant};
-use crate::{Error, Result, Version};
+use crate::{Error, MetaKind, Result, Version};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -94,7 +94,7 @@ impl Iterator for Export {
 
 impl Export {
     /// Exports only the cells whose space and key `keep` accepts, and their retained history. The required feature
-    /// level and the intervals of lost versions are always exported.
+    /// level and the kinds of [`InBackup::Always`] are exported in any case.
     ///
     /// # Panics
     /// If the export includes recent history: use [`Snapshot::export_newest`].
@@ -220,12 +220,13 @@ impl Export {
     /// Expired and erased history is omitted whether or not it was compacted, so the stream depends only on the log.
     fn includes(&self, table: Table, key: &[u8], value: &[u8]) -> Result<bool> {
         let keeps = |space, key: &[u8]| self.filter.as_ref().is_none_or(|keep| keep(space, key));
+        let is_always_kept = || MetaKind::of(key).is_some_and(|kind| kind.guards().backup == InBackup::Always);
         Ok(match Space::of_newest(table) {
             // The rest of the store's header is in the first chunk.
             Some(Space::Meta) if key < META_INTERNAL_END => {
                 key == KEY_CHANGE_COVERAGE && value == self.snapshot.header.change_coverage()
             }
-            Some(Space::Meta) if key == REQUIRED_LEVEL_KEY || key[0] == LOST_PREFIX => true,
+            Some(Space::Meta) if key == REQUIRED_LEVEL_KEY || is_always_kept() => true,
             Some(space) => keeps(space, key),
             None if self.snapshot.erasures.covers(table, key, value) => false,
             None if table == Table::Past => {

@@ -10,7 +10,7 @@ use super::{Mutation, Space};
 use crate::{Error, MetaKind, Result, Version};
 
 /// The first byte of their cells in [`Space::Meta`]: `[prefix][resumed u64] -> [kept u64]`.
-pub(super) const LOST_PREFIX: u8 = MetaKind::LostVersions as u8;
+const LOST_PREFIX: u8 = MetaKind::LostVersions as u8;
 
 /// The versions between two commits, both excluded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
 
-pub use meta::{MetaKind, MetaOwner, Purge};
+pub use meta::{AfterLostKey, InBackup, InCopy, InQuota, InReserve, MetaGuards, MetaKind, MetaOwner, Purge};
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
 pub(crate) use tuple::{leading_direction, leading_uuid};
 

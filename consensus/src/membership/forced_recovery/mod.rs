@@ -124,7 +124,7 @@ pub(super) fn check_has_all_shards(store: &Store) -> Result<()> {
 }
 
 /// The write that makes every node hold all data again, if there is a shard map.
-pub(super) fn delete_shard_map(store: &Store) -> Result<Option<Mutation>> {
+fn delete_shard_map(store: &Store) -> Result<Option<Mutation>> {
     let delete = |_| Mutation { space: Space::Meta, key: ShardMap::KEY.into(), value: None };
     Ok(ShardMap::read(&store.snapshot())?.map(delete))
 }

@@ -6,15 +6,18 @@ mod replay;
 
 pub use replay::LoggedCommit;
 
-use super::forced_recovery::{check_has_all_shards, delete_shard_map, write_checkpoint_record};
+use super::forced_recovery::{check_has_all_shards, write_checkpoint_record};
 use crate::Result;
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
 use crate::recovery::{self, FIRST_NODE};
 use crate::state_machine::{Entry, MemberTable, StateMachine, recovery_commit, watermark};
 use serde::Serialize;
-use vivarium_storage::engine::Position;
-use vivarium_storage::{RestoreMarker, Result as StorageResult, Store, Version, Wal};
+use vivarium_storage::engine::{Position, Scan};
+use vivarium_storage::key::InCopy;
+use vivarium_storage::{
+    Key, KeyRange, MetaKind, Mutation, RestoreMarker, Result as StorageResult, Space, Store, Version, Wal,
+};
 
 /// The result of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -75,7 +78,11 @@ pub async fn restore_and_replay(
 fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
     let Position { index, term, version } = store.position();
     let mut writes = MemberTable::read(&store.snapshot())?.delete_all();
-    writes.extend(delete_shard_map(store)?);
+    for key in cells_of_the_original(store)? {
+        if writes.iter().all(|write| write.key != key) {
+            writes.push(Mutation { space: Space::Meta, key, value: None });
+        }
+    }
     let (version, command) = recovery_commit(version, writes, &options.runtime);
     let payloads = [
         Payload::Command(command.into()),
@@ -86,6 +93,18 @@ fn reset_membership(store: &Store, options: &NodeOptions) -> Result<Position> {
     let entries = entries.map(|(payload, index)| Entry::without_waiter(index, term + 1, payload));
     StateMachine::new(store.clone()).apply(entries.collect())?;
     Ok(store.position())
+}
+
+/// The keys of the cells that a copy must not have.
+fn cells_of_the_original(store: &Store) -> Result<Vec<Key>> {
+    let (snapshot, mut keys) = (store.snapshot(), Vec::new());
+    for kind in MetaKind::ALL.iter().filter(|kind| kind.guards().copy == InCopy::Deleted) {
+        let scan = Scan { range: KeyRange::prefix(&[*kind as u8]), reverse: false, limit: usize::MAX };
+        for row in snapshot.scan(Space::Meta, &scan, snapshot.version())? {
+            keys.push(Key::from(&*row?.0));
+        }
+    }
+    Ok(keys)
 }
 
 #[cfg(test)]

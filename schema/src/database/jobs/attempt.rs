@@ -45,6 +45,8 @@ impl Database {
                     Work::Call { run, argument } => call(attempt, id, &run, argument).await?,
                     Work::Schedule(schedule) if attempt.catalog.logic.schedules.contains(&schedule) => {
                         sometimes("a schedule runs");
+                        // Its row only moves, and so makes no room for the writes of the run.
+                        attempt.transaction.exempt(place.key(self.id()));
                         let now = now(attempt).max(since_micros);
                         row::put_next_run(&mut attempt.transaction, self.id(), &schedule, now, None);
                         call(attempt, id, &schedule.run, json!({ "time": date_time(since_micros) }).to_string())

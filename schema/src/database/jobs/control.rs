@@ -6,6 +6,7 @@ use crate::Database;
 use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Node, Result, Transaction};
+use vivarium_storage::key::InCopy;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, Key, MetaKind};
 
@@ -31,7 +32,8 @@ impl Control {
     /// The pause that an admin can end, if any. The cell joins the read set.
     pub(in crate::database) fn pause(database: &Database, transaction: &mut Transaction) -> Result<Option<Pause>> {
         let Some(control) = meta::get::<Control>(transaction, &key(database.id()))? else { return Ok(None) };
-        if control.cluster != database.node().status().cluster && !mutant("restored-copy-sends") {
+        let is_copy = control.cluster != database.node().status().cluster;
+        if is_copy && MetaKind::Job.guards().copy == InCopy::Paused && !mutant("restored-copy-sends") {
             return Ok(Some(Pause::Restored));
         }
         Ok(control.is_paused.then_some(Pause::ByAdmin))
@@ -52,6 +54,7 @@ impl Control {
 
     pub(super) fn write((node, database): (&Node, DatabaseId), transaction: &mut Transaction, pause: Option<Pause>) {
         meta::put(transaction, key(database), &Control { cluster: node.status().cluster, is_paused: pause.is_some() });
+        transaction.exempt(key(database));
     }
 }
 

@@ -194,7 +194,8 @@ pub(super) fn put_run(
     error: Option<String>,
 ) {
     let job = Job { error, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
-    job.put_waiting(transaction, database, schedule_id(schedule), due);
+    let place = job.put_waiting(transaction, database, schedule_id(schedule), due);
+    transaction.exempt(place.key(database));
 }
 
 /// The same for all runs, so two rows for one time are one.

@@ -6,7 +6,7 @@ mod ownership;
 mod registration;
 
 pub use ownership::backup_filter;
-pub(crate) use ownership::{data_ranges, ranges};
+pub(crate) use ownership::{quota_ranges, ranges};
 pub(super) use registration::Registration;
 
 use crate::auth::time::DAY;

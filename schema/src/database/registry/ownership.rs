@@ -4,11 +4,10 @@ use crate::auth::cells::CellKind;
 use crate::meta::{self, Marker};
 use vivarium_consensus::{StoredKeyring, tombstone_marker, tombstones};
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::key::{MetaOwner, Purge};
+use vivarium_storage::key::{InBackup, InQuota, MetaOwner, Purge};
 use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Space};
 
-/// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are omitted, so
-/// that a restore cannot revive one that was ended since.
+/// The cells that a backup keeps: those of the cluster, or of one database, as far as their kinds allow it.
 pub fn backup_filter(only: Option<DatabaseId>) -> impl Fn(Space, &[u8]) -> bool + Send + Sync + 'static {
     let kept: Option<Vec<_>> = only.map(|database| {
         let mut kept = ranges(database);
@@ -17,9 +16,15 @@ pub fn backup_filter(only: Option<DatabaseId>) -> impl Fn(Space, &[u8]) -> bool 
         kept
     });
     move |space, key| {
-        let is_token = space == Space::Meta
-            && matches!(CellKind::split(key), Some((_, CellKind::SessionToken | CellKind::MailToken, _)));
-        !is_token && kept.as_ref().is_none_or(|kept| kept.iter().any(|(of, range)| *of == space && range.covers(key)))
+        let is_owned =
+            || kept.as_ref().is_none_or(|kept| kept.iter().any(|(of, range)| *of == space && range.covers(key)));
+        let is_token = || matches!(CellKind::split(key), Some((_, CellKind::SessionToken | CellKind::MailToken, _)));
+        match MetaKind::of(key).filter(|_| space == Space::Meta).map(|kind| kind.guards().backup) {
+            Some(InBackup::Always) => true,
+            Some(InBackup::WithOwner) | None => is_owned(),
+            Some(InBackup::WithoutTokens) => !is_token() && is_owned(),
+            Some(InBackup::Never) => false,
+        }
     }
 }
 
@@ -38,8 +43,14 @@ pub(crate) fn ranges(database: DatabaseId) -> Vec<(Space, KeyRange)> {
     ranges
 }
 
+/// The cells that count towards a database's byte quota.
+pub(crate) fn quota_ranges(database: DatabaseId) -> Vec<(Space, KeyRange)> {
+    let kinds = MetaKind::ALL.iter().filter(|kind| kind.guards().quota == InQuota::Counted);
+    data_ranges(database).into_iter().chain(kinds.map(|kind| prefixed(meta::key(*kind, database, &[])))).collect()
+}
+
 /// A database's records, index entries and key-value pairs.
-pub(crate) fn data_ranges(database: DatabaseId) -> [(Space, KeyRange); 3] {
+fn data_ranges(database: DatabaseId) -> [(Space, KeyRange); 3] {
     [Space::Document, Space::Index, Space::KeyValue].map(|space| (space, KeyRange::prefix(&database.0.to_be_bytes())))
 }
 

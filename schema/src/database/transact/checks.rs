@@ -71,6 +71,9 @@ impl<'f> Attempt<'f> {
             });
             let checks = WriteChecks { catalog, triggers, has_diagnostics, has_quota, dual_write_refused };
             before_commit(database, &mut transaction, checks).await?;
+            if has_quota && commit.idempotency.is_some() {
+                transaction.check_room_for_answer(commit.answer.len()).await.map_err(full_disk_as_refusal)?;
+            }
             let mut commit = database.seal_answer(&transaction, commit)?;
             quoted.append(database.id(), &mut commit.answer);
             Ok(retry.submit(transaction, commit).await?)
@@ -104,11 +107,15 @@ fn before_commit<'f>(
         if !checks.has_quota {
             return Ok(());
         }
-        match transaction.check_reserve().await {
-            // As a refusal, it is confirmed at the newest snapshot, and yields to an earlier outcome of the request.
-            Err(full @ Error::DiskFull { .. }) => Err(TransactionError::from(full).into_failure().into()),
-            Err(error) => Err(error.into()),
-            Ok(()) => database.check_quota(transaction).await,
-        }
+        transaction.check_reserve().await.map_err(full_disk_as_refusal)?;
+        database.check_quota(transaction).await
     })
+}
+
+/// As a refusal, it is confirmed at the newest snapshot, and yields to an earlier outcome of the request.
+fn full_disk_as_refusal(error: Error) -> TransactionError {
+    match error {
+        Error::DiskFull { .. } => TransactionError::from(error).into_failure().into(),
+        _ => error.into(),
+    }
 }
