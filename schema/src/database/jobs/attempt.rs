@@ -1,6 +1,7 @@
 //! One attempt at a call, and what becomes of a job whose attempt has failed.
 
 use super::control::Control;
+use super::lineage::Lineage;
 use super::row::{self, Job, JobState, Place, Work};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::database::functions::date_time;
@@ -40,17 +41,18 @@ impl Database {
                     job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
                     return Ok(false);
                 }
-                let Job { work, since_micros, .. } = job;
-                match work {
-                    Work::Call { run, argument } => call(attempt, id, &run, argument).await?,
-                    Work::Schedule(schedule) if attempt.catalog.logic.schedules.contains(&schedule) => {
+                let since_micros = job.since_micros;
+                match job.work {
+                    Work::Call { run, argument } => call(attempt, (id, Lineage::of_job(place.id)), &run, argument).await?,
+                    Work::Schedule(ref schedule) if attempt.catalog.logic.schedules.contains(schedule) => {
                         sometimes("a schedule runs");
                         // Its row only moves, and so makes no room for the writes of the run.
                         attempt.transaction.exempt(place.key(self.id()));
                         let now = now(attempt).max(since_micros);
-                        row::put_next_run(&mut attempt.transaction, self.id(), &schedule, now, None);
-                        call(attempt, id, &schedule.run, json!({ "time": date_time(since_micros) }).to_string())
-                            .await?;
+                        row::put_next_run(&mut attempt.transaction, self.id(), schedule, now, None);
+                        let lineage = Lineage::of_run(&attempt.transaction, self.id(), place.id, &job);
+                        let argument = json!({ "time": date_time(since_micros) }).to_string();
+                        call(attempt, (id, lineage), &schedule.run, argument).await?;
                     }
                     Work::Schedule(_) | Work::Delivery { .. } => return Ok(false),
                 }
@@ -152,13 +154,14 @@ impl Database {
 /// Calls an export for the job `id`. Only admins see its errors.
 pub(super) async fn call<'a>(
     attempt: &mut Attempt<'a>,
-    id: &'a str,
+    (id, lineage): (&'a str, Lineage),
     export: &str,
     argument: String,
 ) -> Result<(), TransactionError> {
     let mut execution =
         Execution::anonymous(attempt.database, attempt.schema.clone(), attempt.database.default_deadline());
     (execution.request_id, execution.has_diagnostics, attempt.has_diagnostics) = (id, true, true);
+    execution.lineage = Some(Box::new(lineage));
     execution.call_writer(&mut attempt.transaction, export, argument).await?;
     attempt.execution = Some(Box::new(execution));
     Ok(())

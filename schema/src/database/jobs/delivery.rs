@@ -4,6 +4,7 @@
 
 use super::attempt::{backoff_micros, call, now};
 use super::control::Control;
+use super::lineage::Lineage;
 use super::row::{self, Job, Place, Work};
 use crate::database::functions::{Outgoing, PAYLOAD_BYTES_MAX};
 use crate::{ApiError, Code, Database, TransactionError};
@@ -147,7 +148,7 @@ impl Database {
                     return Ok(false);
                 }
                 sometimes("a function gets the answer to its request");
-                call(attempt, id, export, answer.clone()).await.map(|()| true)
+                call(attempt, (id, Lineage::of_job(place.id)), export, answer.clone()).await.map(|()| true)
             })
         });
         match called.await {

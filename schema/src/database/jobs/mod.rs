@@ -8,6 +8,7 @@ mod attempt;
 mod control;
 mod delivery;
 mod lane;
+mod lineage;
 mod row;
 mod stranded;
 
@@ -30,6 +31,7 @@ pub(super) use control::Control;
 pub use control::Pause;
 pub(super) use delivery::Outbox;
 pub use delivery::{DELIVERY_TIMEOUT, Delivery, Reply};
+pub(super) use lineage::Lineage;
 pub use row::JobState;
 pub(super) use row::Work;
 
@@ -77,8 +79,12 @@ impl Lanes {
 }
 
 /// Adds a job to a function's transaction.
-pub(super) fn add(execution: &Execution<'_>, transaction: &mut Transaction, due_micros: i64, work: Work) {
-    let (database, id) = (execution.database, execution.runtime.document_id());
+pub(super) fn add(execution: &mut Execution<'_>, transaction: &mut Transaction, due_micros: i64, work: Work) {
+    let database = execution.database;
+    let id = match &mut execution.lineage {
+        Some(lineage) if !mutant("replayed-job-draws-ids") => lineage.next_id(&work),
+        _ => execution.runtime.document_id(),
+    };
     if let (Work::Delivery { request, .. }, true) = (&work, mutant("request-leaves-before-commit")) {
         drop(database.hand_over(id, request.clone(), false));
     }

@@ -31,6 +31,9 @@ pub(super) struct Job {
     /// Why the last attempt failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) error: Option<String>,
+    /// Of a schedule, the cluster that planned this run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) cluster: Option<String>,
 }
 
 /// What a job does. Arguments and contexts are JSON.
@@ -90,7 +93,7 @@ impl Work {
 
 impl Job {
     pub(super) fn new(work: Work, created_micros: i64, due_micros: i64) -> Job {
-        Job { work, created_micros, since_micros: due_micros, attempts: 0, error: None }
+        Job { work, created_micros, since_micros: due_micros, attempts: 0, error: None, cluster: None }
     }
 
     pub(super) fn put_waiting(
@@ -193,7 +196,8 @@ pub(super) fn put_run(
     (now_micros, due): (i64, i64),
     error: Option<String>,
 ) {
-    let job = Job { error, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
+    let cluster = Some(transaction.cluster().to_string());
+    let job = Job { error, cluster, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
     let place = job.put_waiting(transaction, database, schedule_id(schedule), due);
     transaction.exempt(place.key(database));
 }

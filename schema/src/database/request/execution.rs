@@ -3,6 +3,7 @@
 use crate::database::authorize::Authorization;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::functions::{Meter, Party};
+use crate::database::jobs::Lineage;
 use crate::database::{Database, Request};
 use crate::write::{Deferred, Sequences};
 use std::sync::Arc;
@@ -17,6 +18,8 @@ pub(crate) struct Execution<'a> {
     pub(crate) now_micros: i64,
     pub(in crate::database) deadline: Instant,
     pub(in crate::database) deferred: Deferred,
+    /// Set while it runs a job.
+    pub(in crate::database) lineage: Option<Box<Lineage>>,
     /// For the log. If it is empty, a failure makes one up.
     pub(in crate::database) request_id: &'a str,
     /// Whether errors and the console of functions are shown to the client.
@@ -39,6 +42,7 @@ impl<'a> Execution<'a> {
             sequences: database.inner.sequences.clone(),
             deadline,
             deferred: Deferred::default(),
+            lineage: None,
             request_id: "",
             party: None,
             meter: None,
