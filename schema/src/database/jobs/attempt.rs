@@ -2,6 +2,7 @@
 
 use super::control::Control;
 use super::lineage::Lineage;
+use super::parked::is_disk_full;
 use super::row::{self, Job, JobState, Place, Work};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::database::functions::date_time;
@@ -10,6 +11,7 @@ use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, TransactionError};
 use serde_json::json;
 use std::sync::atomic::Ordering::Relaxed;
+use vivarium_consensus::{DiskSpace, Error, Transaction};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{DocumentId, KeyRange, Space};
 
@@ -41,6 +43,7 @@ impl Database {
                     job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
                     return Ok(false);
                 }
+                check_room_for_retry(&attempt.transaction, &job)?;
                 let since_micros = job.since_micros;
                 match job.work {
                     Work::Call { run, argument } => call(attempt, (id, Lineage::of_job(place.id)), &run, argument).await?,
@@ -65,6 +68,8 @@ impl Database {
                 self.counters().jobs_done.fetch_add(is_done.into(), Relaxed);
                 Ok(())
             }
+            // It is no failure of the job, whose row stays as it is.
+            Err(abort) if is_disk_full(&abort) && !mutant("full-disk-delays-jobs") => Err(abort),
             Err(abort) => self.record_failure(place, None, abort).await,
         }
     }
@@ -85,6 +90,7 @@ impl Database {
         instead: Option<&Work>,
         abort: TransactionError,
     ) -> Result<(), TransactionError> {
+        let lacks_room = is_disk_full(&abort) && instead.is_some();
         let failure = abort.into_failure();
         let (is_final, error) = (failure.code == Code::Rejected, &describe(&failure));
         let recorded = self.transact(self.job_options().without_quota(), |attempt| {
@@ -93,10 +99,10 @@ impl Database {
                 let Some(old) = place.take(transaction, self.id())? else { return Ok(None) };
                 let mut job = instead.map_or(old.clone(), |work| Job::new(work.clone(), old.created_micros, now));
                 // A delivery is counted before it leaves.
-                job.attempts += u32::from(!matches!(job.work, Work::Delivery { .. }));
+                job.attempts += u32::from(!lacks_room && !matches!(job.work, Work::Delivery { .. }));
                 job.error = Some(error.clone());
                 let name = job.work.name().to_owned();
-                let due = now + backoff_micros(job.attempts);
+                let due = if lacks_room { now } else { now + backoff_micros(job.attempts) };
                 let is_given_up = is_final || now - job.since_micros >= RETRY_MICROS_MAX;
                 match &job.work {
                     Work::Schedule(schedule) if is_given_up || due >= schedule.next_after(now) => {
@@ -165,6 +171,14 @@ pub(super) async fn call<'a>(
     execution.call_writer(&mut attempt.transaction, export, argument).await?;
     attempt.execution = Some(Box::new(execution));
     Ok(())
+}
+
+/// Each failed attempt leaves a copy of its row in history, so an exhausted disk allows only the first.
+pub(super) fn check_room_for_retry(transaction: &Transaction, job: &Job) -> Result<(), Error> {
+    match transaction.fullest_disk() {
+        (space @ DiskSpace::Exhausted, node) if job.attempts > 0 => Err(Error::DiskFull { node, space }),
+        _ => Ok(()),
+    }
 }
 
 /// The pause after so many attempts.

@@ -2,7 +2,7 @@
 //!
 //! This crate has no network. The server pulls each [`Delivery`], sends it, and reports the answer.
 
-use super::attempt::{backoff_micros, call, now};
+use super::attempt::{backoff_micros, call, check_room_for_retry, now};
 use super::control::Control;
 use super::lineage::Lineage;
 use super::row::{self, Job, Place, Work};
@@ -132,6 +132,7 @@ impl Database {
                     return Ok(None);
                 }
                 let Some(mut job) = place.take(transaction, self.id())? else { return Ok(None) };
+                check_room_for_retry(transaction, &job)?;
                 job.attempts += 1;
                 Ok(Some((job.put_waiting(transaction, self.id(), place.id, now + backoff_micros(job.attempts)), job)))
             })

@@ -1,6 +1,7 @@
 //! One lane of a queue on the leader: the calls, or the requests to one destination. It starts those that are due.
 
 use super::control::{Control, Pause};
+use super::parked::{Conditions, Parked};
 use super::row::{self, Place};
 use super::stranded;
 use crate::database::Database;
@@ -15,6 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use vivarium_consensus::{Consistency, Error, Transaction};
+use vivarium_storage::key::successor;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 use vivarium_storage::{DocumentId, Key, KeyRange};
 
@@ -46,6 +48,7 @@ pub(super) struct Lane {
     stranded: stranded::Search,
     /// Since when the attempts of a job have ended without a commit, not even one that records its error.
     failing_since: Arc<Mutex<BTreeMap<DocumentId, Instant>>>,
+    parked: Arc<Parked>,
 }
 
 /// The first rows that are due before the next round.
@@ -88,6 +91,7 @@ impl Lane {
             pruned_micros: 0,
             stranded: stranded::Search::new(),
             failing_since: Arc::default(),
+            parked: Arc::default(),
         }
     }
 
@@ -102,13 +106,17 @@ impl Lane {
         if pause(database, &mut snapshot, now)?.is_some() {
             return Ok(Next::After(POLL_INTERVAL));
         }
+        let conditions = Conditions::of(database, &snapshot);
+        if self.parked.release(&conditions) {
+            self.rescan_at = runtime::now();
+        }
         let Scan { mut due, is_rescan } = self.scan(database, &mut snapshot, now).await?;
         let is_empty = is_rescan && due.is_empty() && self.later_rows(database, &mut snapshot, now).await?.is_empty();
         lock(&self.failing_since).retain(|id, _| due.iter().any(|place| place.id == *id));
         let later = due.split_off(due.partition_point(|place| place.time_micros <= now));
         let (since, reads, is_full) = (snapshot.version(), snapshot.into_reads(), due.len() == BATCH);
         for place in due.into_iter().filter(|place| !running.contains(&place.id)) {
-            self.start(database.clone(), place).await;
+            self.start(database.clone(), place, conditions.clone()).await;
         }
         if !is_empty && since.0 > now.cast_unsigned() + runtime::CLOCK_TOLERANCE_MICROS {
             Box::pin(self.stranded.step(database, &self.name, now)).await?;
@@ -123,7 +131,7 @@ impl Lane {
         let is_pruned = !is_prune_due || self.pruned_micros == now;
         let timeout = match later.first() {
             Some(place) => Duration::from_micros(place.time_micros.abs_diff(now)).clamp(PAUSE_MIN, POLL_INTERVAL),
-            None if is_empty && is_pruned => Duration::from_micros(PRUNE_INTERVAL_MICROS),
+            None if is_empty && is_pruned && self.parked.is_empty() => Duration::from_micros(PRUNE_INTERVAL_MICROS),
             None => POLL_INTERVAL,
         };
         Ok(Next::Watch(Box::new(Watch { reads, since, delay: PAUSE_MIN, timeout: Some(timeout) })))
@@ -134,13 +142,33 @@ impl Lane {
         let is_rescan = began >= self.rescan_at;
         let key = |time| self.key(database, time);
         let start = key(if is_rescan { 0 } else { self.start_micros.min(now) });
-        let places =
-            row::places(snapshot, KeyRange { start, end: key(now + POLL_INTERVAL.as_micros() as i64) }, BATCH).await?;
+        let range = KeyRange { start, end: key(now + POLL_INTERVAL.as_micros() as i64) };
+        let places = self.unparked_rows(database, snapshot, range).await?;
         if is_rescan {
             self.rescan_at = began + (runtime::now() - began) * RESCAN_PAUSE_FACTOR;
         }
         self.start_micros = places.first().map_or(i64::MAX, |first| first.time_micros).min(now - LOOK_BACK_MICROS);
         Ok(Scan { due: places, is_rescan })
+    }
+
+    /// The first rows of a range that are not parked, up to a batch.
+    async fn unparked_rows(
+        &self,
+        database: &Database,
+        snapshot: &mut Transaction,
+        mut range: KeyRange,
+    ) -> Result<Vec<Place>, Error> {
+        let mut found = Vec::new();
+        loop {
+            let page = row::places(snapshot, range.clone(), BATCH).await?;
+            let next = page.get(BATCH - 1).map(|last| successor(&last.key(database.id())));
+            found.extend(page.into_iter().filter(|place| !self.parked.contains(place)));
+            let Some(next) = next.filter(|_| found.len() < BATCH) else { break };
+            range.start = next;
+            tokio::task::yield_now().await;
+        }
+        found.truncate(BATCH);
+        Ok(found)
     }
 
     /// The first row that is due from `now` on, if there is one.
@@ -154,7 +182,7 @@ impl Lane {
     }
 
     /// Waits for a free slot, and works on a row in a task of its own.
-    async fn start(&self, database: Database, place: Place) {
+    async fn start(&self, database: Database, place: Place, conditions: Conditions) {
         let slot = self.slots.clone().acquire_owned().await.expect("the semaphore is never closed");
         if !lock(&self.running).insert(place.id) {
             return;
@@ -162,11 +190,13 @@ impl Lane {
         let (running, is_call) =
             (Running { all: self.running.clone(), id: place.id, _slot: slot }, self.name.is_empty());
         let (failing_since, reporter) = (self.failing_since.clone(), database.clone());
+        let parked = self.parked.clone();
         let work = Box::pin(async move {
             let attempt = async {
                 if is_call { database.attempt_call(&place).await } else { database.attempt_delivery(&place).await }
             };
             match catch_panic(pin!(attempt)).await {
+                Ok(Err(error)) if parked.park(&database, &place, &conditions, &error) => Ok(()),
                 Ok(outcome) => outcome,
                 Err(panic) => database.record_failure(&place, None, panic.into()).await,
             }

@@ -9,6 +9,7 @@ mod control;
 mod delivery;
 mod lane;
 mod lineage;
+mod parked;
 mod row;
 mod stranded;
 
