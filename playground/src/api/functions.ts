@@ -26,7 +26,7 @@ export interface JobStatus {
 
 export interface Job {
   id: string;
-  kind: 'CALL' | 'SCHEDULE' | 'DELIVERY';
+  kind: 'CALL' | 'SCHEDULE' | 'DELIVERY' | 'UNREADABLE';
   /** The export, or the destination. */
   name: string;
   /** The argument, or the request. */

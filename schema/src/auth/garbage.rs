@@ -7,15 +7,22 @@ use super::cells::CellKind;
 use super::time::DAY;
 use crate::meta::{self, CLUSTER};
 use crate::{Catalog, GlobalId};
-use vivarium_consensus::{Result, Transaction};
+use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Space};
 
 /// How long an expired key stays listed, a revoked key's name is remembered, and a JWT subject's sign-out is kept.
 const RETENTION: u64 = 30 * DAY;
 
-/// Whether a credential cell can be removed.
+/// Whether a credential cell can be removed. One stays if only a missing master key could tell.
 pub(crate) async fn is_obsolete(transaction: &mut Transaction, key: &[u8], value: &[u8], now: u64) -> Result<bool> {
+    match grants_nothing(transaction, key, value, now).await {
+        Err(Error::KeyMissing(_)) => Ok(false),
+        verdict => verdict,
+    }
+}
+
+async fn grants_nothing(transaction: &mut Transaction, key: &[u8], value: &[u8], now: u64) -> Result<bool> {
     let Some((owner, kind, id)) = CellKind::split(key) else { return Ok(false) };
     let digest = Digest(id.try_into().unwrap_or_default());
     let retained_since = now.saturating_sub(RETENTION);
@@ -65,7 +72,8 @@ async fn may_be_undropped(transaction: &mut Transaction, database: DatabaseId, u
 pub(crate) async fn remove(transaction: &mut Transaction, key: &[u8], now: u64) -> Result<()> {
     let key = key.into();
     transaction.depend_on(Space::Meta, &key);
-    if let Some(cell) = transaction.peek(&key)?
+    // Unopened: the account of a user that is gone needs no key.
+    if let Some(cell) = transaction.peek_in(Space::Meta, &key).await?
         && is_obsolete(transaction, &key, &cell.value, now).await?
     {
         match CellKind::split(&key) {

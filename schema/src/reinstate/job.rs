@@ -128,8 +128,23 @@ impl Job {
         }
     }
 
+    /// A job that was lost with its master key has left its plan and its marks, and counts as cancelled.
     pub(super) fn read(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Job>> {
-        meta::get(transaction, &cell_key(database, Part::Job, &[]))
+        if let Some(job) = meta::get(transaction, &cell_key(database, Part::Job, &[]))? {
+            return Ok(Some(job));
+        }
+        Ok(transaction.peek(&cell_key(database, Part::Plan, &[]))?.map(|plan| Job {
+            id: 0,
+            step: 0,
+            version: plan.version,
+            is_undrop: false,
+            is_cancelled: true,
+            has_gaps: false,
+            stage: Stage::Clean,
+            refusals: 0,
+            cleaned: None,
+            report: RestoreReport::default(),
+        }))
     }
 
     pub(super) fn save(&mut self, transaction: &mut Transaction, database: DatabaseId) {

@@ -1,10 +1,11 @@
 //! The queue of jobs and deliveries: its state, its rows, and the commands that pause it, retry and drop.
 
 use super::context::{PAGE_MAX, database_of, session_of};
-use super::error::refused;
 use super::page::page;
+use super::error::{coded, refused};
 use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
-use vivarium_schema::database::{self, JobInfo, JobState};
+use vivarium_schema::Code;
+use vivarium_schema::database::{self, JobInfo, JobSelection, JobSet, JobState};
 
 /// The state of a database's jobs and deliveries.
 #[derive(SimpleObject)]
@@ -60,6 +61,8 @@ pub enum JobKind {
     Schedule,
     /// From `tx.send`.
     Delivery,
+    /// Unknown, because this node lacks its master key. So are its attempts, and when it was queued.
+    Unreadable,
 }
 
 #[derive(Default)]
@@ -92,15 +95,29 @@ pub struct JobMutation;
 #[Object]
 impl JobMutation {
     /// Makes jobs due now; without `ids`, all that were given up. Returns their number.
-    async fn retry_jobs(&self, context: &Context<'_>, ids: Option<Vec<ID>>) -> Result<u32> {
-        let (database, ids) = (database_of(context)?, texts(ids));
-        database.retry_jobs(session_of(context)?, ids.as_deref()).await.map(count).map_err(refused)
+    async fn retry_jobs(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The ids that `jobs` lists.")] ids: Option<Vec<ID>>,
+        #[graphql(desc = "Take those that have failed and wait for their next attempt.", default)] waiting: bool,
+        #[graphql(desc = "Only those with this export or destination.")] name: Option<String>,
+    ) -> Result<u32> {
+        let ids = texts(ids);
+        let selection = selection(ids.as_deref(), waiting.then_some(JobSet::Retrying), name.as_deref())?;
+        database_of(context)?.retry_selected_jobs(session_of(context)?, selection).await.map(count).map_err(refused)
     }
 
     /// Deletes jobs; without `ids`, all that were given up. Returns their number.
-    async fn drop_jobs(&self, context: &Context<'_>, ids: Option<Vec<ID>>) -> Result<u32> {
-        let (database, ids) = (database_of(context)?, texts(ids));
-        database.drop_jobs(session_of(context)?, ids.as_deref()).await.map(count).map_err(refused)
+    async fn drop_jobs(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The ids that `jobs` lists.")] ids: Option<Vec<ID>>,
+        #[graphql(desc = "Take those whose master key is lost.", default)] unreadable: bool,
+        #[graphql(desc = "Only those with this export or destination.")] name: Option<String>,
+    ) -> Result<u32> {
+        let ids = texts(ids);
+        let selection = selection(ids.as_deref(), unreadable.then_some(JobSet::Unreadable), name.as_deref())?;
+        database_of(context)?.drop_selected_jobs(session_of(context)?, selection).await.map(count).map_err(refused)
     }
 
     /// Stops running jobs and sending requests. New ones are still queued. False if they were paused already.
@@ -136,6 +153,7 @@ impl From<JobInfo> for Job {
             database::JobKind::Call => JobKind::Call,
             database::JobKind::Schedule => JobKind::Schedule,
             database::JobKind::Delivery => JobKind::Delivery,
+            database::JobKind::Unreadable => JobKind::Unreadable,
         };
         Job {
             id: ID(id),
@@ -158,6 +176,13 @@ pub fn time(micros: i64) -> String {
 /// An `Int` of GraphQL has 31 bits.
 fn count(number: u64) -> u32 {
     i32::try_from(number).unwrap_or(i32::MAX).cast_unsigned()
+}
+
+fn selection<'a>(ids: Option<&'a [String]>, set: Option<JobSet<'a>>, name: Option<&'a str>) -> Result<JobSelection<'a>> {
+    if ids.is_some() && set.is_some() {
+        return Err(coded("Leave `ids` out to take all waiting or unreadable jobs.".to_owned(), Code::BadUserInput));
+    }
+    Ok(JobSelection { set: set.unwrap_or(JobSelection::of(ids).set), name })
 }
 
 fn texts(ids: Option<Vec<ID>>) -> Option<Vec<String>> {

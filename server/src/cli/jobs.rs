@@ -2,7 +2,7 @@
 
 use super::server_args::ServerArgs;
 use crate::terminal::{CliError, or_dash, output, printable, table};
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use vivarium_schema::counted;
@@ -11,8 +11,6 @@ const STATUS: &str = "{ jobStatus { paused waiting failed lagSeconds } }";
 const LIST: &str = "query ($failed: Boolean!, $first: Int!) { jobs(failed: $failed, first: $first) { \
                     id kind name detail attempts createdAt dueAt error } }";
 const LOG: &str = "query ($first: Int!) { functionLog(first: $first) { time function level text stack requestId } }";
-const RETRY: &str = "mutation ($ids: [ID!]) { retryJobs(ids: $ids) }";
-const DROP: &str = "mutation ($ids: [ID!]) { dropJobs(ids: $ids) }";
 /// The table shows this much of each text, and `--json` all of it.
 const TEXT_CHARS_MAX: usize = 60;
 /// The server's counts stop here.
@@ -44,9 +42,23 @@ enum Action {
         limit: u16,
     },
     /// Run jobs now, also after they were given up
-    Retry(Selection),
+    #[command(group(ArgGroup::new("which").args(["all", "waiting"])))]
+    Retry {
+        /// All jobs that have failed and wait for their next attempt; not those that only wait for their time
+        #[arg(long)]
+        waiting: bool,
+        #[command(flatten)]
+        selection: Selection,
+    },
     /// Delete jobs without running them
-    Drop(Selection),
+    #[command(group(ArgGroup::new("which").args(["all", "unreadable"])))]
+    Drop {
+        /// All jobs whose master key is lost
+        #[arg(long)]
+        unreadable: bool,
+        #[command(flatten)]
+        selection: Selection,
+    },
     /// Stop running jobs and sending requests; new ones are still queued
     Pause(ServerArgs),
     /// End a pause, such as that of a restored database
@@ -73,11 +85,14 @@ struct Report {
 #[derive(Args)]
 struct Selection {
     /// The ids that `list` shows
-    #[arg(value_name = "ID", required_unless_present = "all", conflicts_with = "all")]
+    #[arg(value_name = "ID", required_unless_present = "which", conflicts_with = "which")]
     ids: Vec<String>,
     /// All jobs that were given up
     #[arg(long)]
     all: bool,
+    /// Only the jobs of this export, or the requests to this destination
+    #[arg(long, value_name = "NAME", conflicts_with = "ids")]
+    name: Option<String>,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -137,12 +152,17 @@ impl Jobs {
                     ["id", "kind", "name", "attempts", if failed { "given up" } else { "due" }, "detail", "error"];
                 output::data(&table(header, jobs.into_iter().map(Job::row)))
             }
-            Action::Retry(selection) => {
-                output::print_info(&format!("Queued {} to run now.", counted(selection.send(RETRY)?, "job")));
+            Action::Retry { waiting, selection } => {
+                let queued = selection.send("retryJobs", waiting.then_some("waiting"))?;
+                output::print_info(&format!("Queued {} to run now.", counted(queued, "job")));
+                if queued == 0 && selection.all {
+                    output::print_info("--all takes the jobs that were given up, and --waiting those between two attempts.");
+                }
                 Status::fetch(&selection.server).map(Status::mention_pause)
             }
-            Action::Drop(selection) => {
-                output::print_info(&format!("Dropped {}.", counted(selection.send(DROP)?, "job")));
+            Action::Drop { unreadable, selection } => {
+                let dropped = selection.send("dropJobs", unreadable.then_some("unreadable"))?;
+                output::print_info(&format!("Dropped {}.", counted(dropped, "job")));
                 Ok(())
             }
             Action::Pause(server) => {
@@ -174,8 +194,13 @@ impl Jobs {
 }
 
 impl Selection {
-    fn send(&self, mutation: &str) -> Result<u32, CliError> {
-        self.server.client()?.admin_field(mutation, &json!({ "ids": (!self.all).then_some(&self.ids) }))
+    /// Sends only the arguments in use, since earlier releases have only `ids`.
+    fn send(&self, field: &str, flag: Option<&str>) -> Result<u32, CliError> {
+        let flag = flag.map(|flag| format!("{flag}: true")).unwrap_or_default();
+        let (variable, argument) = if self.name.is_some() { ("$name: String", "name: $name") } else { ("", "") };
+        let mutation = format!("mutation ($ids: [ID!] {variable}) {{ {field}(ids: $ids {flag} {argument}) }}");
+        let ids = Some(&self.ids).filter(|ids| !ids.is_empty());
+        self.server.client()?.admin_field(&mutation, &json!({ "ids": ids, "name": self.name }))
     }
 }
 

@@ -12,7 +12,7 @@ import type { Loaded } from '../../ui/useLoaded';
 import { count, counted } from '../../words';
 import { usePolled } from './usePolled';
 
-const KINDS = { CALL: 'job', SCHEDULE: 'schedule', DELIVERY: 'delivery' };
+const KINDS = { CALL: 'job', SCHEDULE: 'schedule', DELIVERY: 'delivery', UNREADABLE: 'unreadable job' };
 /** The queue is a moment behind in normal work. */
 const LAG_SECONDS_MIN = 5;
 

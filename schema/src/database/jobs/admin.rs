@@ -4,12 +4,14 @@ use super::attempt::now;
 use super::control::{Control, Pause};
 use super::lane::pause;
 use super::row::{self, Job, JobState, Place, Work};
+use super::selection::JobSelection;
 use crate::auth::Scope;
 use crate::database::transact::Attempt;
-use crate::{ApiError, Code, Database, Session, TransactionError, commit, counted};
-use std::collections::BTreeSet;
+use crate::{Database, Session, TransactionError, commit, counted};
 use std::time::Duration;
-use vivarium_consensus::Consistency;
+use vivarium_consensus::{Consistency, Error};
+use vivarium_storage::Space;
+use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::runtime::BoxFuture;
 
 /// Counting reads every key.
@@ -63,6 +65,9 @@ pub enum JobKind {
     Schedule,
     /// `tx.send`.
     Delivery,
+    /// A call or a request whose master key this node lacks. Only its id, its due time and the destination of a waiting
+    /// request are known.
+    Unreadable,
 }
 
 #[derive(Clone, Copy)]
@@ -115,7 +120,10 @@ impl Database {
             places.sort_by_key(|place| if state == JobState::Waiting { place.time_micros } else { -place.time_micros });
             let mut jobs = Vec::new();
             for place in places.into_iter().take(limit) {
-                jobs.extend(place.read(&mut attempt.transaction, self.id())?.map(|job| JobInfo::of(&place, job)));
+                match place.open(&mut attempt.transaction, self.id(), &attempt.catalog.logic) {
+                    Err(Error::KeyMissing(master)) => jobs.push(JobInfo::unreadable(place, master)),
+                    opened => jobs.extend(opened?.map(|job| JobInfo::of(&place, job))),
+                }
             }
             Ok(jobs)
         })
@@ -130,7 +138,19 @@ impl Database {
         session: &'f Session,
         ids: Option<&'f [String]>,
     ) -> BoxFuture<'f, Result<u64, TransactionError>> {
-        Box::pin(self.change_jobs(session, ids, Action::Retry))
+        self.retry_selected_jobs(session, JobSelection::of(ids))
+    }
+
+    /// As [`Database::retry_jobs`], for any selection. Unreadable jobs stay as they are, and are not counted.
+    ///
+    /// # Errors
+    /// As [`Database::retry_jobs`].
+    pub fn retry_selected_jobs<'f>(
+        &'f self,
+        session: &'f Session,
+        selection: JobSelection<'f>,
+    ) -> BoxFuture<'f, Result<u64, TransactionError>> {
+        Box::pin(self.change_jobs(session, selection, Action::Retry))
     }
 
     /// Deletes jobs: these, or else all that were given up. A schedule skips one run. Returns their number.
@@ -142,7 +162,19 @@ impl Database {
         session: &'f Session,
         ids: Option<&'f [String]>,
     ) -> BoxFuture<'f, Result<u64, TransactionError>> {
-        Box::pin(self.change_jobs(session, ids, Action::Drop))
+        self.drop_selected_jobs(session, JobSelection::of(ids))
+    }
+
+    /// As [`Database::drop_jobs`], for any selection.
+    ///
+    /// # Errors
+    /// As [`Database::retry_jobs`]; `KeyMissing` for all unreadable jobs, while a collection is sealed under that key.
+    pub fn drop_selected_jobs<'f>(
+        &'f self,
+        session: &'f Session,
+        selection: JobSelection<'f>,
+    ) -> BoxFuture<'f, Result<u64, TransactionError>> {
+        Box::pin(self.change_jobs(session, selection, Action::Drop))
     }
 
     /// Starts no further job or request. Returns false if the queue was paused already.
@@ -186,10 +218,10 @@ impl Database {
     async fn change_jobs(
         &self,
         session: &Session,
-        ids: Option<&[String]>,
+        selection: JobSelection<'_>,
         action: Action,
     ) -> Result<u64, TransactionError> {
-        let (places, mut changed) = (self.find_jobs(session, ids).await?, 0);
+        let (places, mut changed) = (self.find_jobs(session, selection).await?, 0);
         let mut rest = &places[..];
         while !rest.is_empty() {
             let batch = self.transact(self.control_options().without_quota(), move |attempt| {
@@ -202,25 +234,6 @@ impl Database {
             (rest, changed) = (&rest[visited..], changed + found as u64);
         }
         Ok(changed)
-    }
-
-    /// The rows of these ids, or of all jobs that were given up.
-    async fn find_jobs(&self, session: &Session, ids: Option<&[String]>) -> Result<Vec<Place>, TransactionError> {
-        let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
-        attempt.transaction.read_only();
-        let mut places = row::places(&mut attempt.transaction, JobState::Failed.range(self.id()), usize::MAX).await?;
-        let Some(ids) = ids else { return Ok(places) };
-        places.extend(row::places(&mut attempt.transaction, JobState::Waiting.range(self.id()), usize::MAX).await?);
-        let mut missing = BTreeSet::from_iter(ids.iter().map(|id| id.to_ascii_lowercase()));
-        places.retain(|place| missing.remove(&row::id_text(place.id)));
-        match missing.first() {
-            Some(id) => Err(ApiError::new(
-                Code::NotFound,
-                format!("There is no job {id}; it may be done. Nothing was changed."),
-            )
-            .into()),
-            None => Ok(places),
-        }
     }
 }
 
@@ -237,9 +250,22 @@ fn change_batch(
             break;
         }
         visited += 1;
-        let Some(job) = place.take(transaction, database)? else { continue };
+        let job = match (place.take(transaction, database, &attempt.catalog.logic), action) {
+            (Ok(Some(job)), _) => job,
+            (Ok(None), _) | (Err(Error::KeyMissing(_)), Action::Retry) => continue,
+            (Err(Error::KeyMissing(_)), Action::Drop) => {
+                transaction.delete(Space::Meta, place.key(database));
+                found += 1;
+                continue;
+            }
+            (Err(error), _) => return Err(error.into()),
+        };
         (found, bytes) = (found + 1, bytes + job.work.payload_bytes());
         match (action, &job.work) {
+            // It is still the run of its time.
+            (Action::Retry, Work::Schedule(_)) if job.attempts > 0 => {
+                drop(Job { attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
+            }
             (Action::Retry, _) => {
                 drop(Job { since_micros: now, attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
             }
@@ -261,6 +287,23 @@ fn change_batch(
 }
 
 impl JobInfo {
+    fn unreadable(place: Place, master: Fingerprint) -> JobInfo {
+        let error = format!(
+            "It is encrypted under the master key {master}, which this node lacks. Put that key back, or run `vivarium \
+             jobs drop --unreadable`."
+        );
+        JobInfo {
+            id: row::id_text(place.id),
+            kind: JobKind::Unreadable,
+            name: place.lane,
+            detail: String::new(),
+            attempts: 0,
+            created_micros: place.time_micros,
+            due_micros: place.time_micros,
+            error: Some(error),
+        }
+    }
+
     fn of(place: &Place, Job { work, created_micros, attempts, error, .. }: Job) -> JobInfo {
         let (kind, name, detail) = match work {
             Work::Call { run, argument } => (JobKind::Call, run, argument),

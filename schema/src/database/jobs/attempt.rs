@@ -36,9 +36,8 @@ impl Database {
                 if Control::pause(self, transaction)?.is_some() {
                     return Ok(false);
                 }
-                let job =
-                    if is_split { place.read(transaction, self.id())? } else { place.take(transaction, self.id())? };
-                let Some(job) = job else { return Ok(false) };
+                let fetch = if is_split { Place::open } else { Place::take };
+                let Some(job) = fetch(place, transaction, self.id(), &attempt.catalog.logic)? else { return Ok(false) };
                 if let Some(due) = job.original_due(now(attempt)) {
                     job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
                     return Ok(false);
@@ -77,7 +76,7 @@ impl Database {
     /// Deletes the row of a job that is done.
     pub(super) async fn remove_job(&self, place: &Place) -> Result<(), TransactionError> {
         let taken = self.transact(self.job_options().without_quota(), |attempt| {
-            Box::pin(async move { Ok(place.take(&mut attempt.transaction, self.id())?) })
+            Box::pin(async move { Ok(place.take(&mut attempt.transaction, self.id(), &attempt.catalog.logic)?) })
         });
         self.counters().jobs_done.fetch_add(taken.await?.is_some().into(), Relaxed);
         Ok(())
@@ -96,7 +95,7 @@ impl Database {
         let recorded = self.transact(self.job_options().without_quota(), |attempt| {
             Box::pin(async move {
                 let (now, transaction) = (now(attempt), &mut *attempt.transaction);
-                let Some(old) = place.take(transaction, self.id())? else { return Ok(None) };
+                let Some(old) = place.take(transaction, self.id(), &attempt.catalog.logic)? else { return Ok(None) };
                 let mut job = instead.map_or(old.clone(), |work| Job::new(work.clone(), old.created_micros, now));
                 // A delivery is counted before it leaves.
                 job.attempts += u32::from(!lacks_room && !matches!(job.work, Work::Delivery { .. }));

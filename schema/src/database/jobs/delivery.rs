@@ -131,7 +131,7 @@ impl Database {
                 if Control::pause(self, transaction)?.is_some() {
                     return Ok(None);
                 }
-                let Some(mut job) = place.take(transaction, self.id())? else { return Ok(None) };
+                let Some(mut job) = place.take(transaction, self.id(), &attempt.catalog.logic)? else { return Ok(None) };
                 check_room_for_retry(transaction, &job)?;
                 job.attempts += 1;
                 Ok(Some((job.put_waiting(transaction, self.id(), place.id, now + backoff_micros(job.attempts)), job)))
@@ -145,7 +145,7 @@ impl Database {
         let (id, export, answer) = (&row::id_text(place.id), &run, &argument);
         let called = self.transact(self.job_options(), |attempt| {
             Box::pin(async move {
-                if place.take(&mut attempt.transaction, self.id())?.is_none() {
+                if place.take(&mut attempt.transaction, self.id(), &attempt.catalog.logic)?.is_none() {
                     return Ok(false);
                 }
                 sometimes("a function gets the answer to its request");

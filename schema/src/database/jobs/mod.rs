@@ -11,6 +11,7 @@ mod lane;
 mod lineage;
 mod parked;
 mod row;
+mod selection;
 mod stranded;
 
 use super::Database;
@@ -22,7 +23,7 @@ use lane::{Lane, POLL_INTERVAL};
 use row::{Job, Place};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node, Result, Transaction};
+use vivarium_consensus::{Consistency, Error, Node, Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{self, BoxFuture, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
@@ -35,6 +36,7 @@ pub use delivery::{DELIVERY_TIMEOUT, Delivery, Reply};
 pub(super) use lineage::Lineage;
 pub use row::JobState;
 pub(super) use row::Work;
+pub use selection::{JobSelection, JobSet};
 
 /// Starts the lanes of a database's queue, once it has a module. Each destination has a lane of its own, so that one
 /// that hangs holds up no other.
@@ -136,18 +138,29 @@ pub(super) async fn has_any(transaction: &mut Transaction, database: DatabaseId)
     Ok(false)
 }
 
-/// How many jobs and requests name each export. Those that were given up count, since they can be retried.
-pub(super) async fn queued_calls(node: &Node, database: DatabaseId) -> Result<BTreeMap<String, usize>> {
+/// What the queue needs of a module. Jobs that were given up count, since they can be retried.
+#[derive(Default)]
+pub(super) struct QueuedCalls {
+    /// How many jobs and requests name each export.
+    pub(super) by_export: BTreeMap<String, usize>,
+    /// How many may name any, since their master key is missing.
+    pub(super) unreadable: usize,
+}
+
+pub(super) async fn queued_calls(node: &Node, database: DatabaseId, logic: &Logic) -> Result<QueuedCalls> {
     let deadline = runtime::now() + Duration::from_secs(30);
     let mut snapshot = commit::begin(node, Consistency::Strong, deadline).await?;
     snapshot.read_only();
-    let mut calls = BTreeMap::new();
+    let mut calls = QueuedCalls::default();
     let all = KeyRange { end: JobState::Failed.range(database).end, ..JobState::Waiting.range(database) };
     for place in row::places(&mut snapshot, all, usize::MAX).await? {
-        if let Some(Work::Call { run, .. } | Work::Delivery { then: Some(run), .. }) =
-            place.read(&mut snapshot, database)?.map(|job| job.work)
-        {
-            *calls.entry(run).or_default() += 1;
+        match place.open(&mut snapshot, database, logic) {
+            Ok(Some(Job { work: Work::Call { run, .. } | Work::Delivery { then: Some(run), .. }, .. })) => {
+                *calls.by_export.entry(run).or_default() += 1;
+            }
+            Ok(_) => {}
+            Err(Error::KeyMissing(_)) => calls.unreadable += 1,
+            Err(error) => return Err(error),
         }
     }
     Ok(calls)

@@ -2,13 +2,14 @@
 //!
 //! They are in the meta space, which every node has, and are sealed if any collection of their database is.
 
-use crate::catalog::Schedule;
+use crate::catalog::{Logic, Schedule};
 use crate::database::Outgoing;
 use crate::database::request::fingerprint::hash;
 use crate::meta;
 use serde::{Deserialize, Serialize};
-use vivarium_consensus::{Result, Transaction};
+use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, ValueRef};
 
 /// The two parts of the queue.
@@ -155,9 +156,22 @@ impl Place {
         meta::get(transaction, &self.key(database))
     }
 
-    /// As [`Place::read`], and deletes the row.
-    pub(super) fn take(&self, transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Job>> {
-        Ok(self.read(transaction, database)?.inspect(|_| transaction.delete(Space::Meta, self.key(database))))
+    /// As [`Place::read`], but a schedule needs no key: its row follows from its declaration and its time.
+    pub(super) fn open(&self, transaction: &mut Transaction, database: DatabaseId, logic: &Logic) -> Result<Option<Job>> {
+        match self.read(transaction, database) {
+            Err(missing @ Error::KeyMissing(_)) if !mutant("schedule-needs-its-lost-key") => {
+                let schedule = logic.schedules.iter().find(|each| schedule_id(each) == self.id).ok_or(missing)?;
+                // The row of a retry is later than its run.
+                let due = schedule.next_after(self.time_micros - schedule.every_micros);
+                Ok(Some(Job::new(Work::Schedule(schedule.clone()), due, due)))
+            }
+            read => read,
+        }
+    }
+
+    /// As [`Place::open`], and deletes the row.
+    pub(super) fn take(&self, transaction: &mut Transaction, database: DatabaseId, logic: &Logic) -> Result<Option<Job>> {
+        Ok(self.open(transaction, database, logic)?.inspect(|_| transaction.delete(Space::Meta, self.key(database))))
     }
 }
 

@@ -47,7 +47,7 @@ impl Search {
                 for place in places {
                     let Some(job) = place.read(transaction, database.id())? else { continue };
                     let Some(due) = job.earlier_due(place, now) else { continue };
-                    place.take(transaction, database.id())?;
+                    place.take(transaction, database.id(), &attempt.catalog.logic)?;
                     job.reschedule(transaction, database.id(), place.id, due);
                     moved += 1;
                 }

@@ -139,6 +139,28 @@ fn jobs_are_listed_paused_retried_and_dropped() {
 }
 
 #[test]
+fn the_waiting_requests_to_a_destination_are_retried_at_once() {
+    let app = Application::start();
+    app.mutate(r#"send(request: {}) later(name: "write", delay: "PT1H")"#);
+    app.provider.receive().answer("503 Busy", "");
+    until("the attempt has failed", || app.cli("jobs list").succeed().contains("503").then_some(()));
+    app.cli("jobs pause").succeed();
+    for (options, words) in [
+        ("--all", "--waiting those between two attempts"),
+        ("--waiting --name other", "Queued 0 jobs"),
+        ("--waiting --name provider", "Queued 1 job "),
+    ] {
+        let (_, said) = app.cli(&format!("jobs retry {options}")).exit(0);
+        assert!(said.contains(words), "{options}: {said}");
+    }
+    app.cli("jobs retry --all --waiting").fail(2, "cannot be used with");
+    assert!(app.cli("jobs drop --unreadable").exit(0).1.contains("Dropped 0 jobs"));
+    app.cli("jobs resume").succeed();
+    app.provider.receive().answer("200 OK", "");
+    app.await_queue(1, 0);
+}
+
+#[test]
 fn bad_settings_stop_the_start_and_are_named() {
     let dir = TestDir::new();
     let (short, lines, missing) =

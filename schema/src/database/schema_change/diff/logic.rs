@@ -136,24 +136,26 @@ pub(in crate::database) async fn stranded_jobs(
     previous: &Catalog,
     next: &Catalog,
 ) -> Result<Vec<Difference>> {
-    let mut exports = previous.logic.module.iter().flat_map(|module| &module.exports);
-    if exports.all(|name| next.logic.exports(name)) {
+    let exports = previous.logic.module.iter().flat_map(|module| &module.exports);
+    let removed = Vec::from_iter(exports.filter(|name| !next.logic.exports(name)));
+    if removed.is_empty() {
         return Ok(Vec::new());
     }
-    let mut queued = jobs::queued_calls(node, database).await?;
-    queued.retain(|name, _| previous.logic.exports(name) && !next.logic.exports(name));
-    let stranded = |(name, count): (String, usize)| Difference {
+    let queued = jobs::queued_calls(node, database, &previous.logic).await?;
+    let need = |name: &String| match (queued.by_export.get(name), queued.unreadable) {
+        (Some(count), _) => Some(format!("is still needed by {}", counted(*count, "job"))),
+        (None, 0) => None,
+        (None, count) => Some(format!("may be needed by {}", counted(count, "unreadable job"))),
+    };
+    let stranded = |name: &String, need: String| Difference {
         coordinate: format!("functions.{name}"),
         safety: Safety::Breaking,
-        what: format!(
-            "Removes an export that is still needed by {}: see `vivarium jobs list`, also with `--failed`.",
-            counted(count, "job")
-        ),
+        what: format!("Removes an export that {need}: see `vivarium jobs list`, also with `--failed`."),
         effect: Effect::None,
         successor: None,
         opposite: None,
     };
-    Ok(queued.into_iter().map(stranded).collect())
+    Ok(removed.into_iter().filter_map(|name| Some(stranded(name, need(name)?))).collect())
 }
 
 /// Whether two types differ only in that `one` is non-null in more places.
