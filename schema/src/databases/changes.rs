@@ -92,8 +92,26 @@ impl Databases {
     /// Restores the database that was last dropped under this name, with its keys and users.
     ///
     /// # Errors
-    /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again.
+    /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again; `PRECONDITION_FAILED` if a member
+    /// lacks its master key.
     pub fn undrop<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
+        Box::pin(async move {
+            // A strong read, so the local store then has the keyring of every dropped database in it.
+            let info = dropped(&self.list(session).await?, name)?;
+            self.check_key_of(&info).await?;
+            self.undrop_without_key(session, name).await
+        })
+    }
+
+    /// As [`Databases::undrop`], also if its master key is missing: for the rescue of its other collections.
+    ///
+    /// # Errors
+    /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again.
+    pub fn undrop_without_key<'f>(
         &'f self,
         session: &'f Session,
         name: &'f str,

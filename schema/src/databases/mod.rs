@@ -3,6 +3,7 @@
 mod changes;
 mod cleanup;
 mod maintenance;
+mod needed_keys;
 
 use crate::auth::api_key::KeyRing;
 use crate::auth::time::DAY;

@@ -7,8 +7,9 @@ use super::context::{database_of, session_of};
 use super::disk::DiskAlarm;
 use super::error::{refused, unexpected_of_node};
 use super::mutation::RefusedChange;
+use super::shards::SURVEY_COMPLEXITY;
 use super::status::Role;
-use async_graphql::{Context, Enum, SimpleObject, Union};
+use async_graphql::{ComplexObject, Context, Enum, SimpleObject, Union};
 use std::time::Duration;
 use vivarium_consensus::shards::ShardMap;
 use vivarium_consensus::{self as consensus, Error as NodeError, Node, REMOVED};
@@ -25,6 +26,7 @@ const REMOVE_ACTION: &str = "member.remove";
 
 /// The cluster, as the node that was asked knows it.
 #[derive(SimpleObject)]
+#[graphql(complex)]
 pub struct Cluster {
     /// The cluster's id.
     id: String,
@@ -80,6 +82,16 @@ pub enum Part {
     Voter,
     /// Its removal was requested and has not completed.
     Leaving,
+}
+
+#[ComplexObject]
+impl Cluster {
+    /// The nodes that answer, and whose configuration lacks a master key under which a database encrypts.
+    #[graphql(complexity = "SURVEY_COMPLEXITY")]
+    async fn nodes_missing_keys(&self, context: &Context<'_>) -> async_graphql::Result<Vec<BigInt>> {
+        let nodes = context.data::<AppState>()?.databases().members_missing_keys().await.map_err(refused)?;
+        Ok(nodes.into_iter().map(BigInt).collect())
+    }
 }
 
 impl Cluster {

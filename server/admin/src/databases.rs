@@ -93,9 +93,22 @@ impl DatabaseMutation {
         Ok(registry(context)?.drop_database(session_of(context)?, &name).await.map_err(refused)?.into())
     }
 
-    /// Brings back a dropped database.
-    async fn undrop_database(&self, context: &Context<'_>, name: String) -> Result<DatabaseInfo> {
-        Ok(registry(context)?.undrop(session_of(context)?, &name).await.map_err(refused)?.into())
+    /// Brings back a dropped database, unless a node lacks its master key.
+    async fn undrop_database(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The name that it had.")] name: String,
+        #[graphql(desc = "Also then. Such a node is not ready until the encrypted collections are removed.", default)]
+        without_key: bool,
+    ) -> Result<DatabaseInfo> {
+        let (databases, session) = (registry(context)?, session_of(context)?);
+        if without_key {
+            return Ok(databases.undrop_without_key(session, &name).await.map_err(refused)?.into());
+        }
+        // The operator may have added the key a moment ago. The loader logs its own errors.
+        let state = context.data::<vivarium_http::AppState>()?;
+        let _ = state.keys().load(state.node()).await;
+        Ok(databases.undrop(session, &name).await.map_err(refused)?.into())
     }
 
     /// Starts deleting the data of a dropped database now. This cannot be undone.

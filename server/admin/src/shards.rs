@@ -12,7 +12,7 @@ use vivarium_storage::engine::ShardSet;
 use vivarium_storage::runtime::BoxFuture;
 
 /// The complexity of `shards`, which asks every node: aliases can repeat it only a few times in one request.
-const SURVEY_COMPLEXITY: usize = 200;
+pub(super) const SURVEY_COMPLEXITY: usize = 200;
 
 /// Where the 64 shards of the data are, as the node that was asked finds them. Shards are numbered from 0.
 #[derive(SimpleObject)]

@@ -26,7 +26,13 @@ pub enum Database {
     /// Take a database offline now, and delete its data after 7 days
     Drop(Selection),
     /// Restore a dropped database
-    Undrop(Selection),
+    Undrop {
+        /// Also if its master key is lost; no node is then ready until its encrypted collections are removed
+        #[arg(long)]
+        without_key: bool,
+        #[command(flatten)]
+        selection: Selection,
+    },
     /// Delete the data of a dropped database now; this cannot be undone
     Purge(Selection),
 }
@@ -91,6 +97,12 @@ struct Quotas {
     sessions: Option<u32>,
 }
 
+/// What a mutation takes beside the name.
+enum Argument {
+    Quotas(Map<String, Value>),
+    WithoutKey,
+}
+
 impl Database {
     /// Runs the command.
     ///
@@ -104,14 +116,16 @@ impl Database {
                 let hint = format!(
                     "Its endpoint is /db/{name}/graphql. Give it a schema with `vivarium schema apply --database {name} FILE`."
                 );
-                create.selection.change("createDatabase", Some(create.quotas()), Some(&hint))
+                create.selection.change("createDatabase", Some(Argument::Quotas(create.quotas())), Some(&hint))
             }
-            Database::Quotas(update) => update.selection.change("setQuotas", Some(update.quotas()), None),
+            Database::Quotas(update) => update.selection.change("setQuotas", Some(Argument::Quotas(update.quotas())), None),
             Database::Drop(database) => {
                 let hint = format!("Until then, `vivarium database undrop {}` brings it back.", database.name);
                 database.change("dropDatabase", None, Some(&hint))
             }
-            Database::Undrop(database) => database.change("undropDatabase", None, None),
+            Database::Undrop { without_key, selection } => {
+                selection.change("undropDatabase", without_key.then_some(Argument::WithoutKey), None)
+            }
             Database::Purge(database) => database.change("purgeDatabase", None, None),
         }
     }
@@ -145,9 +159,12 @@ impl WithQuotas {
 }
 
 impl Selection {
-    fn change(&self, field: &str, quotas: Option<Map<String, Value>>, hint: Option<&str>) -> Result<(), CliError> {
-        let (variable, argument) =
-            if quotas.is_some() { ("$quotas: QuotasInput!", "quotas: $quotas") } else { ("", "") };
+    fn change(&self, field: &str, argument: Option<Argument>, hint: Option<&str>) -> Result<(), CliError> {
+        let (variable, argument, quotas) = match argument {
+            Some(Argument::Quotas(quotas)) => ("$quotas: QuotasInput!", "quotas: $quotas", Some(quotas)),
+            Some(Argument::WithoutKey) => ("", "withoutKey: true", None),
+            None => ("", "", None),
+        };
         let mutation =
             format!("mutation ($name: String! {variable}) {{ {field}(name: $name {argument}) {{ {FIELDS} }} }}");
         let variables = json!({ "name": self.name, "quotas": quotas });

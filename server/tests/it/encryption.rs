@@ -296,3 +296,29 @@ fn a_restore_repeats_the_erasure_of_an_encrypted_record_and_warns_of_what_differ
     );
     assert_eq!(age(&Server::start(&["--data", &dir.text("copy"), "--encryption-key-file", &keys])), Value::Null);
 }
+
+#[test]
+fn a_database_is_undropped_without_its_key_only_on_request_and_the_check_then_fails() {
+    let dir = TestDir::new();
+    let (data, schema, keys) = (dir.text("data"), dir.write("schema.graphql", CLINIC), save_keys(&dir, "a"));
+    let serve = || Server::start(&["--data", &data, "--encryption-key-file", &keys]);
+    let run = |server: &Server, line: &str| cli(&dir, line).env("VIVARIUM_URL", &server.url);
+    let server = serve();
+    run(&server, "database create trial").succeed();
+    run(&server, &format!("schema apply {schema} --database trial")).succeed();
+    let needed = run(&server, "encryption status --database trial").json()["neededKeys"][0].take();
+    run(&server, "database drop trial").succeed();
+    server.kill();
+
+    save_keys(&dir, "b");
+    let server = serve();
+    await_ready(&server);
+    run(&server, "database undrop trial").fail(4, needed.as_str().unwrap());
+    run(&server, "cluster shards --check").succeed();
+    run(&server, "database undrop trial --without-key").succeed();
+    run(&server, "cluster shards --check").fail(1, "Node 1 lacks a master key");
+    run(&server, "database drop trial").succeed();
+    save_keys(&dir, "ba");
+    run(&server, "database undrop trial").succeed();
+    run(&server, "cluster shards --check").succeed();
+}

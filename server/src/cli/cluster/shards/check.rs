@@ -8,11 +8,19 @@ use super::{Layout, MoveProgress};
 use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use crate::client::Client;
 use crate::terminal::{CliError, Exit};
+use serde::Deserialize;
 use std::time::{Duration, Instant};
 use vivarium_storage::runtime::mutant;
 
 /// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// The control plane's `Cluster`. An earlier release does not look at keys.
+#[derive(Deserialize)]
+struct Keys {
+    #[serde(default, rename = "nodesMissingKeys")]
+    nodes_missing_keys: Vec<String>,
+}
 
 /// The state of a cluster, as one node sees it.
 pub(super) struct Check {
@@ -20,6 +28,8 @@ pub(super) struct Check {
     pub layout: Layout,
     /// The last entry that any node had applied when the check began.
     pub applied_index: u64,
+    /// The nodes that are not ready for lack of a master key, or would not be after a restart.
+    pub nodes_missing_keys: Vec<String>,
 }
 
 impl Check {
@@ -32,13 +42,14 @@ impl Check {
             std::thread::sleep(POLL_INTERVAL);
             check.layout = Layout::fetch(client)?;
         }
-        Ok(check)
+        let keys: Keys = client.admin_query("{ cluster { node nodesMissingKeys } }", "nodesMissingKeys")?;
+        Ok(Check { nodes_missing_keys: keys.nodes_missing_keys, ..check })
     }
 
     /// The state at a first look.
     pub fn of(membership: Membership, layout: Layout) -> Check {
         let applied_index = layout.nodes.iter().filter_map(ShardNode::applied).max().unwrap_or_default();
-        Check { membership, layout, applied_index }
+        Check { membership, layout, applied_index, nodes_missing_keys: Vec::new() }
     }
 
     /// Fetches the state until the cluster is complete, or `time_max` has passed. Tolerates a server that is starting.
@@ -89,6 +100,8 @@ impl Check {
         let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
         problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
         problems.extend(self.lagging().map(|(node, lag)| format!("Node {node} is behind; entries to apply: {lag}.")));
+        let lacks_key = |node: &String| format!("Node {node} lacks a master key: see `vivarium encryption status`.");
+        problems.extend(self.nodes_missing_keys.iter().map(lacks_key));
         for member @ Member { node, part, .. } in members {
             if member.is_stalled() {
                 problems.push(format!("The disk of node {node} is stalled."));
