@@ -55,7 +55,11 @@ impl Transaction {
             }
             self.check_room_for(MetaKind::Outcome)?;
             let (added, removed) = self.data_bytes(is_counted).await?;
-            if bytes <= SMALL_ANSWER_BYTES_MAX || added < removed { Ok(()) } else { Err(Error::DiskFull { node, space }) }
+            if bytes <= SMALL_ANSWER_BYTES_MAX || added < removed {
+                Ok(())
+            } else {
+                Err(Error::DiskFull { node, space })
+            }
         })
     }
 

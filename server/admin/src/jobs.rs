@@ -1,8 +1,8 @@
 //! The queue of jobs and deliveries: its state, its rows, and the commands that pause it, retry and drop.
 
 use super::context::{PAGE_MAX, database_of, session_of};
-use super::page::page;
 use super::error::{coded, refused};
+use super::page::page;
 use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
 use vivarium_schema::Code;
 use vivarium_schema::database::{self, JobInfo, JobSelection, JobSet, JobState};
@@ -178,7 +178,11 @@ fn count(number: u64) -> u32 {
     i32::try_from(number).unwrap_or(i32::MAX).cast_unsigned()
 }
 
-fn selection<'a>(ids: Option<&'a [String]>, set: Option<JobSet<'a>>, name: Option<&'a str>) -> Result<JobSelection<'a>> {
+fn selection<'a>(
+    ids: Option<&'a [String]>,
+    set: Option<JobSet<'a>>,
+    name: Option<&'a str>,
+) -> Result<JobSelection<'a>> {
     if ids.is_some() && set.is_some() {
         return Err(coded("Leave `ids` out to take all waiting or unreadable jobs.".to_owned(), Code::BadUserInput));
     }

@@ -118,7 +118,9 @@ impl Database {
                 );
                 create.selection.change("createDatabase", Some(Argument::Quotas(create.quotas())), Some(&hint))
             }
-            Database::Quotas(update) => update.selection.change("setQuotas", Some(Argument::Quotas(update.quotas())), None),
+            Database::Quotas(update) => {
+                update.selection.change("setQuotas", Some(Argument::Quotas(update.quotas())), None)
+            }
             Database::Drop(database) => {
                 let hint = format!("Until then, `vivarium database undrop {}` brings it back.", database.name);
                 database.change("dropDatabase", None, Some(&hint))

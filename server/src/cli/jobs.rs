@@ -156,7 +156,9 @@ impl Jobs {
                 let queued = selection.send("retryJobs", waiting.then_some("waiting"))?;
                 output::print_info(&format!("Queued {} to run now.", counted(queued, "job")));
                 if queued == 0 && selection.all {
-                    output::print_info("--all takes the jobs that were given up, and --waiting those between two attempts.");
+                    output::print_info(
+                        "--all takes the jobs that were given up, and --waiting those between two attempts.",
+                    );
                 }
                 Status::fetch(&selection.server).map(Status::mention_pause)
             }

@@ -45,7 +45,9 @@ impl Database {
                 check_room_for_retry(&attempt.transaction, &job)?;
                 let since_micros = job.since_micros;
                 match job.work {
-                    Work::Call { run, argument } => call(attempt, (id, Lineage::of_job(place.id)), &run, argument).await?,
+                    Work::Call { run, argument } => {
+                        call(attempt, (id, Lineage::of_job(place.id)), &run, argument).await?
+                    }
                     Work::Schedule(ref schedule) if attempt.catalog.logic.schedules.contains(schedule) => {
                         sometimes("a schedule runs");
                         // Its row only moves, and so makes no room for the writes of the run.

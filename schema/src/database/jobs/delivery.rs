@@ -131,7 +131,9 @@ impl Database {
                 if Control::pause(self, transaction)?.is_some() {
                     return Ok(None);
                 }
-                let Some(mut job) = place.take(transaction, self.id(), &attempt.catalog.logic)? else { return Ok(None) };
+                let Some(mut job) = place.take(transaction, self.id(), &attempt.catalog.logic)? else {
+                    return Ok(None);
+                };
                 check_room_for_retry(transaction, &job)?;
                 job.attempts += 1;
                 Ok(Some((job.put_waiting(transaction, self.id(), place.id, now + backoff_micros(job.attempts)), job)))

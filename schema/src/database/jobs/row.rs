@@ -157,7 +157,12 @@ impl Place {
     }
 
     /// As [`Place::read`], but a schedule needs no key: its row follows from its declaration and its time.
-    pub(super) fn open(&self, transaction: &mut Transaction, database: DatabaseId, logic: &Logic) -> Result<Option<Job>> {
+    pub(super) fn open(
+        &self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        logic: &Logic,
+    ) -> Result<Option<Job>> {
         match self.read(transaction, database) {
             Err(missing @ Error::KeyMissing(_)) if !mutant("schedule-needs-its-lost-key") => {
                 let schedule = logic.schedules.iter().find(|each| schedule_id(each) == self.id).ok_or(missing)?;
@@ -170,7 +175,12 @@ impl Place {
     }
 
     /// As [`Place::open`], and deletes the row.
-    pub(super) fn take(&self, transaction: &mut Transaction, database: DatabaseId, logic: &Logic) -> Result<Option<Job>> {
+    pub(super) fn take(
+        &self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        logic: &Logic,
+    ) -> Result<Option<Job>> {
         Ok(self.open(transaction, database, logic)?.inspect(|_| transaction.delete(Space::Meta, self.key(database))))
     }
 }

@@ -7,6 +7,7 @@ mod jobs;
 pub mod limits;
 mod schema_changes;
 mod triggers;
+mod waiting;
 
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
@@ -26,6 +27,7 @@ mod planted_bugs {
         delivery_deleted_before_answer: "jobs::a_request_is_repeated_until_it_is_answered",
         job_deleted_in_second_commit: "jobs::a_job_commits_with_the_deletion_of_its_row",
         restored_copy_sends: "jobs::a_restored_copy_waits_until_it_is_resumed",
+        full_disk_delays_jobs: "waiting::a_full_disk_is_no_failure_of_a_job",
         hook_commits_unverified: "hooks::nothing_happens_before_a_signature_is_verified",
     }
 }

@@ -9,4 +9,5 @@ mod data_and_guards;
 mod engine_turns;
 mod previews;
 mod refused_changes;
+mod stored_kinds;
 mod stream_copies;
