@@ -5,5 +5,5 @@ mod deliveries;
 mod fixture;
 mod hooks;
 mod limits;
-mod provider;
+pub mod provider;
 mod triggers;
