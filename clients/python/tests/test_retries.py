@@ -28,6 +28,18 @@ def test_a_mutation_whose_answers_are_lost_commits_once(db: Vivarium) -> None:
     assert len(set(network.sent("idempotency-key"))) == 1
 
 
+def test_a_write_follows_only_the_redirects_that_keep_its_method(db: Vivarium) -> None:
+    headers = {"location": "graphql"}
+    network = Faulty(httpx.Response(307, headers=headers), httpx.Response(308, headers=headers))
+    following = Vivarium(db.url, http=httpx.Client(transport=network, follow_redirects=True))
+    following.graphql(CREATE)
+    assert len(set(network.sent("idempotency-key"))) == 1
+    network.faults.append(httpx.Response(302, headers=headers))
+    with pytest.raises(errors.OutcomeUnknownError):
+        following.graphql(CREATE)
+    assert (tags(db), len(network.requests)) == (1, 4)
+
+
 def test_each_write_of_a_record_survives_a_lost_answer(db: Vivarium) -> None:
     network = Faulty("lose", None, "lose", None, None, "lose", None, "lose", None, "lose")
     customers = network.client(db).collection("customers", fields=["*", "_meta"])

@@ -11,6 +11,8 @@ export class Attempt {
   readonly node: string;
   /** Detaches the attempt from the caller's signal. */
   readonly release: () => void;
+  /** A proxy may redirect a request that it has forwarded. */
+  wasRedirected = false;
   private readonly controller = new AbortController();
 
   constructor(
@@ -22,7 +24,11 @@ export class Attempt {
   }
 
   send(path: string, init: RequestInit): Promise<Response> {
-    return this.session.send(this.node + path, { ...init, signal: this.controller.signal });
+    return this.sendTo(this.node + path, init);
+  }
+
+  sendTo(url: string, init: RequestInit): Promise<Response> {
+    return this.session.send(url, { ...init, signal: this.controller.signal });
   }
 
   /** Runs I/O of this attempt with the timeout. Throws a `NetworkError`, or the reason of the caller's abort. */

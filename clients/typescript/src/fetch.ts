@@ -6,6 +6,7 @@ import { Attempt, askedDelayMs, isTransient } from './attempt.js';
 import { errorOf, NetworkError, OutcomeUnknownError, parseResult } from './errors.js';
 import { type Answer, judge, type Write } from './outcome.js';
 import { decodeUtf8, randomKey, resolveUrl, throwIfAborted } from './platform.js';
+import { sendFollowing } from './redirect.js';
 import type { Session } from './session.js';
 
 /** The routes on which the server honours `Idempotency-Key`. */
@@ -17,6 +18,8 @@ interface Call {
   init: RequestInit & { headers: Headers };
   signal: AbortSignal | undefined;
   isRepeatable: boolean;
+  /** Whether it is a write that is sent again after a redirect. */
+  followsRedirects: boolean;
   write: Write | undefined;
 }
 
@@ -45,7 +48,9 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
     throwIfAborted(call.signal);
     const headers = session.headers(call.init.headers, await session.token());
     const attempt = new Attempt(session, call.signal);
+    const firstCredential = headers.get('authorization');
     const outcome = await exchange(attempt, call, headers);
+    if (attempt.wasRedirected) doubts.add(firstCredential);
     const answer = outcome instanceof NetworkError ? undefined : outcome;
     if (answer && refusesVersion(answer) && headers.has('prefer-version') && !call.init.headers.has('prefer-version')) {
       // The database was restored to an earlier state, so the version would be refused until the next write.
@@ -93,9 +98,11 @@ async function prepare(session: Session, input: RequestInfo | URL, init: Request
   }
   // A redirect can turn a write into a GET, whose response says nothing about the write.
   const redirect = write ? 'manual' : request.redirect;
+  const followsRedirects = Boolean(write) && isRepeatable && request.redirect === 'follow';
   // `request` has no signal: it would follow the caller's only until it is garbage collected.
   const signal = init?.signal ?? given?.signal ?? undefined;
-  return { path, init: { ...init, method, credentials, redirect, headers, body }, signal, isRepeatable, write };
+  const sent = { ...init, method, credentials, redirect, headers, body };
+  return { path, init: sent, signal, isRepeatable, followsRedirects, write };
 }
 
 /** A body that can be sent several times. React Native cannot always convert a request to an `ArrayBuffer`. */
@@ -120,7 +127,10 @@ async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise
   let isStreaming = false;
   try {
     return await attempt.timed(async () => {
-      const response = await attempt.send(call.path, { ...call.init, headers });
+      const init = { ...call.init, headers };
+      const response = await (call.followsRedirects
+        ? sendFollowing(attempt, call.path, init)
+        : attempt.send(call.path, init));
       const type = response.headers.get('content-type') ?? '';
       const isBuffered = !response.ok || (call.write ? !/event-stream|ndjson/.test(type) : /[/+]json\b/.test(type));
       const text = isBuffered ? await response.clone().text() : '';

@@ -35,6 +35,41 @@ test('a mutation whose answers are lost, cut off and stalled commits once', asyn
   assert.equal(later.at(-1), undefined, 'a query needs no key');
 });
 
+test('a write follows the redirects that keep its method, and no other', async t => {
+  const [proxy, other] = [await FaultyProxy.start(t, server), await FaultyProxy.start(t, server)];
+  const db = connect({ url: proxy.url });
+  proxy.faults.push({ status: 307, headers: { location: '/graphql' } });
+  proxy.faults.push({ status: 308, headers: { location: `${other.url}/graphql` } });
+  await db.request(Create, { text: 'moved' });
+  assert.equal(await count(server, 'moved'), 1);
+  assert.equal(new Set([...proxy.sent('idempotency-key'), ...other.sent('idempotency-key')]).size, 1);
+
+  proxy.faults.push({ status: 302, headers: { location: `${other.url}/graphql` } });
+  assert.ok((await failure(db.request(Create, { text: 'found' }))) instanceof OutcomeUnknownError);
+  assert.equal(other.requests.length, 1);
+
+  proxy.faults.push({ status: 307, headers: { location: `${other.url}/graphql` } });
+  await connect({ url: proxy.url, token: 'secret' }).request(Create, { text: 'elsewhere' });
+  assert.equal(proxy.sent('authorization').at(-1), 'Bearer secret');
+  assert.deepEqual(other.sent('authorization'), [undefined, undefined]);
+});
+
+test('a mutation follows a redirect that a browser hides, and is never taken for a GET', async t => {
+  const proxy = await FaultyProxy.start(t, server);
+  const asBrowser: typeof fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    const isHidden = init?.redirect === 'manual' && response.headers.has('location');
+    return isHidden ? Object.defineProperty(Response.error(), 'type', { value: 'opaqueredirect' }) : response;
+  };
+  const db = connect({ url: proxy.url, fetch: asBrowser });
+  const redirect = (status: number): Fault => ({ status, headers: { location: '/graphql' } });
+  proxy.faults.push(redirect(307), redirect(307));
+  await db.request(Create, { text: 'hidden' });
+  proxy.faults.push(redirect(302), redirect(302));
+  assert.ok((await failure(db.request(Create, { text: 'hidden' }))) instanceof OutcomeUnknownError);
+  assert.equal(await count(server, 'hidden'), 1);
+});
+
 test('two calls of one mutation commit twice', async () => {
   const db = direct(server);
   await Promise.all([db.request(Create, { text: 'twice' }), db.request(Create, { text: 'twice' })]);

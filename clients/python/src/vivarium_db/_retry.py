@@ -74,6 +74,10 @@ class Retry:
                 raise self._unknown_outcome() from error
             raise
 
+    def redirected(self, credential: str | None) -> None:
+        """A proxy may redirect a write that it has forwarded."""
+        self._in_doubt.add(credential)
+
     def delay(self, node: str, error: Failure, response: httpx.Response | None, credential: str | None = None) -> float:
         """Returns the seconds to wait after a failed attempt, or raises if the call is not retried."""
         status = None if response is None else response.status_code

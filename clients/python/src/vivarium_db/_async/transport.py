@@ -41,13 +41,11 @@ class AsyncTransport:
     async def send(self, call: Call) -> httpx.Response:
         """Returns a successful response, or raises."""
         retry = Retry(self.session, call)
-        # A redirect can turn a write into a GET, whose response says nothing about the write.
-        follows = self.http.follow_redirects and call.effect == "read"
         while True:
             node, headers, response = self.session.node, retry.headers(), None
             error: Failure | None
             try:
-                response = await self.http.send(self._request(node, call, headers), follow_redirects=follows)
+                response = await self._exchange(call, self._request(node, call, headers), retry)
             except httpx.RequestError as cause:
                 error = broken(node, cause)
             else:
@@ -58,7 +56,20 @@ class AsyncTransport:
                     self.session.spare(node)
                 if error is None:
                     return response
-            await asyncio.sleep(retry.delay(node, error, response, headers.get("authorization")))
+            # A redirect to another origin drops the credential.
+            credential = (response.request.headers if response else headers).get("authorization")
+            await asyncio.sleep(retry.delay(node, error, response, credential))
+
+    async def _exchange(self, call: Call, request: httpx.Request, retry: Retry) -> httpx.Response:
+        """A write follows only the redirects that keep its method: the response to a GET says nothing about it."""
+        follows = self.http.follow_redirects
+        response = await self.http.send(request, follow_redirects=follows and call.effect == "read")
+        for _ in range(self.http.max_redirects if follows and call.effect == "keyed write" else 0):
+            if response.status_code not in (307, 308) or response.next_request is None:
+                break
+            retry.redirected(response.request.headers.get("authorization"))
+            response = await self.http.send(response.next_request, auth=None, follow_redirects=False)
+        return response
 
     async def subscribe(self, call: Call, after: str | None) -> AsyncGenerator[Message, None]:
         """Invariant: a new connection starts after the token of the last message that was yielded."""
