@@ -1,4 +1,4 @@
-import{a as e,it as t}from"./graphql.js";import{Bt as n,O as r,Yn as i,_n as a,j as o,k as s}from"./app.js";import{pt as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
+import{a as e,it as t}from"./graphql.js";import{Bt as n,O as r,Yn as i,_n as a,j as o,k as s}from"./app.js";import{_t as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
     by: { email: "${u[e]}" }
     create: {
       email: "${u[e]}"

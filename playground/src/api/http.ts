@@ -4,6 +4,7 @@ import { signal } from '@preact/signals';
 import { parseJson } from '../json';
 import { viewAs } from './connection';
 import { type GraphQLFault, StrangeAnswer } from './errors';
+import type { Preview } from './preview';
 import { received, request } from './request';
 
 /** A step of a plan, as `extensions.plan` has it. */
@@ -47,6 +48,7 @@ export interface Extensions {
   plan?: PlanNode | PlanNode[];
   /** What functions wrote to the console. */
   logs?: string[];
+  preview?: Preview;
 }
 
 export interface Body {
@@ -76,14 +78,16 @@ export interface Operation {
   /** A JSON object as text, or nothing. */
   variables?: string;
   headers?: Record<string, string>;
+  /** The token of a preview: the mutation commits only if it writes what that showed. */
+  ifPreview?: string;
 }
 
 export type Explain = 'plan' | 'analyze';
 
-export const bodyOf = ({ query, operationName, variables }: Operation) =>
+export const bodyOf = ({ query, operationName, variables, ifPreview }: Operation) =>
   `{"query":${JSON.stringify(query)}${operationName ? `,"operationName":${JSON.stringify(operationName)}` : ''}${
     variables?.trim() ? `,"variables":${variables}` : ''
-  }}`;
+  }${ifPreview ? `,"extensions":${JSON.stringify({ ifPreview })}` : ''}}`;
 
 /** Whether the last operation failed because its data cannot be served now. */
 export const isDataUnavailable = signal(false);

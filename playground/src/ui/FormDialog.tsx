@@ -12,18 +12,20 @@ interface Props {
   title: string;
   action: string;
   destructive?: boolean;
+  /** The action is not offered yet. */
+  isWaiting?: boolean;
   onSubmit(values: FormValues): unknown;
   onClose(): void;
   children: ComponentChildren;
 }
 
-export function FormDialog({ title, action, destructive, onSubmit, onClose, children }: Props) {
+export function FormDialog({ title, action, destructive, isWaiting, onSubmit, onClose, children }: Props) {
   const [error, setError] = useState('');
   const [busy, setBusy] = useState(false);
   const running = useRef(false);
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
-    if (running.current) return;
+    if (running.current || isWaiting) return;
     const data = new FormData(event.currentTarget);
     running.current = true;
     setBusy(true);
@@ -53,7 +55,7 @@ export function FormDialog({ title, action, destructive, onSubmit, onClose, chil
           <button type="button" class="ghost" onClick={onClose}>
             Cancel
           </button>
-          <button type="submit" class={destructive ? 'run writes' : 'run'} aria-disabled={busy}>
+          <button type="submit" class={destructive ? 'run writes' : 'run'} aria-disabled={busy || isWaiting === true}>
             {action}
           </button>
         </div>

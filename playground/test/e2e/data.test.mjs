@@ -227,7 +227,7 @@ describe('data', () => {
 
     await rows(page).first().getByRole('button').first().click();
     await page.getByRole('button', { name: 'Delete', exact: true }).click();
-    await page.getByRole('dialog').getByText('No other records are related to it.').waitFor();
+    await page.getByRole('dialog').getByText('No other records change with it.').waitFor();
     await page.getByRole('dialog').getByRole('button', { name: 'Delete on next commit' }).click();
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText(/^Committed 1 change/).waitFor();

@@ -233,7 +233,7 @@ describe('live data and the past', () => {
     await button(version(page, 'CREATED'), 'Restore…').click();
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('row', { name: 'project work home' }).waitFor();
-    await row(dialog, /^updatedAt.*the time of the restore$/).waitFor();
+    await row(dialog, /^updatedAt.*set by the commit$/).waitFor();
     await inspect(watched, 'relation');
     await button(dialog, 'Cancel').click();
     await commit('deleteProject(by: { name: "home" })');

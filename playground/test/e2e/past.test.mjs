@@ -179,7 +179,7 @@ describe('commits', () => {
     );
     await beginUndo(version);
     const lines = {
-      Note: /revertFernstock 1 → 8tags \+ greentags rare/,
+      Note: /revertFernstock 1 → 8tags \+ green rare/,
       Comment: /restoretall/,
       Pin: /note null → Oak/,
     };

@@ -9,9 +9,10 @@ import {
   passedTtlOf,
   possibleTtlsOf,
 } from '../../src/pages/data/expiry';
-import { ExpiredVersion, restore } from '../../src/pages/data/history';
-import { previewOf } from '../../src/pages/data/restore-preview';
+import { ExpiredVersion, restore, restoreMutationOf } from '../../src/pages/data/history';
+import { oldFieldsOf, previewedFieldsOf } from '../../src/pages/data/restore-preview';
 import { restoreRulesOf } from '../../src/pages/data/rules';
+import type { Shown } from '../../src/pages/preview/shown';
 
 const NOW = '2026-12-01T12:00:00Z';
 const rulesOf = (ttl = 'field: "issuedAt", after: "PT1H"') =>
@@ -48,11 +49,6 @@ const old = ticket('old', '2026-12-01T11:00:00Z');
 const current = ticket('new', '2026-12-01T11:30:00.000001Z');
 const target = { row: old, version: '1' };
 
-function preview(changes: Partial<Parameters<typeof previewOf>[0]>, living: object | null = current) {
-  const fields = previewOf({ collection, target, rules, ...changes }, { current: living, now: NOW, dangling: [] });
-  return Object.fromEntries(fields.map(({ name, after, remark }) => [name, remark ?? after]));
-}
-
 test('a version has expired when its field plus `after` has passed, unless a write prolongs it', () => {
   expect(passedTtlOf(rules, old, NOW)).toEqual(ttl);
   expect(passedTtlOf(rules, current, NOW)).toBeUndefined();
@@ -75,24 +71,33 @@ test('the new expiry is by default the current one, else never, else a lifetime 
   expect(() => checkedProlongationOf(ttl, { text: 'soon', isNever: false }, NOW)).toThrow('Enter the new expiry');
 });
 
-test('the preview promises no old value for a stamp, nor for what is computed from one', () => {
-  expect(preview({})).toEqual({
-    name: 'old',
+test('the comparison has the values and links of the preview, and promises none that is provisional', () => {
+  const [before, after] = [current, { ...old, name: 'by a trigger', updatedAt: NOW, seenAt: NOW }];
+  const change = {
+    id: 't',
+    kind: 'UPDATED',
+    before,
+    after,
+    provisional: ['updatedAt', 'seenAt'],
+    links: { tags: { added: ['a'], removed: [] } },
+  };
+  const preview = { changes: [change], names: new Map([['a', 'green']]) } as unknown as Shown;
+  const fields = previewedFieldsOf(preview, { ...old, id: 't' });
+  expect(Object.fromEntries(fields.map(({ name, after, remark }) => [name, remark ?? after]))).toEqual({
+    name: 'by a trigger',
     label: 'old updatedAt',
     issuedAt: old.issuedAt,
-    updatedAt: 'the time of the restore',
-    seenAt: 'computed anew',
+    updatedAt: 'set by the commit',
+    seenAt: 'set by the commit',
+    tags: 'green',
   });
-  expect(preview({ target: { ...target, isInOldSchema: true } }).label).toBe('computed anew');
-  expect(preview({}, { ...old, updatedAt: NOW, seenAt: NOW })).toEqual({});
-  expect(preview({ prolongation: { field: 'issuedAt', value: current.issuedAt } })).not.toHaveProperty('issuedAt');
-  expect(preview({ prolongation: { field: 'issuedAt', value: NOW } }).issuedAt).toBe(NOW);
+  expect(previewedFieldsOf(preview, { id: 'unchanged' })).toEqual([]);
 });
 
-test('without the declared schema, the preview promises nothing that the caller cannot write', () => {
-  const undecided = 'decided by the server';
-  expect(preview({ rules: undefined })).toMatchObject({ name: 'old', label: undecided, updatedAt: undecided });
-  expect(preview({ rules: undefined }, null)).toMatchObject({ label: old.label, updatedAt: undecided });
+test('a caller without previews gets the fields in which the old version differs', () => {
+  expect(oldFieldsOf(collection, { name: 'old', label: current.label }, current)).toMatchObject([
+    { name: 'name', before: 'new', after: 'old' },
+  ]);
 });
 
 test('after a refusal, a caller without the declared schema is offered the writable times that have passed', async () => {
@@ -100,7 +105,7 @@ test('after a refusal, a caller without the declared schema is offered the writa
   vi.stubGlobal('fetch', async () =>
     Response.json({ errors: [{ message, extensions: { code: 'PRECONDITION_FAILED' } }] }),
   );
-  await expect(restore(collection, target)).rejects.toBeInstanceOf(ExpiredVersion);
+  await expect(restore(restoreMutationOf(collection, target))).rejects.toBeInstanceOf(ExpiredVersion);
   expect(possibleTtlsOf(collection, old, NOW)).toEqual([{ field: 'issuedAt', isNullable: false }]);
   for (const issuedAt of [null, '2200-01-01T00:00:00Z'])
     expect(possibleTtlsOf(collection, { issuedAt }, NOW)).toEqual([]);

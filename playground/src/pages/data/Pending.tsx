@@ -23,6 +23,7 @@ import {
   textOf,
   transactionsOf,
 } from './edits';
+import { PendingPreview } from './PendingPreview';
 import { areEditsSecret } from './unsaved';
 
 /** Listed at once, and added by each "Show more". */
@@ -80,6 +81,7 @@ export function Pending({ open }: { open(edit: Edit): void }) {
           </li>
         )}
       </ul>
+      <PendingPreview edits={list} />
       {refused.value.map(one => one.at === undefined && <Refused key={one.message} refusal={one} />)}
       {conflicts.value.size > 1 && (
         <p class="note warn-note">

@@ -64,11 +64,7 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
         <b class="title mono ellipsis">{row ? titleOf(collection, row) : `New ${collection.name}`}</b>
         <span class="grow" />
         {row && pastVersion && collection.writes.restore && (
-          <button
-            type="button"
-            class="plain"
-            onClick={() => setRestoring({ row, version: pastVersion, isInOldSchema: true })}
-          >
+          <button type="button" class="plain" onClick={() => setRestoring({ row, version: pastVersion })}>
             Restore…
           </button>
         )}

@@ -2,15 +2,19 @@
 //! expiry in the same mutation.
 
 import { useMemo, useState } from 'preact/hooks';
+import { NO_PREVIEW } from '../../api/preview';
 import type { Collection } from '../../collection';
 import { timeText } from '../../moment';
 import { asOf, travelTo } from '../../state/past';
+import { isAdmin } from '../../state/session';
 import { labelsOf } from '../../ui/FieldDiff';
 import { FormDialog } from '../../ui/FormDialog';
 import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
 import { countedRecords } from '../../words';
+import { type Previewed, usePreview } from '../preview/usePreview';
+import { Writes } from '../preview/Writes';
 import { again, declared } from './browse';
 import { type Dependents, type Records, restorableOf } from './dependents';
 import { isPending, PENDING } from './edits';
@@ -24,8 +28,8 @@ import {
   possibleTtlsOf,
   prolongationOf,
 } from './expiry';
-import { ExpiredVersion, type RestoreTarget, restore } from './history';
-import { loadPresent, type PreviewedField, previewOf } from './restore-preview';
+import { ExpiredVersion, type RestoreTarget, restore, restoreMutationOf, StalePreview } from './history';
+import { type ComparedField, loadPresent, oldFieldsOf, previewedFieldsOf } from './restore-preview';
 import { restoreRulesOf, type Ttl } from './rules';
 
 interface Props {
@@ -33,6 +37,8 @@ interface Props {
   target: RestoreTarget;
   onClose(): void;
 }
+
+const CHANGED = 'Nothing was restored: check the new comparison.';
 
 export function RestoreDialog({ collection, target, onClose }: Props) {
   const { row, version } = target;
@@ -47,6 +53,14 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
   const choice =
     ttl && canProlong(collection, ttl) ? (edited ?? defaultChoiceOf(ttl, present.current, present.now)) : undefined;
   const prolongation = ttl && choice && prolongationOf(ttl, choice);
+  const along = takesAlong && present?.dependents ? restorableOf(present.dependents) : [];
+  const mutation = restoreMutationOf(collection, target, prolongation, along);
+  const [round, setRound] = useState(0);
+  const previewed = usePreview(present && (!ttl || prolongation) ? mutation : undefined, { round });
+  const compareAgain = () => {
+    reload();
+    setRound(round + 1);
+  };
   const submit = async () => {
     if (isPending(row)) throw new Error(PENDING);
     if (!present) throw new Error('The comparison has not loaded. Nothing was restored.');
@@ -56,15 +70,15 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
     const hasChanged =
       current?._meta.version !== present.current?._meta.version || idsOf(dependents) !== idsOf(present.dependents);
     if (hasChanged || (!ttl && passedTtlOf(rules, row, now))) {
-      reload();
+      compareAgain();
       const what = hasChanged ? 'The record changed' : 'This version expired';
-      throw new Error(`${what} in the meantime. Nothing was restored: check the new comparison.`);
+      throw new Error(`${what} in the meantime. ${CHANGED}`);
     }
     try {
-      const along = takesAlong && dependents ? restorableOf(dependents) : [];
-      const left = dependents?.deleted.filter(one => !along.includes(one)) ?? [];
-      const checked = ttl && choice && checkedProlongationOf(ttl, choice, now);
-      const hasWritten = await restore(collection, target, checked, along);
+      const left = present.dependents?.deleted.filter(one => !along.includes(one)) ?? [];
+      if (ttl && choice) checkedProlongationOf(ttl, choice, now);
+      const ifPreview = isAdmin.value ? (previewed.preview?.token ?? NO_PREVIEW) : undefined;
+      const hasWritten = (await restore({ ...mutation, ifPreview })) || prolongation !== undefined;
       const restored = `Restored ${summary(row)}${along.length > 0 ? ` with ${listed(along)}` : ''}.`;
       toast(
         hasWritten
@@ -72,6 +86,10 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
           : `${summary(row)} is already as it was then.`,
       );
     } catch (failure) {
+      if (failure instanceof StalePreview) {
+        compareAgain();
+        throw new Error(`The restore would now write something else. ${CHANGED}`);
+      }
       // The page cannot see the expiry of a hidden field, nor any without the declared schema.
       if (failure instanceof ExpiredVersion) setRefusedTtl(refusedTtl ?? rules?.ttl ?? possibleTtls[0]);
       throw failure;
@@ -80,7 +98,14 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
     else void again();
   };
   return (
-    <FormDialog title={`Restore ${summary(row)}?`} action="Restore" destructive onSubmit={submit} onClose={onClose}>
+    <FormDialog
+      title={`Restore ${summary(row)}?`}
+      action="Restore"
+      destructive
+      isWaiting={(!present && !error) || previewed.isLoading}
+      onSubmit={submit}
+      onClose={onClose}
+    >
       <p>
         {present?.current === null
           ? 'The record was deleted. This creates it again'
@@ -107,13 +132,30 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
           </select>
         </label>
       )}
-      {present ? (
-        <Comparison fields={previewOf({ collection, target, rules, prolongation }, present)} />
-      ) : (
-        <p class={error ? 'bad' : 'muted'}>{error ?? 'Comparing'}</p>
+      {!present && <p class={error ? 'bad' : 'muted'}>{error ?? 'Comparing'}</p>}
+      {present && isAdmin.value && <Outcome previewed={previewed} old={row} />}
+      {present && !isAdmin.value && (
+        <>
+          <Comparison fields={oldFieldsOf(collection, row, present.current)} heading="in that version" />
+          <p class="muted">
+            This is no preview, which only admins get. The restore also resets links, skips the fields that you cannot
+            write, and fires triggers.
+          </p>
+        </>
       )}
-      <p class="muted">Not compared: hidden fields, and many-to-many links (old ones return, newer ones stay).</p>
     </FormDialog>
+  );
+}
+
+/** The server's preview: the record itself as a table, and then all else that the restore writes. */
+function Outcome({ previewed: { preview, error, isLoading }, old }: { previewed: Previewed; old: Row }) {
+  if (!preview) return <p class={error ? 'warn' : 'muted'}>{error ?? (isLoading && 'Comparing')}</p>;
+  return (
+    <>
+      <Comparison fields={previewedFieldsOf(preview, old)} heading="after the restore" />
+      <Writes preview={preview} except={old.id} />
+      <p class="muted">Hidden fields are restored too, and are not shown.</p>
+    </>
   );
 }
 
@@ -208,7 +250,7 @@ function NewExpiry({ ttl, row, choice, onChange }: NewExpiryProps) {
   );
 }
 
-function Comparison({ fields }: { fields: readonly PreviewedField[] }) {
+function Comparison({ fields, heading }: { fields: readonly ComparedField[]; heading: string }) {
   if (fields.length === 0) return <p>Its fields have the same values now.</p>;
   return (
     <div class="restore-diff scroll" role="region" aria-label="Comparison" tabIndex={0}>
@@ -217,7 +259,7 @@ function Comparison({ fields }: { fields: readonly PreviewedField[] }) {
           <tr class="muted">
             <th>field</th>
             <th>now</th>
-            <th>after the restore</th>
+            <th>{heading}</th>
           </tr>
         </thead>
         <tbody>

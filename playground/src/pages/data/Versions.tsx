@@ -100,7 +100,7 @@ function List(props: Props & { history: ChangeList; current: string | null; befo
   const hasMore = versions.length > page.length;
   return (
     <>
-      {page.map(({ kind, commit, record, previous }, index) => (
+      {page.map(({ kind, commit, record, previous, changedLinks }, index) => (
         <article key={commit.version} class="version">
           <div>
             <ChangeKind kind={kind} />{' '}
@@ -109,6 +109,7 @@ function List(props: Props & { history: ChangeList; current: string | null; befo
             </span>
           </div>
           {record && <FieldDiff differences={differencesOf(previous, record, name => fieldNamed(collection, name))} />}
+          {changedLinks.length > 0 && <span class="mono muted diff">links of {changedLinks.join(', ')}</span>}
           {record && actions(record, commit.version, index === 0 && !before && current !== null)}
         </article>
       ))}

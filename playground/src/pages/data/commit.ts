@@ -4,6 +4,7 @@ import { messageOf } from '../../api/errors';
 import { route } from '../../router';
 import { refreshCounts } from '../../state/counts';
 import { asOf } from '../../state/past';
+import { isAdmin } from '../../state/session';
 import { toast, withdraw } from '../../ui/Toast';
 import { count, counted } from '../../words';
 import { again, readByIds } from './browse';
@@ -11,6 +12,7 @@ import { conflicts, forgetReread, merge } from './conflicts';
 import { close, editOf } from './draft';
 import { checkEdits, commit, type Edit, edits, putAll, refused } from './edits';
 import { areLinked } from './Finder';
+import { approve } from './PendingPreview';
 import { cellIn, type Typed, untouched, withCell } from './typing';
 
 /** Whether all that is typed is part of the edits. If not, `refused` says so. */
@@ -43,7 +45,7 @@ export async function commitAndTell(): Promise<void> {
     refreshCounts();
     return again();
   };
-  if (await commit({ merge, reread })) {
+  if (await commit({ approve: isAdmin.value ? approve : undefined, merge, reread })) {
     forgetReread();
     if (wasInList && document.activeElement === document.body) focusRecords();
     withdrawUndo();

@@ -3,7 +3,8 @@
 
 import { computed, signal } from '@preact/signals';
 import { type GraphQLFault, messageOf } from '../../api/errors';
-import { execute } from '../../api/http';
+import { execute, type Operation } from '../../api/http';
+import { isStalePreview, NO_PREVIEW } from '../../api/preview';
 import type { Collection } from '../../collection';
 import { parseJson } from '../../json';
 import { isUnrestricted } from '../../state/session';
@@ -225,6 +226,17 @@ export const nextTransaction = (): readonly Edit[] => transactionsOf(edits.value
 
 /** The edits as one mutation, whatever collections they are of. */
 export function mutationOf(list: readonly Edit[]): Mutation {
+  const { parameters, body, variables } = partsOf(list);
+  return { query: `mutation Edit(${parameters}) @idempotent(key: "${keyOf(list)}") ${body}`, variables };
+}
+
+/** The same mutation for a preview, which takes no key. */
+export function trialOf(list: readonly Edit[]): Operation {
+  const { parameters, body, variables } = partsOf(list);
+  return { query: `mutation Trial(${parameters}) ${body}`, variables: JSON.stringify(variables) };
+}
+
+function partsOf(list: readonly Edit[]) {
   const declared: string[] = [];
   const fields: string[] = [];
   const variables: Record<string, unknown> = {};
@@ -251,8 +263,7 @@ export function mutationOf(list: readonly Edit[]): Mutation {
       fields.push(`e${at}: ${writes.update}(${by}, ${values}) { ${COMMIT} }`);
     }
   });
-  const head = `mutation Edit(${declared.join(', ')}) @idempotent(key: "${keyOf(list)}")`;
-  return { query: `${head} {\n  ${fields.join('\n  ')}\n}\n`, variables };
+  return { parameters: declared.join(', '), body: `{\n  ${fields.join('\n  ')}\n}\n`, variables };
 }
 
 /** Variables as they are sent and shown: the server knows a mutation again by its very text. */
@@ -286,10 +297,18 @@ function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
   };
 }
 
+const STALE: Refusal = {
+  message: 'Nothing was saved: others keep changing what this commit would write. Commit again.',
+};
+const UNSEEN: Refusal = {
+  message: 'These changes are not saved yet: they write more than you entered. Check the preview, and commit again.',
+};
+
 /** Sends edits as one transaction. Answers why the server refused it: then nothing was written. */
-async function send(list: readonly Edit[]): Promise<Refusal[]> {
+async function send(list: readonly Edit[], ifPreview?: string): Promise<Refusal[]> {
   const { query, variables } = mutationOf(list);
-  const { body } = await execute({ query, operationName: 'Edit', variables: textOf(variables) });
+  const { body } = await execute({ query, operationName: 'Edit', variables: textOf(variables), ifPreview });
+  if (isStalePreview(body.errors?.[0])) return [STALE];
   return (body.errors ?? []).map(refusalOf);
 }
 
@@ -317,6 +336,8 @@ export function unpack(text: string, collections: readonly Collection[]): number
 }
 
 interface Hooks {
+  /** The token of the preview of these edits; null if it has to be shown first. */
+  approve?(list: readonly Edit[]): Promise<string | null>;
   /** Moves the edits onto newer versions of their records. Answers whether all could follow, so that a retry may pass. */
   merge?(): Promise<boolean>;
   /** Called if anything was written. No edit is taken until it has ended. */
@@ -327,7 +348,7 @@ interface Hooks {
 const MERGES_MAX = 5;
 
 /** Commits all edits. Those that were refused stay, with the reason. */
-export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
+export async function commit({ approve, merge, reread }: Hooks = {}): Promise<boolean> {
   if (isCommitting.value || !checkEdits()) return false;
   isCommitting.value = true;
   let isWritten = false;
@@ -335,7 +356,9 @@ export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
   try {
     for (let merges = 0; edits.value.length > 0; ) {
       const list = nextTransaction();
-      refusals = await send(list);
+      // After a lost answer, the server first has to say whether it has written them.
+      const token = approve && (isUnknown.value ? NO_PREVIEW : await approve(list));
+      refusals = token === null ? [UNSEEN] : await send(list, token);
       isUnknown.value = refusals.some(one => one.code === 'UNAVAILABLE');
       if (refusals.length === 0) {
         isWritten = true;
@@ -349,6 +372,7 @@ export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
       }
       const isStale = refusals.some(one => one.code === 'PRECONDITION_FAILED' || one.code === 'NOT_FOUND');
       merges += 1;
+      if (refusals[0] === STALE && merges <= MERGES_MAX) continue;
       if (!isStale || merges > MERGES_MAX || !(await merge?.())) break;
       refusals = [];
     }

@@ -1,6 +1,7 @@
 //! Reads the versions of a record, and restores one.
 
-import { ask, dataOf, execute } from '../../api/http';
+import { ask, dataOf, execute, type Operation } from '../../api/http';
+import { isStalePreview } from '../../api/preview';
 import type { ChangeList, Collection } from '../../collection';
 import { collections, schema } from '../../state/server';
 import type { Row } from '../../ui/Grid';
@@ -14,14 +15,13 @@ export interface RecordVersion {
   commit: { version: string; time: string };
   record: Row | null;
   previous: Row | null;
+  changedLinks: string[];
 }
 
 /** A record as it was at a version. */
 export interface RestoreTarget {
   row: Row;
   version: string;
-  /** Time travel reads under the schema of that time; a list of versions and a restore use today's. */
-  isInOldSchema?: boolean;
 }
 
 /** The value that a restored record gets in its `@ttl` field. */
@@ -32,6 +32,9 @@ export interface Prolongation {
 
 /** The server refused a restore because the record would expire at once. */
 export class ExpiredVersion extends Error {}
+
+/** The server refused a restore because it would write something else than its preview showed. */
+export class StalePreview extends Error {}
 
 const selection = (collection: Collection) =>
   schema.value ? selectionOf(schema.value, collection, collections.value, 0) : 'id';
@@ -45,7 +48,7 @@ export async function loadVersions(
 ): Promise<RecordVersion[]> {
   const query = `query Versions($id: ID!, $before: CommitVersion) {
     versions: ${history.field}(by: { id: $id }, first: ${VERSIONS_PAGE + 1}, before: $before) {
-      kind commit { version time } record: ${history.record} { ...Fields } previous { ...Fields }
+      kind changedLinks commit { version time } record: ${history.record} { ...Fields } previous { ...Fields }
     }
   }
   fragment Fields on ${collection.name} { ${selection(collection)} }`;
@@ -64,16 +67,13 @@ export async function loadCurrentVersion(collection: Collection, id: string): Pr
   return (await ask(query, { id })).found.nodes[0]?._meta.version ?? null;
 }
 
-/**
- * Restores, prolongs and restores `along` in one transaction, so that nothing happens in between. Returns whether it
- * wrote.
- */
-export async function restore(
+/** Restores, prolongs and restores `along` in one transaction, so that nothing happens in between. */
+export function restoreMutationOf(
   { name, writes }: Collection,
   { row, version }: RestoreTarget,
   prolongation?: Prolongation,
   along: readonly Records[] = [],
-): Promise<boolean> {
+): Operation {
   const data = prolongation && { [prolongation.field]: prolongation.value };
   const others = along.map(
     ({ collection, ids }, at) =>
@@ -84,9 +84,15 @@ export async function restore(
     ${data ? `${writes.update}(by: { id: $id }, data: $data) { __typename }` : ''}
     ${others.join('\n')}
   }`;
-  const reply = await execute({ query, variables: JSON.stringify({ id: row.id, version, data }) });
+  return { query, variables: JSON.stringify({ id: row.id, version, data }) };
+}
+
+/** Sends the mutation of `restoreMutationOf`, and returns whether it changed the record. */
+export async function restore(mutation: Operation): Promise<boolean> {
+  const reply = await execute(mutation);
   const fault = reply.body.errors?.[0];
+  if (isStalePreview(fault)) throw new StalePreview(fault?.message);
   const isOwn = !String(fault?.path?.[0]).startsWith('along');
   if (isOwn && fault?.extensions?.code === 'PRECONDITION_FAILED') throw new ExpiredVersion(fault.message);
-  return dataOf(reply).restored.affectedCount > 0 || data !== undefined;
+  return dataOf(reply).restored.affectedCount > 0;
 }

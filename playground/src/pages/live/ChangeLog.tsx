@@ -110,7 +110,8 @@ export function isStamp({ after }: Difference, committed: string | undefined): b
 function Fields({ change, fields }: { change: Row; fields: RecordFields }) {
   const record = recordOf(change);
   const differences = differencesOf(change.previous, record, name => fields.get(name));
-  const changed: string[] = Array.isArray(change.changedFields) ? change.changedFields : [];
+  const lists = [change.changedFields, change.changedLinks].filter(Array.isArray);
+  const changed = [...new Set<string>(lists.flat())];
   const unselected = changed.filter(name => !(name in { id: null, ...change.previous, ...record }));
   return (
     <>

@@ -28,6 +28,7 @@ export const changeStreamOf = (collection: Collection, all: readonly Collection[
     kind
     id
     changedFields
+    changedLinks
     commit { version time }
     ${collection.changes.record} { ...Fields }
     previous { ...Fields }

@@ -2,8 +2,9 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { declaredSchema } from '../../api/admin';
-import { messageOf, NoAnswer } from '../../api/errors';
+import { type GraphQLFault, messageOf, NoAnswer } from '../../api/errors';
 import { execute } from '../../api/http';
+import { isStalePreview } from '../../api/preview';
 import { clockText } from '../../moment';
 import { go, route } from '../../router';
 import { refreshCounts } from '../../state/counts';
@@ -13,67 +14,87 @@ import { Dialog } from '../../ui/Dialog';
 import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
 import { count, counted } from '../../words';
-import { UndoDiff } from './UndoDiff';
+import { loadPreview, PreviewRefused, type Shown } from '../preview/shown';
+import { type Verbs, Writes } from '../preview/Writes';
 import { type Declarations, declarationsOf } from './undo/declarations';
 import { GUARD, undoMutationOf } from './undo/mutation';
 import { lastingObstacles, laterWrites, type Obstacle } from './undo/obstacles';
 import { loadPresent } from './undo/present';
 import { loadWritten, type Written } from './undo/written';
 
-interface Preview {
+interface Plan {
   declared: Declarations;
   written: Written;
   obstacles: Obstacle[];
+  /** Undefined if there are obstacles. */
+  preview?: Shown;
 }
 
 const OBSTACLES_SHOWN_MAX = 8;
+const VERBS: Verbs = { CREATED: 'restore', UPDATED: 'revert', DELETED: 'delete' };
 const RACED = 'A record was written at the same moment. Nothing was undone: try again.';
+const STALE = 'The undo would now write something else. Nothing was undone: check the new list.';
 const TOO_LARGE = 'The undo is too large for one mutation. Nothing was undone.';
 const UNKNOWN = 'The server did not answer, so the undo may or may not have happened. Trying again is safe.';
 
-async function loadPreview(version: number, signal: AbortSignal, onProgress: (done: number) => void): Promise<Preview> {
-  const declared = declarationsOf((await declaredSchema()).sdl, collections.value);
-  const written = await loadWritten(declared, version, signal, onProgress);
-  const lasting = lastingObstacles(declared, written);
-  const obstacles = lasting.length > 0 ? lasting : laterWrites(declared, written, await loadPresent(declared, written));
-  return { declared, written, obstacles };
+function errorOf(fault: GraphQLFault): Error {
+  if (fault.extensions?.code === 'QUERY_TOO_COMPLEX') return new Error(`${TOO_LARGE} ${fault.message}`);
+  return new Error(String(fault.path?.[0]).startsWith(GUARD) ? RACED : fault.message);
 }
 
-/** Returns the writes that have come in the way since the preview; without any, the commit is undone. */
-async function undo({ declared, written }: Preview): Promise<Obstacle[]> {
+async function loadPlan(version: number, signal: AbortSignal, onProgress: (done: number) => void): Promise<Plan> {
+  const declared = declarationsOf((await declaredSchema()).sdl, collections.value);
+  const written = await loadWritten(declared, version, signal, onProgress);
+  const obstacles = lastingObstacles(declared, written);
+  return obstacles.length > 0 ? { declared, written, obstacles } : planNow(declared, written);
+}
+
+async function planNow(declared: Declarations, written: Written): Promise<Plan> {
   const present = await loadPresent(declared, written);
   const obstacles = laterWrites(declared, written, present);
-  if (obstacles.length > 0) return obstacles;
-  const { body } = await execute(undoMutationOf(declared, written, present)).catch(error => {
+  if (obstacles.length > 0) return { declared, written, obstacles };
+  const preview = await loadPreview(undoMutationOf(declared, written, present)).catch(error => {
+    throw error instanceof PreviewRefused ? errorOf(error.fault) : error;
+  });
+  return { declared, written, obstacles, preview };
+}
+
+/** Writes what the preview showed. If later writes have come in the way, it returns a new plan instead. */
+async function undo({ declared, written }: Plan, { token }: Shown): Promise<Plan | undefined> {
+  const present = await loadPresent(declared, written);
+  const obstacles = laterWrites(declared, written, present);
+  if (obstacles.length > 0) return { declared, written, obstacles };
+  const { body } = await execute({ ...undoMutationOf(declared, written, present), ifPreview: token }).catch(error => {
     throw error instanceof NoAnswer ? new Error(UNKNOWN) : error;
   });
   const [fault] = body.errors ?? [];
-  if (fault?.extensions?.code === 'QUERY_TOO_COMPLEX') throw new Error(`${TOO_LARGE} ${fault.message}`);
-  if (fault) throw new Error(String(fault.path?.[0]).startsWith(GUARD) ? RACED : fault.message);
-  return [];
+  if (isStalePreview(fault)) return planNow(declared, written);
+  if (fault) throw errorOf(fault);
+  return undefined;
 }
 
 export function UndoDialog({ version, onClose }: { version: number; onClose(): void }) {
-  const [preview, setPreview] = useState<Preview>();
+  const [plan, setPlan] = useState<Plan>();
   const [asked, setAsked] = useState(0);
   const [error, setError] = useState('');
   const [isWriting, setIsWriting] = useState(false);
   useEffect(() => {
     const controller = new AbortController();
-    loadPreview(version, controller.signal, setAsked).then(setPreview, failure =>
+    loadPlan(version, controller.signal, setAsked).then(setPlan, failure =>
       setError(`This commit cannot be undone. ${messageOf(failure)}`),
     );
     return () => controller.abort();
   }, []);
-  const isPossible = preview?.obstacles.length === 0;
-  const size = preview?.written.parts.reduce((sum, part) => sum + part.records.length, 0) ?? 0;
+  const preview = plan?.preview;
+  const size = plan?.written.parts.reduce((sum, part) => sum + part.records.length, 0) ?? 0;
   const confirm = async () => {
-    if (!preview || isWriting) return;
+    if (!plan || !preview || isWriting) return;
     setIsWriting(true);
     setError('');
     try {
-      const obstacles = await undo(preview);
-      if (obstacles.length > 0) return setPreview({ ...preview, obstacles });
+      const next = await undo(plan, preview);
+      if (next?.preview) setError(STALE);
+      if (next) return setPlan(next);
       toast(`Undid the commit of ${clockText(String(version))}: ${counted(size, 'record')}.`);
       travelTo(undefined);
       refreshCounts();
@@ -85,24 +106,26 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
   };
   return (
     <Dialog label="Undo a commit" onClose={onClose}>
-      <div class="body form past-undo" role="region" aria-label="What the undo writes" tabIndex={0}>
+      <div class="body form previewing" role="region" aria-label="What the undo writes" tabIndex={0}>
         <h2>
           Undo the commit of <Time of={String(version)} precision="millisecond" />
         </h2>
-        {!preview && !error && (
+        {!plan && !error && (
           <p class="busy muted">
             <progress aria-label="Collections read" value={asked} max={collections.value.length} /> Reading what it
             wrote
           </p>
         )}
-        {preview && !isPossible && <Obstacles obstacles={preview.obstacles} onLeave={onClose} />}
-        {isPossible && <p>One new commit writes the following. Later changes to other records stay.</p>}
-        {preview && <UndoDiff declared={preview.declared} written={preview.written} />}
-        {isPossible && (
-          <p class="muted">
-            Hidden fields are restored too, and @updatedAt fields get the time of the undo. Key-value pairs are not
-            undone.
-          </p>
+        {plan && !preview && <Obstacles obstacles={plan.obstacles} onLeave={onClose} />}
+        {preview && (
+          <>
+            <p>One new commit writes the following. Later changes to other records stay.</p>
+            <Writes preview={preview} verbs={VERBS} />
+            <p class="muted">
+              Hidden fields are restored too. What triggers wrote is undone, and none fires now. Jobs, requests and
+              key-value pairs are not undone.
+            </p>
+          </>
         )}
       </div>
       {error && (
@@ -112,14 +135,9 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
       )}
       <div class="buttons">
         <button type="button" class="ghost" onClick={onClose}>
-          {isPossible || !(preview || error) ? 'Cancel' : 'Close'}
+          {preview || !(plan || error) ? 'Cancel' : 'Close'}
         </button>
-        <button
-          type="button"
-          class="run writes"
-          aria-disabled={!isPossible || isWriting}
-          onClick={() => isPossible && void confirm()}
-        >
+        <button type="button" class="run writes" aria-disabled={!preview || isWriting} onClick={() => void confirm()}>
           Undo
         </button>
       </div>

@@ -112,7 +112,7 @@ function answered(tab: Tab, reply: Reply): void {
   const fault = reply.body.errors?.[0];
   if (fault?.extensions?.code === 'UNAVAILABLE') return;
   unanswered.delete(tab.id);
-  const settled = fault ? 0 : settle(tab.query);
+  const settled = fault || reply.body.extensions?.preview ? 0 : settle(tab.query);
   if (settled > 0) toast(`Committed ${counted(settled, 'change')} from the Data page.`);
 }
 

@@ -1,4 +1,4 @@
-//! The many-to-many links of some records. Change streams do not list links, so they are read at two versions and compared.
+//! The many-to-many links of some records. Change streams name relations but not their links, so they are read at two versions and compared.
 
 import { dataOf } from '../../../api/http';
 import type { Row } from '../../../ui/Grid';

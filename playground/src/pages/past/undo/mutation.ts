@@ -1,11 +1,12 @@
 //! The one mutation that undoes a commit. It begins with guards, which fail it if a record was written since it was
-//! checked: `ifVersion` for a record that exists, and a bulk write with `maxAffected: 0` for records that must not.
+//! checked: `ifVersion` for a record that exists, and a bulk write with `maxAffected: 0` for records that must not. It
+//! reverses the writes of triggers too, so it fires none.
 
 import type { Operation } from '../../../api/http';
 import type { Collection } from '../../../collection';
 import { effectOf } from '../commits';
 import type { Declarations } from './declarations';
-import { linksNotIn } from './links';
+import { type Link, linksNotIn } from './links';
 import { type Present, referringTo } from './present';
 import { oldDataOf } from './rewrite';
 import { idsOf, RECORDS_MAX, type Written, type WrittenCollection } from './written';
@@ -31,6 +32,14 @@ function targetsFirst(declared: Declarations, parts: readonly WrittenCollection[
     ordered.push(...left.splice(Math.max(0, next), 1));
   }
   return ordered;
+}
+
+/** The data of an update that makes or removes those of `links` that are a record's own. */
+function relinking(verb: 'connect' | 'disconnect', links: readonly Link[], id: string): object {
+  const data: Record<string, Record<string, object[]>> = {};
+  for (const { relation, to } of links.filter(link => link.from === id))
+    data[relation.field.name] = { [verb]: [...(data[relation.field.name]?.[verb] ?? []), { id: to.id }] };
+  return data;
 }
 
 export function undoMutationOf(declared: Declarations, written: Written, present: Present): Operation {
@@ -74,15 +83,14 @@ export function undoMutationOf(declared: Declarations, written: Written, present
       add('rewrite', `${collection.writes.update}(by: { id: "${record.id}" }, data: $${name})`);
     }
   }
-  // A restore leaves newer links.
+  // A rewrite leaves the links that the commit added, and a restore also removes those of later commits.
   const added = linksNotIn(written.links.after, written.links.before);
+  const later = linksNotIn(present.links, written.links.after);
   for (const part of written.parts) {
-    for (const id of added.length > 0 ? idsOf(part, 'updated') : []) {
-      const data: Record<string, { disconnect: object[] }> = {};
-      for (const { relation, to } of added.filter(link => link.from === id))
-        data[relation.field.name] = { disconnect: [...(data[relation.field.name]?.disconnect ?? []), { id: to.id }] };
-      if (Object.keys(data).length > 0)
-        add('unlink', `${part.collection.writes.update}(by: { id: "${id}" }, data: ${literal(data)})`);
+    const { history, writes } = part.collection;
+    for (const id of idsOf(part, 'updated')) {
+      const data = history ? relinking('connect', later, id) : relinking('disconnect', added, id);
+      if (Object.keys(data).length > 0) add('relink', `${writes.update}(by: { id: "${id}" }, data: ${literal(data)})`);
     }
   }
 
@@ -100,5 +108,8 @@ export function undoMutationOf(declared: Declarations, written: Written, present
     add('delete', `${bulk('delete', part.collection)}(where: ${where}, maxAffected: ${RECORDS_MAX})`);
   }
   const head = parameters.length > 0 ? `UndoCommit(${parameters.join(', ')})` : 'UndoCommit';
-  return { query: `mutation ${head} {\n${fields.join('\n')}\n}`, variables: JSON.stringify(variables) };
+  return {
+    query: `mutation ${head} @withoutTriggers {\n${fields.join('\n')}\n}`,
+    variables: JSON.stringify(variables),
+  };
 }
