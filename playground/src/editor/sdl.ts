@@ -204,7 +204,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['field', 'schema'],
     given: '(name: "")',
     info: 'The sequence behind @autoIncrement in SQL: its name, its kind and its bounds.',
-    args: ['name', 'kind', 'schema', 'bytes', 'start', 'min', 'max', 'cache'],
+    args: ['name', 'kind', 'schema', 'bytes', 'start', 'min', 'max', 'cycle', 'cache'],
   },
   {
     name: 'sqlSchema',
