@@ -48,7 +48,11 @@ pub(super) fn text(number: f64) -> String {
 #[allow(clippy::cast_possible_truncation, reason = "such a double is an integer")]
 fn is_halfway(scientific: &str, number: f64) -> bool {
     let (mantissa, exponent) = split(scientific);
-    let Some(written) = integer(&mantissa, exponent).filter(|_| number.abs() >= WHOLE_MIN && scale(&mantissa, exponent) <= 0) else { return false };
+    let Some(written) =
+        integer(&mantissa, exponent).filter(|_| number.abs() >= WHOLE_MIN && scale(&mantissa, exponent) <= 0)
+    else {
+        return false;
+    };
     let distance = |to: f64| (to as i128).abs_diff(written);
     [number.next_down(), number.next_up()].into_iter().any(|neighbour| distance(neighbour) == distance(number))
 }
