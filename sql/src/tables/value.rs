@@ -197,6 +197,11 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
             return Err(beyond("NaN or an infinite number"));
         }
         // The shortest text of a `real` is what its writer meant: 0.1, and not 0.10000000149.
+        // It is stored as that number even where PostgreSQL prints a longer one: 9e9, and not 8.999999e9.
+        Value::Float(real) if ty == Type::Float4 => {
+            let meant: f64 = (*real as f32).to_string().parse().expect("the text of a float is a number");
+            Input::Number(Value::Float(meant).to_text(Type::Float8, &Utc)?)
+        }
         Value::Float(_) => Input::Number(value.to_text(ty, &Utc)?),
         Value::Numeric(number) => Input::Number(decimal_digits(number)?),
         Value::Text(json) if ty == Type::Json => {

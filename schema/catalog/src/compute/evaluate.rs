@@ -5,6 +5,7 @@ use crate::catalog::{Field, FieldKind, Scalar};
 use crate::field_path::{collect, value_at};
 use crate::{Input, scalar};
 use std::cmp::Ordering;
+use vivarium_pattern::float_text;
 use vivarium_storage::value::Decimal;
 use vivarium_storage::{Document, Value};
 
@@ -137,7 +138,7 @@ fn strict(function: Function, values: Vec<Value>) -> Result<Value, String> {
             let digits = usize::try_from(*digits).expect("the digits were checked when the schema was declared");
             float::decimal(number_as_float(number), digits).map(Value::Decimal)
         }
-        (Function::Text, [number]) => Ok(Value::String(float::text(number_as_float(number)))),
+        (Function::Text, [number]) => Ok(Value::String(float_text::of_double(number_as_float(number)))),
         (function, values) => unreachable!("{function:?} of {values:?} was refused when the schema was declared"),
     }
 }

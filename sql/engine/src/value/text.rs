@@ -2,6 +2,8 @@
 
 use std::{num::IntErrorKind, sync::Arc};
 
+use vivarium_pattern::float_text::{of_double, of_real};
+
 use super::{Array, cast::checked_int, check_size, datetime, json, spatial, style};
 use crate::{Error, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
@@ -157,14 +159,9 @@ pub(super) fn float_text(float: f64, ty: Type) -> String {
     if !float.is_finite() {
         return float.to_string().replace("inf", "Infinity");
     }
-    let single = ty == Type::Float4;
-    let scientific = if single { format!("{:e}", float as f32) } else { format!("{float:e}") };
-    let (mantissa, exponent) = scientific.split_once('e').expect("the format has an exponent");
-    match exponent.parse::<i32>().expect("an exponent is a number") {
-        -4..6 if single => (float as f32).to_string(),
-        -4..15 if !single => float.to_string(),
-        exponent => format!("{mantissa}e{exponent:+03}"),
-    }
+    // A double beyond the range of a `real` must not panic.
+    let real = Some(float as f32).filter(|real| ty == Type::Float4 && real.is_finite());
+    real.map_or_else(|| of_double(float), of_real)
 }
 
 fn parse_bytes(text: &str) -> Option<Vec<u8>> {
