@@ -23,8 +23,10 @@ export function whenUnauthenticated(listener: () => void): void {
 /** Returns the response, whatever its status. */
 export async function request(route: string, options: Options = {}): Promise<Response> {
   const { headers = {}, view, anonymous, database, ...init } = options;
+  // Without it, the server takes the page for an app, which runs under the rules.
+  const own = { ...headers, 'vivarium-playground': '1' };
   const response = await received(
-    fetch(urlOf(route, database), { ...init, headers: anonymous ? headers : headersFor(headers, view) }),
+    fetch(urlOf(route, database), { ...init, headers: anonymous ? own : headersFor(own, view) }),
   );
   if (response.status === 401 && !anonymous && !('authorization' in headers)) onUnauthenticated();
   return response;

@@ -47,7 +47,7 @@ pub struct Jwt {
 pub enum Origin {
     /// A program on this machine, or the playground: an admin until the first key exists.
     Local,
-    /// A page of another origin on this machine: as `Local`, but `public` once the schema has a rule.
+    /// Any other page on this machine: as `Local`, but `public` once the schema has a rule.
     ForeignPage,
     /// Anything else: always `public`.
     Remote,

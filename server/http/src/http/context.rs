@@ -53,7 +53,7 @@ impl<'a> RequestContext<'a> {
         let origin = if options.exposed || !client_address::peer(request).is_loopback() {
             Origin::Remote
         } else if !cors::is_cross_origin(request) {
-            Origin::Local
+            if cors::is_from_app_page(request) { Origin::ForeignPage } else { Origin::Local }
         } else if options.cors.allows_by_wildcard(request.headers()) {
             // Otherwise every website could administer an open database through the developer's browser.
             Origin::Remote

@@ -4,12 +4,15 @@ use super::host;
 use crate::config::patterns::matches;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
+use vivarium_storage::runtime::mutant;
 
 const EXPOSED: &str = "Vivarium-Version, Vivarium-Expires, Server-Timing, X-Request-Id, Retry-After, ETag, \
                        WWW-Authenticate, Link, Location, Preference-Applied, Vivarium-Avoid";
 /// Two hours, the longest that Chromium caches a preflight.
 const MAX_AGE_SECONDS: u32 = 7_200;
 static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+/// The playground sends it with every request.
+static PLAYGROUND: HeaderName = HeaderName::from_static("vivarium-playground");
 
 /// The origins whose pages may call the server.
 #[derive(Clone, Debug)]
@@ -84,6 +87,18 @@ pub fn is_cross_origin(request: &Request) -> bool {
     };
     headers.get(&FETCH_SITE).is_some_and(|site| site != "same-origin" && site != "none")
         || headers.get(header::ORIGIN).is_some_and(|origin| !is_own(origin))
+}
+
+/// Whether a browser's page other than the playground made the request. Behind its development server's proxy, an app
+/// has the same origin as this server.
+pub fn is_from_app_page(request: &Request) -> bool {
+    let headers = request.headers();
+    let is_browser = headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
+    // Browsers leave `Sec-Fetch-Site` out of WebSocket handshakes and of plain HTTP to other machines. Programs send
+    // the other two headers too.
+    let is_page = headers.get(&FETCH_SITE).is_some_and(|site| site != "none")
+        || (is_browser && (headers.contains_key(header::ORIGIN) || headers.contains_key(header::REFERER)));
+    is_page && !headers.contains_key(&PLAYGROUND) && !mutant("proxied-page-is-admin")
 }
 
 fn authority(origin: &str) -> Option<&str> {

@@ -60,7 +60,18 @@ fn in_development_tools_are_admins_and_apps_obey_the_rules() {
         Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--dev", "--host", "tunnel.example"]);
     assert_eq!(preflight(&server, "/graphql", "http://localhost:5173").status, 204);
     assert_eq!(preflight(&server, "/graphql", "http://localhost.example").status, 405);
-    assert!(is_admin(&server, &[("origin", "http://localhost"), ("sec-fetch-site", "same-origin")]));
+    let (own, same_origin) = (("origin", "http://localhost"), ("sec-fetch-site", "same-origin"));
+    let browser = ("user-agent", "Mozilla/5.0");
+    let playground = [own, same_origin, browser, ("vivarium-playground", "1")];
+    // The address bar, Node's `fetch`, and a WebSocket library.
+    for tool in [&playground[..], &[("sec-fetch-site", "none"), browser], &[("sec-fetch-mode", "cors")], &[own]] {
+        assert!(is_admin(&server, tool), "{tool:?}");
+    }
+    // An app behind its own proxy: a request, a WebSocket, and a GET from another machine.
+    for app in [&[same_origin][..], &[own, browser], &[("referer", "http://192.0.2.1:5173/"), browser]] {
+        assert!(!is_admin(&server, app), "{app:?}");
+    }
+    assert!(!is_admin(&server, &[("origin", "http://localhost:5173"), ("vivarium-playground", "1")]));
     for foreign in [("origin", "http://localhost:5173"), ("origin", "null"), ("sec-fetch-site", "same-site")] {
         assert!(!is_admin(&server, &[foreign]), "{foreign:?}");
         unauthenticated(&server.call("/admin/export?collection=User", None, &[foreign], None));

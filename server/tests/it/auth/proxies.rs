@@ -60,4 +60,5 @@ fn links_stay_under_the_path_prefix() {
 fn proxies_kill_their_planted_bugs() {
     assert_killed("hosts-are-compared-as-text", "auth::proxies::hosts_and_origins_take_addresses_ports_and_wildcards");
     assert_killed("links-leave-the-path-prefix", "auth::proxies::links_stay_under_the_path_prefix");
+    assert_killed("proxied-page-is-admin", "auth::browsers::in_development_tools_are_admins_and_apps_obey_the_rules");
 }
