@@ -1,5 +1,6 @@
 //! The `vivarium` binary: reads the command line, runs one command, exits with that command's code.
 
+mod allocator;
 mod atomic_file;
 mod backup;
 mod build_kind;
@@ -19,10 +20,6 @@ mod shutdown;
 mod sql_port;
 mod startup_keys;
 mod terminal;
-
-/// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     build_kind::disable_planted_bugs();
