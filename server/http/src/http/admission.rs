@@ -260,7 +260,7 @@ mod held {
     }
 }
 
-fn busy() -> HttpError {
+pub(super) fn busy() -> HttpError {
     let message = "The server is overloaded. Try again later.";
     HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
         .with_header(header::RETRY_AFTER, retry_after(BUSY_RETRY))

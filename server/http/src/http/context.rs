@@ -8,7 +8,7 @@ use crate::auth::{Attempt, Rate};
 use poem::Request;
 use poem::http::{StatusCode, header};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use vivarium_schema::auth::{Origin, invalid_token};
 use vivarium_schema::{Code, Session};
@@ -30,6 +30,8 @@ pub struct RequestContext<'a> {
     pub address: IpAddr,
     /// The other end of the HTTP connection.
     pub client: Option<SocketAddr>,
+    /// How long it has waited for the memory of its body, which counts against its time limit.
+    pub waited: OnceLock<Duration>,
     /// From this machine to a loopback name, with no sign of a proxy.
     is_direct: bool,
 }
@@ -72,6 +74,7 @@ impl<'a> RequestContext<'a> {
             origin,
             address,
             client: request.remote_addr().as_socket_addr().copied(),
+            waited: OnceLock::new(),
             is_direct,
         })
     }
@@ -86,7 +89,17 @@ impl<'a> RequestContext<'a> {
     ) -> RequestContext<'a> {
         let (route, _) = Route::find("/graphql").expect("the table has this route");
         let (route, is_direct) = (Route { path: "the SQL port", ..route }, origin == Origin::Local);
-        RequestContext { service, route, database_name, request_id, origin, address, client: None, is_direct }
+        RequestContext {
+            service,
+            route,
+            database_name,
+            request_id,
+            origin,
+            address,
+            client: None,
+            waited: OnceLock::new(),
+            is_direct,
+        }
     }
 
     /// A path of this server as clients reach it, for links.

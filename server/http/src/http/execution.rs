@@ -114,7 +114,8 @@ pub async fn execute(
     let (database, admission) = (service.database(caller)?, service.admission());
     let allowance = Allowance::of(service, caller, database);
     let (_within_quota, slot) = allowance.admit(service, caller).await?;
-    let timeout = request.timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
+    let left = allowance.timeout.saturating_sub(context.waited.get().copied().unwrap_or_default());
+    let timeout = request.timeout.map_or(left, |asked| asked.min(left));
     (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
     request.visitor_percent = allowance.visitor_percent;
     request_id.clone_into(&mut request.request_id);

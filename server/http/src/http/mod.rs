@@ -8,6 +8,7 @@ mod admission;
 mod backup;
 mod batch;
 mod body;
+mod body_memory;
 mod bulk;
 mod client_address;
 mod connection;

@@ -1,6 +1,7 @@
 //! Authentication, transport security and rate limits, against real servers.
 
 mod accounts;
+mod bodies;
 mod browsers;
 mod cluster;
 mod databases;
