@@ -270,13 +270,9 @@ fn change_batch(
                 drop(Job { since_micros: now, attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
             }
             (Action::Drop, Work::Schedule(schedule)) if attempt.catalog.logic.schedules.contains(schedule) => {
-                row::put_run(
-                    transaction,
-                    database,
-                    schedule,
-                    (now, schedule.next_after(now.max(job.since_micros))),
-                    None,
-                );
+                let due = schedule.next_after(now.max(job.since_micros));
+                let inherited = row::Inherited { error: None, cluster: job.cluster.clone() };
+                row::put_run(transaction, database, schedule, (now, due), inherited);
             }
             (Action::Drop, _) => {}
         }

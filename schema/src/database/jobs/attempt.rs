@@ -53,7 +53,8 @@ impl Database {
                         // Its row only moves, and so makes no room for the writes of the run.
                         attempt.transaction.exempt(place.key(self.id()));
                         let now = now(attempt).max(since_micros);
-                        row::put_next_run(&mut attempt.transaction, self.id(), schedule, now, None);
+                        let inherited = row::Inherited { error: None, cluster: job.cluster.clone() };
+                        row::put_next_run(&mut attempt.transaction, self.id(), schedule, now, inherited);
                         let lineage = Lineage::of_run(&attempt.transaction, self.id(), place.id, &job);
                         let argument = json!({ "time": date_time(since_micros) }).to_string();
                         call(attempt, (id, lineage), &schedule.run, argument).await?;
@@ -107,13 +108,8 @@ impl Database {
                 let is_given_up = is_final || now - job.since_micros >= RETRY_MICROS_MAX;
                 match &job.work {
                     Work::Schedule(schedule) if is_given_up || due >= schedule.next_after(now) => {
-                        row::put_next_run(
-                            transaction,
-                            self.id(),
-                            schedule,
-                            now.max(job.since_micros),
-                            job.error.clone(),
-                        );
+                        let inherited = row::Inherited { error: job.error.clone(), cluster: job.cluster.clone() };
+                        row::put_next_run(transaction, self.id(), schedule, now.max(job.since_micros), inherited);
                         return Ok(Some((name, true)));
                     }
                     _ if is_given_up => job.put_failed(transaction, self.id(), place.id, now),

@@ -121,7 +121,7 @@ pub(super) fn activate(
         transaction.delete(Space::Meta, place.key(database));
     }
     for started in target.schedules.iter().filter(|each| !previous.schedules.contains(each)) {
-        row::put_next_run(transaction, database, started, now, None);
+        row::put_next_run(transaction, database, started, now, row::Inherited::default());
     }
     Ok(())
 }

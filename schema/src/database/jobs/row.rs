@@ -32,7 +32,7 @@ pub(super) struct Job {
     /// Why the last attempt failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) error: Option<String>,
-    /// Of a schedule, the cluster that planned this run.
+    /// Of a schedule, the cluster that planned its first run. A restored copy keeps it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) cluster: Option<String>,
 }
@@ -201,15 +201,22 @@ pub(super) fn between_lanes(database: DatabaseId, lanes: &[&String]) -> Vec<KeyR
     lanes.iter().zip(ends).map(|(lane, end)| KeyRange { start: key(lane, 1), end }).collect()
 }
 
-/// Writes the row of a schedule's first run after `now_micros`. `error` is that of the run before.
+/// What the run of a schedule takes over from the one before it.
+#[derive(Default)]
+pub(super) struct Inherited {
+    pub(super) error: Option<String>,
+    pub(super) cluster: Option<String>,
+}
+
+/// Writes the row of a schedule's first run after `now_micros`.
 pub(super) fn put_next_run(
     transaction: &mut Transaction,
     database: DatabaseId,
     schedule: &Schedule,
     now_micros: i64,
-    error: Option<String>,
+    inherited: Inherited,
 ) {
-    put_run(transaction, database, schedule, (now_micros, schedule.next_after(now_micros)), error);
+    put_run(transaction, database, schedule, (now_micros, schedule.next_after(now_micros)), inherited);
 }
 
 /// Writes the row of a schedule's run at `due`.
@@ -218,9 +225,9 @@ pub(super) fn put_run(
     database: DatabaseId,
     schedule: &Schedule,
     (now_micros, due): (i64, i64),
-    error: Option<String>,
+    Inherited { error, cluster }: Inherited,
 ) {
-    let cluster = Some(transaction.cluster().to_string());
+    let cluster = cluster.or_else(|| Some(transaction.cluster().to_string()));
     let job = Job { error, cluster, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
     let place = job.put_waiting(transaction, database, schedule_id(schedule), due);
     transaction.exempt(place.key(database));

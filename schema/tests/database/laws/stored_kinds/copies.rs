@@ -105,6 +105,29 @@ async fn check(seed: u64) {
 }
 
 #[test]
+fn every_later_run_of_a_schedule_has_the_same_key_in_a_copy() {
+    run(async {
+        let schema = format!("{SEED} {}", schedule("tick"));
+        let host = open_with(&schema, &format!("{GROW} export const tick = (_, tx) => tx.send('out');")).await;
+        host.main.pause_jobs(&Session::admin()).await.unwrap();
+        let copy = host.restored(None).await;
+        start_jobs(&copy.main);
+        let mut keys = Vec::new();
+        for each in [&host, &copy] {
+            each.main.resume_jobs(&Session::admin()).await.unwrap();
+            for seconds in [5_400, 12_600] {
+                each.travel_to(Duration::from_secs(seconds));
+                let delivery = each.main.next_delivery().await;
+                keys.push(delivery.id.clone());
+                delivery.finish(Ok(Reply { status: 200, body: Vec::new() }));
+                until("the request is done", async || each.main.job_status().await.unwrap().waiting == 1).await;
+            }
+        }
+        assert_eq!(keys[..2], keys[2..]);
+    });
+}
+
+#[test]
 fn no_two_runs_databases_or_clusters_of_a_schedule_share_a_key() {
     run(async {
         let (schema, mut keys) = (schedule("tick"), BTreeSet::new());
