@@ -213,7 +213,7 @@ impl Translator<'_> {
             Expr::AnyOp { left, compare_op: Operator::Eq, right, .. } => self.among(left, "in", constant(right)),
             Expr::AllOp { left, compare_op: Operator::NotEq, right } => self.among(left, "notIn", constant(right)),
             Expr::Between { expr, negated: not, low, high } => {
-                let between = match length_of(expr) {
+                let between = match self.length_of(expr) {
                     Some(column) => self.length(column, whole(low)?, Some(whole(high)?))?,
                     None => all(vec![self.compare(expr, "gte", low)?, self.compare(expr, "lte", high)?]),
                 };
@@ -235,7 +235,7 @@ impl Translator<'_> {
             const MIRRORED: [usize; 6] = [0, 1, 4, 5, 2, 3];
             let (column, at, operand) =
                 if constant(left).is_some() { (right, MIRRORED[at], left) } else { (left, at, right) };
-            let Some(column) = length_of(column) else { return self.compare(column, COMPARISONS[at].0, operand) };
+            let Some(column) = self.length_of(column) else { return self.compare(column, COMPARISONS[at].0, operand) };
             let length = whole(operand)?;
             return match COMPARISONS[at].0 {
                 "eq" => self.length(column, length, Some(length)),
@@ -282,7 +282,28 @@ impl Translator<'_> {
 
     fn length(&mut self, column: &Expr, least: u32, most: Option<u32>) -> Result<Input> {
         self.limits_length = true;
-        self.matches(column, ("regex", length_pattern(least, most)), Case::Exact)
+        if !self.is_bytea(column) {
+            return self.matches(column, ("regex", length_pattern(least, most)), Case::Exact);
+        }
+        let bounds = [("gte", least)].into_iter().chain(most.map(|most| ("lte", most)));
+        let bounds = bounds.map(|(operator, bound)| (operator.to_owned(), Input::Int(bound.into())));
+        self.test(column, "length", Input::Object(bounds.collect()))
+    }
+
+    /// The argument of a function that returns what the operator `length` compares.
+    fn length_of<'e>(&self, expr: &'e Expr) -> Option<&'e Expr> {
+        let (name, arguments) = call(expr)?;
+        let [argument] = arguments[..] else { return None };
+        let names: &[&str] = match self.is_bytea(argument) {
+            true => &["length", "octet_length"],
+            false => &["length", "char_length", "character_length"],
+        };
+        names.contains(&name.as_str()).then_some(argument)
+    }
+
+    fn is_bytea(&self, expr: &Expr) -> bool {
+        let Expr::Identifier(name) = unnested(expr) else { return false };
+        self.schema.column(self.table, &identifier(name)).is_ok_and(|slot| slot.sql.ty == Type::Bytea)
     }
 
     fn matches(&mut self, column: &Expr, (operator, pattern): (&str, String), case: Case) -> Result<Input> {
@@ -394,12 +415,6 @@ fn for_nearest_real<'o>(operator: &'o str, number: &Constant) -> Result<&'o str>
         (Ordering::Less, "lt" | "lte") => "lte",
         _ => return Err(unsupported()),
     })
-}
-
-fn length_of(expr: &Expr) -> Option<&Expr> {
-    let (name, arguments) = call(expr)?;
-    let is_length = ["length", "char_length", "character_length"].contains(&name.as_str()) && arguments.len() == 1;
-    is_length.then(|| arguments[0])
 }
 
 fn text(expr: &Expr) -> Result<String> {

@@ -94,7 +94,14 @@ impl Printer<'_> {
 
     fn member(&mut self, path: &[String], filter: &Input) -> Option<String> {
         let is_at_path = |column: &Column| matches!(column.start, Start::Field(_)) && column.filter_path == path;
-        let Some(at) = self.table.columns.iter().position(is_at_path) else { return self.predicate(path, filter) };
+        // Only `isNull` can test a reference, and the columns of its key are null together.
+        let is_of_reference = |column: &Column| {
+            matches!(&column.start, Start::Field(fields) if fields.len() == path.len())
+                && column.filter_path.starts_with(path)
+                && matches!(filter, Input::Object(tests) if tests.iter().all(|(name, _)| name == "isNull"))
+        };
+        let position = self.table.columns.iter().position(|column| is_at_path(column) || is_of_reference(column));
+        let Some(at) = position else { return self.predicate(path, filter) };
         self.columns.push(at);
         let Input::Object(operators) = filter else { return None };
         let folds = filter.field("ignoreCase") == Some(&Input::Bool(true));

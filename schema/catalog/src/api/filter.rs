@@ -30,6 +30,7 @@ pub(super) fn single(scalar: Scalar) -> Vec<Member> {
     let name = scalar.name();
     let mut members = match scalar.info().operators {
         Operators::Equality => equality(name),
+        Operators::Binary => [equality(name), vec![length("The number of bytes.")]].concat(),
         Operators::Ordered => [equality(name), comparison(name)].concat(),
         Operators::Text => [equality(name), comparison(name), patterns()].concat(),
         Operators::Json => json(),
@@ -74,9 +75,13 @@ fn comparison(of: &str) -> Vec<Member> {
     ["gt", "gte", "lt", "lte"].map(|name| Member::new(name, of)).to_vec()
 }
 
+fn length(description: &str) -> Member {
+    Member::new("length", "IntFilter").described(description)
+}
+
 fn patterns() -> Vec<Member> {
     let mut members = ["contains", "startsWith", "endsWith", "regex"].map(|name| Member::new(name, "String")).to_vec();
-    members.push(Member::new("length", "IntFilter").described("The number of Unicode code points."));
+    members.push(length("The number of Unicode code points."));
     members.push(Member::new("ignoreCase", "Boolean").or("false"));
     members
 }

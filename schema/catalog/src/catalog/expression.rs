@@ -61,6 +61,12 @@ impl Expression {
             Function::Float | Function::Real | Function::RoundToEven | Function::Decimal | Function::Text
         ) || operands.iter().any(Expression::converts_floats)
     }
+
+    /// Whether it takes the `length` of `Bytes`.
+    pub(super) fn measures_bytes(&self) -> bool {
+        let Expression::Apply(function, operands) = self else { return false };
+        *function == Function::ByteLength || operands.iter().any(Expression::measures_bytes)
+    }
 }
 
 /// An aggregate function over list elements. Nulls are ignored.
@@ -108,6 +114,8 @@ pub enum Function {
     Trim,
     /// In characters.
     Length,
+    /// The length of `Bytes`.
+    ByteLength,
     Absolute,
     /// To a number of digits after the point, halves away from zero.
     Round,

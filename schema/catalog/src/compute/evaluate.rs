@@ -110,6 +110,7 @@ fn strict(function: Function, values: Vec<Value>) -> Result<Value, String> {
         (Function::Upper, [Value::String(text)]) => Ok(Value::String(text.to_uppercase())),
         (Function::Trim, [Value::String(text)]) => Ok(Value::String(text.trim().to_owned())),
         (Function::Length, [Value::String(text)]) => whole(text.chars().count()),
+        (Function::ByteLength, [Value::Bytes(bytes)]) => whole(bytes.len()),
         (Function::Negate, [number]) => arithmetic(Function::Subtract, &Value::Int(0), number),
         (Function::Absolute, [number]) => match number.compare(&Value::Int(0)) {
             Ordering::Less => arithmetic(Function::Subtract, &Value::Int(0), number),

@@ -215,14 +215,17 @@ impl Resolver<'_> {
         };
         match function {
             "sum" | "avg" | "min" | "max" | "count" | "join" => self.aggregate(function, operands),
-            "lower" | "upper" | "trim" | "length" => {
+            "length" => {
+                takes(1, "one text, or Bytes")?;
+                self.length(&operands[0])
+            }
+            "lower" | "upper" | "trim" => {
                 takes(1, "one text")?;
                 let text = self.of(function, &operands[0], "a text", |of| of == Type::Text)?;
                 Ok(match function {
                     "lower" => apply(Function::Lower, vec![text], Type::Text),
                     "upper" => apply(Function::Upper, vec![text], Type::Text),
-                    "trim" => apply(Function::Trim, vec![text], Type::Text),
-                    _ => apply(Function::Length, vec![text], Type::Whole),
+                    _ => apply(Function::Trim, vec![text], Type::Text),
                 })
             }
             "abs" => {
@@ -275,6 +278,13 @@ impl Resolver<'_> {
             return Ok(typed);
         }
         Err(format!("{function}() takes {what}, not {}", name(typed.of)))
+    }
+
+    fn length(&self, operand: &Syntax) -> Resolved {
+        const BYTES: Type = Type::Other(Scalar::Bytes);
+        let value = self.of("length", operand, "a text or Bytes", |of| matches!(of, Type::Text | BYTES))?;
+        let function = if value.of == BYTES { Function::ByteLength } else { Function::Length };
+        Ok(apply(function, vec![value], Type::Whole))
     }
 
     fn round(&self, operands: &[Syntax]) -> Resolved {

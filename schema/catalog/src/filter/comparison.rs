@@ -46,7 +46,7 @@ pub enum Operator {
     Within(Region),
 }
 
-/// A string-only operator.
+/// An operator on a string of characters or, for the length, of bytes.
 #[derive(Clone, Debug)]
 pub enum TextOperator {
     /// Has this substring.
@@ -57,7 +57,7 @@ pub enum TextOperator {
     EndsWith(String),
     /// Matches this regular expression.
     Matches(Pattern),
-    /// Its number of Unicode code points passes the test.
+    /// Its number of Unicode code points, or of bytes, passes the test.
     Length(Test),
 }
 
@@ -87,6 +87,10 @@ impl Test {
     pub fn of(operator: Operator) -> Test {
         Test { operators: vec![operator], folded: false }
     }
+
+    fn admits_length(&self, length: usize) -> bool {
+        self.truth(ValueRef::Int(i64::try_from(length).unwrap_or(i64::MAX))) == Truth::True
+    }
 }
 
 impl Operator {
@@ -108,8 +112,9 @@ impl Operator {
             Operator::GreaterOrEqual(operand) => operand.compare_ref(value) != Ordering::Greater,
             Operator::IsNull(_) => unreachable!("answered above"),
             Operator::Within(region) => Point::of(*value).is_some_and(|point| region.contains(point)),
-            Operator::Text(operator) => match value {
-                ValueRef::String(text) => operator.holds(text),
+            Operator::Text(operator) => match (operator, value) {
+                (_, ValueRef::String(text)) => operator.holds(text),
+                (TextOperator::Length(test), ValueRef::Bytes(bytes)) => test.admits_length(bytes.len()),
                 _ => false,
             },
         })
@@ -123,9 +128,7 @@ impl TextOperator {
             TextOperator::StartsWith(part) => text.starts_with(part.as_str()),
             TextOperator::EndsWith(part) => text.ends_with(part.as_str()),
             TextOperator::Matches(regex) => regex.is_match_charging(text, &mut meter::charge),
-            TextOperator::Length(test) => {
-                test.truth(ValueRef::Int(i64::try_from(text.chars().count()).unwrap_or(i64::MAX))) == Truth::True
-            }
+            TextOperator::Length(test) => test.admits_length(text.chars().count()),
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
 use crate::{ApiError, Input, PathItem};
 use compile::{Compiler, EmptyConditions};
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{CollectionId, Document};
+use vivarium_storage::{CollectionId, Document, FieldId};
 
 pub(crate) use case_fold::fold_char;
 pub use comparison::Test;
@@ -83,13 +83,19 @@ impl Filter {
 #[derive(Clone, Debug)]
 pub struct CompiledCheck {
     predicate: Predicate,
+    references: StoredReferences,
 }
+
+/// For each relation of a check: the field that stores the reference, and whether that has to be set.
+#[derive(Clone, Debug)]
+struct StoredReferences(Vec<(FieldId, bool)>);
 
 impl CompiledCheck {
     /// Compiles a check of a collection.
     ///
     /// # Errors
-    /// A message for a relation (checks cannot follow them), an unknown field or an invalid value.
+    /// A message for an unknown field, an invalid value, or a test of a relation other than `isNull` of a stored
+    /// reference.
     pub fn compile(catalog: &Catalog, collection: &Collection, check: &Check) -> Result<CompiledCheck, String> {
         let filter = Filter::compile(catalog, collection, &check.predicate, &[], &[]);
         let filter = filter.map_err(|failure| failure.message)?;
@@ -108,21 +114,37 @@ impl CompiledCheck {
 
     /// True when the document satisfies the check. A predicate over null is satisfied, as in SQL.
     pub fn holds(&self, document: Document<'_>) -> bool {
-        self.predicate.truth(&Scope::bare(document), &Unresolved) != Truth::False
+        self.predicate.truth(&Scope::bare(document), &self.references) != Truth::False
     }
 
     /// True when an embedded value satisfies the check.
     pub fn holds_in(&self, record: RecordRef<'_>) -> bool {
-        self.predicate.truth(&Scope::Embedded(record), &Unresolved) != Truth::False
+        self.predicate.truth(&Scope::Embedded(record), &self.references) != Truth::False
     }
 
     fn of(predicate: Predicate, relations: &[Relation]) -> Result<CompiledCheck, String> {
         if predicate.matches_words() {
-            Err("A check cannot use matches: another language or release may stem its words otherwise.".to_owned())
-        } else if relations.is_empty() {
-            Ok(CompiledCheck { predicate })
-        } else {
-            Err("A check cannot follow relations: it sees one record only.".to_owned())
+            let reason = "A check cannot use matches: another language or release may stem its words otherwise.";
+            return Err(reason.to_owned());
         }
+        let stored = |relation: &Relation| match (relation.kind, &relation.condition) {
+            (RelationKind::Reference { field, .. }, Condition::Exists(is_set)) => Ok((field, *is_set)),
+            (_, Condition::Exists(_)) => Err(
+                "A check sees one record only, and the other side of this relation stores the reference: check it there.",
+            ),
+            _ => Err(
+                "A check cannot follow relations: it sees one record only. It can test isNull of a reference that the \
+                 record stores.",
+            ),
+        };
+        let references = relations.iter().map(stored).collect::<Result<_, _>>()?;
+        Ok(CompiledCheck { predicate, references: StoredReferences(references) })
+    }
+}
+
+impl Resolution for StoredReferences {
+    fn truth(&self, number: usize, scope: &Scope<'_>) -> Truth {
+        let (field, is_set) = self.0[number];
+        Truth::of(scope.field(field).is_null() != is_set)
     }
 }

@@ -76,6 +76,8 @@ pub enum Representation {
 pub enum Operators {
     /// `eq`, `ne`, `in` and `notIn`.
     Equality,
+    /// Equality, and the `length` in bytes.
+    Binary,
     /// Equality and range comparisons.
     Ordered,
     /// Equality, range comparisons and pattern matching.
@@ -235,7 +237,7 @@ scalars! {
         },
         representation: Representation::Bytes,
         coerce: text::coerce_bytes,
-        operators: Operators::Equality,
+        operators: Operators::Binary,
         incrementable: false,
         widens_to: &[],
     }
@@ -350,7 +352,7 @@ impl Scalar {
         match self.info().operators {
             Operators::SameAs(other) => other,
             Operators::Equality | Operators::Ordered | Operators::Text | Operators::Json => self,
-            Operators::Place | Operators::Presence => self,
+            Operators::Binary | Operators::Place | Operators::Presence => self,
         }
     }
 

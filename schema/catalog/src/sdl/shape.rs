@@ -140,7 +140,8 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
             } else {
                 if document.abstract_types().any(|abstract_type| *abstract_type == **type_name) {
                     let message = format!(
-                        "{type_name} is an interface or a union, and {name}.{} would lead to records of several types: name one of them.",
+                        "{type_name} is an interface or a union, and {name}.{} would lead to records of several types. \
+                         Name one of them, or declare an optional reference to each, and a @check with isNull that exactly one is set.",
                         definition.name
                     );
                     report.add(type_name.location(), "unknown-type", message);

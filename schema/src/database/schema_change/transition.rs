@@ -3,7 +3,7 @@
 
 use super::sealing::with_sealed_writes;
 use crate::Catalog;
-use crate::catalog::{Collection, Conversion, Field, FieldKind, Owner, PendingCatalog, TypeId};
+use crate::catalog::{Check, Collection, Conversion, Field, FieldKind, Owner, PendingCatalog, TypeId};
 use crate::migrate::Migration;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, IndexId};
@@ -19,12 +19,20 @@ pub(crate) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
                 || Migration { previous, target, lossy: false }.reseals(collection)
                 || login(target, collection).is_some_and(|id| login(previous, known) != Some(id))
                 || gaining_sequences(previous, target, collection).next().is_some()
-                || collection.checks.iter().any(|check| !known.checks.contains(check))
+                || checks_differ((&known.checks, &known.fields), (&collection.checks, &collection.fields))
                 || computed.into_iter().any(|field| known.field(field.id).is_none())
                 || fields_tighter(previous, target, &known.fields, &collection.fields, &mut embedded)
         })
     };
     target.collections.iter().filter(is_tighter).map(|collection| collection.id).collect()
+}
+
+/// Whether a type has a new check, or one that now reads another field by the same name.
+fn checks_differ((old_checks, old_fields): (&[Check], &[Field]), (checks, fields): (&[Check], &[Field])) -> bool {
+    let has_taken_name = |field: &&Field| old_fields.iter().any(|old| old.name == field.name && old.id != field.id);
+    checks.iter().any(|check| {
+        !old_checks.contains(check) || fields.iter().filter(has_taken_name).any(|field| check.predicate.names(&field.name))
+    })
 }
 
 /// Whether records have to be read before the target can be served.
@@ -99,7 +107,7 @@ fn embedded_tighter(previous: &Catalog, target: &Catalog, id: TypeId, seen: &mut
                 .conversions
                 .iter()
                 .any(|each| matches!(each, Conversion::Values { owner, .. } if *owner == Owner::Embedded(id)))
-                || embedded.checks.iter().any(|check| !known.checks.contains(check))
+                || checks_differ((&known.checks, &known.fields), (&embedded.checks, &embedded.fields))
                 || fields_tighter(previous, target, &known.fields, &embedded.fields, seen)
         }
         _ => false,

@@ -1,5 +1,6 @@
 //! Writes through the GraphQL API.
 
+mod checks;
 mod deferred_constraints;
 mod field_errors;
 mod input_errors;

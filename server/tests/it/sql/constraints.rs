@@ -177,3 +177,16 @@ fn only_the_foreign_keys_of_rows_that_are_written_must_hold() {
     session.fails("INSERT INTO tree VALUES (1, 2), (2, 1)", "0A000");
     session.fails("INSERT INTO tree VALUES (1, 2)", "23503");
 }
+
+#[test]
+fn checks_of_bytes_and_of_references_are_constraints() {
+    let server = SqlServer::start();
+    let sdl = "type Team @collection { id: ID! } type Fan @collection { id: ID! team: Team @check(expr: { isNull: false }) }";
+    let apply = query(&format!("mutation {{ applySchema(sdl: {sdl:?}) {{ __typename }} }}"));
+    crate::app::data(&server.post("/admin/graphql", None, &apply));
+    let mut session = server.session("CREATE TABLE icons (data bytea CHECK (octet_length(data) <= 2))");
+    assert_eq!(code(&server, "createIcon(data: { data: \"AAA=\" })"), "");
+    assert_eq!(code(&server, "createIcon(data: { data: \"AAAA\" })"), "CHECK_VIOLATION");
+    let checks = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'c' AND conname LIKE 'fan%'";
+    assert_eq!(session.rows(checks), "CHECK ((team_id IS NOT NULL))");
+}

@@ -175,7 +175,7 @@ enums! {
     Function @ 0 {
         Add, Subtract, Multiply, Divide, Negate, Concatenate, Equal, NotEqual, Less, LessOrEqual, Greater,
         GreaterOrEqual, And, Or, Not, If, Coalesce, Lower, Upper, Trim, Length, Absolute, Round, Floor, Ceiling,
-        Float @ 9, Real @ 9, RoundToEven @ 9, Decimal @ 9, Text @ 9
+        Float @ 9, Real @ 9, RoundToEven @ 9, Decimal @ 9, Text @ 9, ByteLength @ 9
     }
     Direction @ 0 { Ascending, Descending }
     ElementKind @ 0 { Value, Trigrams @ 8, Words @ 8, Point @ 8 }

@@ -66,6 +66,16 @@ const FEATURES: &[Feature] = &[
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases cannot read a computed field that converts floats.",
     },
+    Feature {
+        is_used: measures_bytes,
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand the length of Bytes.",
+    },
+    Feature {
+        is_used: |catalog| checks_have(catalog, |field, _| matches!(field.kind, FieldKind::ToOne { .. })),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand a check of a reference.",
+    },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
         is_used: is_extended,
@@ -103,15 +113,15 @@ fn has_live_data(catalog: &Catalog) -> bool {
 /// Whether it has `@deprecated`, which releases below level 5 drop; a type extension, which their DDL cannot edit; or the
 /// `length` of a text in a check or a rule, or a declaration of SQL, which they cannot decode or would break.
 pub fn is_extended(catalog: &Catalog) -> bool {
-    let uses = |fields: &[Field], checks: &[Check], rules: &[Rule]| {
-        let rules = rules.iter().chain(fields.iter().flat_map(|field| &field.rules));
-        let mut filters = checks.iter().map(|check| &check.predicate).chain(rules.flat_map(Rule::conditions));
+    let measures_text: FieldTest = |field, operators| field.is_text() && operators.field("length").is_some();
+    let uses = |fields: &[Field], checks: &[Check]| {
         fields.iter().any(|field| field.deprecated.is_some() || has_declaration(field))
             || checks.iter().any(|check| check.condition.is_some())
-            || filters.any(|filter| measures_text(catalog, fields, filter))
     };
-    catalog.collections.iter().any(|each| uses(&each.fields, &each.checks, &each.rules))
-        || catalog.embedded.iter().any(|each| uses(&each.fields, &each.checks, &[]))
+    catalog.collections.iter().any(|each| uses(&each.fields, &each.checks))
+        || catalog.embedded.iter().any(|each| uses(&each.fields, &each.checks))
+        || checks_have(catalog, measures_text)
+        || rules_have(catalog, measures_text)
         || catalog.enums.iter().flat_map(|each| &each.values).any(|value| value.deprecated.is_some())
         || catalog.conversions.iter().any(|conversion| conversion.of_keys().is_some())
         || catalog.collections.iter().flat_map(|each| &each.index_mappings).any(has_formula)
@@ -140,17 +150,44 @@ fn has_declaration(field: &Field) -> bool {
         })
 }
 
-/// Whether a filter of the type with these fields, or one in a list, has `length` on a text.
-fn measures_text(catalog: &Catalog, fields: &[Field], filter: &Input) -> bool {
+fn measures_bytes(catalog: &Catalog) -> bool {
+    let has_length: FieldTest = |field, operators| field.is_bytes() && operators.field("length").is_some();
+    checks_have(catalog, has_length)
+        || rules_have(catalog, has_length)
+        || fields(catalog).flat_map(|field| &field.computed).any(|computed| computed.expression.measures_bytes())
+}
+
+/// Recognises a test by its field and its operators.
+type FieldTest = fn(&Field, &Input) -> bool;
+
+fn checks_have(catalog: &Catalog, test: FieldTest) -> bool {
+    let have = |fields: &[Field], checks: &[Check]| {
+        checks.iter().any(|check| filter_has(catalog, fields, &check.predicate, test))
+    };
+    catalog.collections.iter().any(|each| have(&each.fields, &each.checks))
+        || catalog.embedded.iter().any(|each| have(&each.fields, &each.checks))
+}
+
+fn rules_have(catalog: &Catalog, test: FieldTest) -> bool {
+    let have = |fields: &[Field], rules: &[Rule]| {
+        let rules = rules.iter().chain(fields.iter().flat_map(|field| &field.rules));
+        rules.flat_map(Rule::conditions).any(|filter| filter_has(catalog, fields, filter, test))
+    };
+    catalog.collections.iter().any(|each| have(&each.fields, &each.rules))
+        || catalog.embedded.iter().any(|each| have(&each.fields, &[]))
+}
+
+/// Whether a filter of the type with these fields, or one in a list, has the test at any depth.
+fn filter_has(catalog: &Catalog, fields: &[Field], filter: &Input, test: FieldTest) -> bool {
     let members = match filter {
         Input::Object(members) => members,
-        Input::List(parts) => return parts.iter().any(|part| measures_text(catalog, fields, part)),
+        Input::List(parts) => return parts.iter().any(|part| filter_has(catalog, fields, part, test)),
         _ => return false,
     };
     members.iter().any(|(name, value)| {
         // No field has the name of a logical operator.
         let Some(field) = fields.iter().find(|field| field.name == *name) else {
-            return name != "id" && measures_text(catalog, fields, value);
+            return name != "id" && filter_has(catalog, fields, value, test);
         };
         let inner = match (field.kind, field.relation()) {
             (FieldKind::Embedded(id), _) => catalog.embedded(id).map(|each| &each.fields),
@@ -158,12 +195,13 @@ fn measures_text(catalog: &Catalog, fields: &[Field], filter: &Input) -> bool {
             _ => None,
         };
         match inner {
-            None => field.is_text() && value.field("length").is_some(),
-            Some(inner) if field.list.is_none() && !field.is_to_many() => measures_text(catalog, inner, value),
+            _ if test(field, value) => true,
+            None => false,
+            Some(inner) if field.list.is_none() && !field.is_to_many() => filter_has(catalog, inner, value, test),
             Some(inner) => ["some", "every", "none"]
                 .iter()
                 .filter_map(|quantifier| value.field(quantifier))
-                .any(|filter| measures_text(catalog, inner, filter)),
+                .any(|filter| filter_has(catalog, inner, filter, test)),
         }
     })
 }

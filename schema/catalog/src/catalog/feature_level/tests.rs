@@ -60,12 +60,21 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("a sequence that cycles", "{ a: Int! @autoIncrement @sequence(cycle: true) }"),
     ("a conversion of floats", r#"{ a: Int b: String @computed(expr: "text(float(a))") }"#),
     ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),
+    ("the `length` of `Bytes`", r#"{ a: Bytes b: Int @computed(expr: "length(a) + 1") }"#),
 ];
 
 /// The same where no single member tells: the level follows from a text, or from two members.
 const BY_VALUE: &[(&str, &str)] = &[
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
+    ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),
+    (
+        "the `length` of `Bytes`",
+        r#"{ a: Bytes up: T b: Int @access(to: READ, role: "a", where: { up: { a: { length: { gt: 1 } } } }) }"#,
+    ),
+    (NONE, "{ a: [Bytes!] @check(expr: { length: { gt: 1 } }) }"),
+    ("a check of a reference", "{ up: T } extend type T @check(expr: { up: { isNull: true } })"),
+    ("a check of a reference", "{ a: P } type P @check(expr: { not: { up: { isNull: true } } }) { up: T }"),
     (SQL, r#"{ a: Int b: Int @computed(expr: "a", stored: true, sql: "a") }"#),
     (SQL, r#"{ a: Int! @unique up: T @foreignKey @column(references: "a") }"#),
     (SQL, "{ a: P } type P { a: Int @check(expr: { gt: 0 }, sql: \"positive\") }"),

@@ -100,7 +100,7 @@ impl Compiler<'_> {
         };
         let mut operators = self.each_field(input, |compiler, name, value| match name {
             "ignoreCase" => Ok(None),
-            "length" if operand.is_text() => {
+            "length" if operand.has_length() => {
                 let test = compiler.test(&Operand::Scalar(Scalar::Int), value)?;
                 Ok(test.map(|test| Operator::Text(TextOperator::Length(test))))
             }
@@ -361,10 +361,10 @@ pub(super) enum Operand<'a> {
 }
 
 impl Operand<'_> {
-    fn is_text(&self) -> bool {
+    fn has_length(&self) -> bool {
         match self {
-            Operand::Field(field) => field.is_text(),
-            Operand::Scalar(scalar) => scalar.filtered_as() == Scalar::String,
+            Operand::Field(field) => field.is_text() || field.is_bytes(),
+            Operand::Scalar(scalar) => matches!(scalar.filtered_as(), Scalar::String | Scalar::Bytes),
         }
     }
 
