@@ -5,7 +5,7 @@ use super::cells::CellKind;
 use super::scram::ScramKeys;
 use super::time::{self, DAY};
 use super::{Digest, Secret, Token, activity};
-use crate::access::{ADMIN, BACKUP, MONITOR, USER};
+use crate::access::{ADMIN, BACKUP, FORWARD, MONITOR, USER};
 use crate::meta::{self, CLUSTER, Marker};
 use crate::{ApiError, Code};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ const DEFAULT_LIFETIME: u64 = 90 * DAY;
 const KEYS_MAX: usize = 1_000;
 const ROLES_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 64;
+/// A key with one of these roles has no other.
+const SINGLE_PURPOSE: [&str; 2] = [BACKUP, FORWARD];
 
 /// When a new key expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,7 +135,8 @@ impl Verifiers {
 
 impl ApiKey {
     pub(crate) fn new(owner: DatabaseId, token: Verifiers, new: NewKey, now: u64) -> Result<ApiKey, ApiError> {
-        new.roles.iter().filter(|role| *role != BACKUP).chain([&new.name]).try_for_each(|name| check_key_name(name))?;
+        let declared = new.roles.iter().filter(|role| !SINGLE_PURPOSE.contains(&role.as_str()));
+        declared.chain([&new.name]).try_for_each(|name| check_key_name(name))?;
         validate(owner, &new).map_err(|message| ApiError::new(Code::BadUserInput, message))?;
         let NewKey { name, roles, expiry } = new;
         let expires_at = match expiry {
@@ -272,8 +275,10 @@ fn validate(owner: DatabaseId, NewKey { roles, expiry, .. }: &NewKey) -> Result<
     if roles.contains(MONITOR) && owner != CLUSTER {
         return Err("The role monitor covers all databases: create a cluster key for it.".into());
     }
-    if roles.contains(BACKUP) && roles.len() > 1 {
-        return Err("A key with the role @backup can do nothing else: create another key for the other roles.".into());
+    if roles.len() > 1
+        && let Some(role) = SINGLE_PURPOSE.into_iter().find(|role| roles.contains(*role))
+    {
+        return Err(format!("A key with the role {role} can do nothing else: create another key for the other roles."));
     }
     if *expiry == Expiry::After(Duration::ZERO) {
         return Err("The key would expire immediately: choose a longer lifetime.".into());

@@ -8,7 +8,7 @@ use super::time::{DAY, MINUTE};
 use super::user::{Directory, User};
 use super::{Digest, Jwt, Refusal, Session};
 use crate::GlobalId;
-use crate::access::{ADMIN, BACKUP, MONITOR, Principal, USER};
+use crate::access::{ADMIN, BACKUP, FORWARD, MONITOR, Principal, USER};
 use crate::meta::{self, CLUSTER, Marker};
 use std::sync::Arc;
 use std::time::Duration;
@@ -131,7 +131,8 @@ impl Verifier<'_> {
         if let Some(account) = account.as_ref().filter(|account| account.state.blocked) {
             return Err(Refusal::invalid(format!("user {} is blocked", account.user.id)));
         }
-        let roles = jwt.roles.iter().map(String::as_str).filter(|role| ![ADMIN, BACKUP, MONITOR].contains(role));
+        let roles =
+            jwt.roles.iter().map(String::as_str).filter(|role| ![ADMIN, BACKUP, FORWARD, MONITOR].contains(role));
         let principal = Principal {
             roles: roles.chain([USER]).map(str::to_owned).collect(),
             user: account.as_ref().map(|account| account.user.id.document),

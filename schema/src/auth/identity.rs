@@ -102,6 +102,15 @@ pub fn backup_only() -> ApiError {
     ApiError::new(Code::Forbidden, "This key has the role @backup, and can do nothing but `vivarium backup`.")
 }
 
+/// The error for a caller whose key [serves one purpose](Principal::is_single_purpose), anywhere else.
+pub fn single_purpose(principal: &Principal) -> ApiError {
+    if principal.only_backs_up() {
+        return backup_only();
+    }
+    let message = "This key has the role @forward, and can do nothing but name an address in Vivarium-Forwarded.";
+    ApiError::new(Code::Forbidden, message)
+}
+
 /// The error for both an unknown login and a wrong password.
 pub fn wrong_password() -> ApiError {
     ApiError::new(Code::Unauthenticated, "The address or password is incorrect.")

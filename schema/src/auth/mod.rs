@@ -27,7 +27,7 @@ pub use audit::{AuditEntry, AuditReport};
 pub(crate) use authenticator::Authenticator;
 pub use cluster::cursor_key;
 pub(crate) use cluster::{create_cursor_key, require_level};
-pub use identity::{Identity, Refusal, Scope, backup_only, invalid_token, wrong_password};
+pub use identity::{Identity, Refusal, Scope, backup_only, invalid_token, single_purpose, wrong_password};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};
 pub use token::{Digest, Secret, Token, TokenKind};

@@ -6,7 +6,7 @@ use crate::commit::OpenTransaction;
 use crate::{Catalog, Session, TransactionError, commit};
 
 use crate::auth::user::Directory;
-use crate::auth::{Identity, Refusal, backup_only};
+use crate::auth::{Identity, Refusal, single_purpose};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
@@ -21,7 +21,7 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
-    /// impersonation; `FORBIDDEN` for a backup key, which runs no operation; `NOT_FOUND` in a dropped database;
+    /// impersonation; `FORBIDDEN` for a key of one purpose, which runs no operation; `NOT_FOUND` in a dropped database;
     /// transaction errors.
     pub async fn authenticate(
         &self,
@@ -31,13 +31,13 @@ impl Database {
     ) -> Result<Identity, Refusal> {
         let identity = self.recognise(session, catalog, transaction).await?;
         // A planted bug: a backup key is a caller like any other.
-        if identity.principal.only_backs_up() && !mutant("backup-key-runs-operations") {
-            return Err(TransactionError::from(backup_only()).into());
+        if identity.principal.is_single_purpose() && !mutant("backup-key-runs-operations") {
+            return Err(TransactionError::from(single_purpose(&identity.principal)).into());
         }
         Ok(identity)
     }
 
-    /// As [`Database::authenticate`], but also for a backup key.
+    /// As [`Database::authenticate`], but also for a key of one purpose.
     async fn recognise(
         &self,
         session: &Session,
@@ -49,7 +49,7 @@ impl Database {
     }
 
     /// The caller as of a snapshot of the given consistency. A refusal is confirmed at the newest version, because the
-    /// credential may have just been issued by another node. It also identifies a backup key.
+    /// credential may have just been issued by another node. It also identifies a key of one purpose.
     ///
     /// # Errors
     /// As [`Database::authenticate`].

@@ -12,7 +12,7 @@ use serde_json::json;
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
 use vivarium_http::admin_key;
-use vivarium_schema::access::{ADMIN, BACKUP, MONITOR};
+use vivarium_schema::access::{ADMIN, BACKUP, FORWARD, MONITOR};
 use vivarium_schema::auth::{Token, TokenKind, check_key_name};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DataFolder, Error as Storage};
@@ -39,7 +39,7 @@ pub enum Key {
 pub struct Create {
     /// The key's name
     name: String,
-    /// A role: admin, monitor, @backup, or one used in the schema's rules; may be repeated
+    /// A role: admin, monitor, @backup, @forward, or one used in the schema's rules; may be repeated
     #[arg(long = "role", value_name = "ROLE", required = true, value_delimiter = ',')]
     roles: Vec<String>,
     /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin keys, otherwise 90d]
@@ -148,6 +148,8 @@ impl Create {
         issued.print("Created")?;
         if issued.key.roles.iter().any(|role| role == BACKUP) {
             output::print_info("It can take backups, which contain all data, and do nothing else.");
+        } else if issued.key.roles.iter().any(|role| role == FORWARD) {
+            output::print_info("It can name a client's address in the header Vivarium-Forwarded, and do nothing else.");
         } else if issued.key.roles.iter().any(|role| role == "backup") {
             output::print_info(&format!(
                 "The role backup has only what the schema's rules grant it. To take backups, use --role {BACKUP}."

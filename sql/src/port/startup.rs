@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::scram::Challenge;
-use vivarium_schema::auth::{Secret, Token, backup_only};
+use vivarium_schema::auth::{Secret, Token, single_purpose};
 use vivarium_schema::control::Keys;
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, Session};
@@ -175,8 +175,8 @@ impl SignIn<'_> {
                 None => return Err(of_abort(refusal.abort).into()),
             },
         };
-        if identity.principal.only_backs_up() {
-            return Err(of_failure(backup_only()).into());
+        if identity.principal.is_single_purpose() {
+            return Err(of_failure(single_purpose(&identity.principal)).into());
         }
         match found {
             Some(database) => {

@@ -10,7 +10,7 @@ mod warning;
 
 pub use grant::{Grant, grants};
 pub use parameter::{Arguments, Parameter, USER_ID, field_input, parameters, substitute};
-pub use principal::{ADMIN, BACKUP, Claims, MONITOR, PUBLIC, Principal, USER};
+pub use principal::{ADMIN, BACKUP, Claims, FORWARD, MONITOR, PUBLIC, Principal, USER};
 pub use role_catalog::role_catalog;
 pub use roles::{Coverage, Roles, all_roles};
 pub(crate) use warning::warnings;

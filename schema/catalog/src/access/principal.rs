@@ -11,6 +11,8 @@ pub const MONITOR: &str = "monitor";
 /// The role that may take backups, and nothing else. Only API keys grant it. No key of an earlier release has it,
 /// because `@` is otherwise not allowed in a key's roles.
 pub const BACKUP: &str = "@backup";
+/// The role that may name its client's address in `Vivarium-Forwarded`, and nothing else. Only API keys grant it.
+pub const FORWARD: &str = "@forward";
 /// The role of every caller.
 pub const PUBLIC: &str = "public";
 /// The role of every caller with a user's session or a JWT.
@@ -42,5 +44,15 @@ impl Principal {
     /// Whether the caller may take backups, and nothing else.
     pub fn only_backs_up(&self) -> bool {
         self.roles.contains(BACKUP)
+    }
+
+    /// Whether the caller may name its client's address, and nothing else.
+    pub fn only_forwards(&self) -> bool {
+        self.roles.contains(FORWARD)
+    }
+
+    /// Whether its key serves one purpose, and so runs no operation.
+    pub fn is_single_purpose(&self) -> bool {
+        self.roles.iter().any(|role| role == BACKUP || role == FORWARD)
     }
 }

@@ -31,7 +31,8 @@ pub(crate) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
 fn checks_differ((old_checks, old_fields): (&[Check], &[Field]), (checks, fields): (&[Check], &[Field])) -> bool {
     let has_taken_name = |field: &&Field| old_fields.iter().any(|old| old.name == field.name && old.id != field.id);
     checks.iter().any(|check| {
-        !old_checks.contains(check) || fields.iter().filter(has_taken_name).any(|field| check.predicate.names(&field.name))
+        !old_checks.contains(check)
+            || fields.iter().filter(has_taken_name).any(|field| check.predicate.names(&field.name))
     })
 }
 

@@ -49,3 +49,23 @@ fn keys_and_databases_wait_for_a_member_of_feature_level_1() {
         assert_eq!(code(databases.create(&admin, "shop", Default::default()).await), Code::PreconditionFailed);
     });
 }
+
+#[test]
+fn a_forwarding_key_waits_for_a_member_that_would_take_it_for_an_applications() {
+    run(async {
+        let mut cluster = Cluster::of(3).await;
+        let leader = cluster.leader().await;
+        let (node, older) = (cluster.nodes[&leader].node().clone(), leader % 3 + 1);
+        cluster.nodes.remove(&older).unwrap().node().close().await.unwrap();
+        until("the stopped member counts as level 8", || async {
+            let mut transaction = node.begin(Consistency::Strong, soon()).await.unwrap();
+            transaction.put(Space::Meta, [&[0x10][..], &older.to_be_bytes()].concat().into(), vec![1, 8]);
+            commits(transaction).await && node.members_below(FeatureLevel::EXACT_RESULTS).await.unwrap() == [older]
+        })
+        .await;
+        let databases = Databases::new(node, Default::default());
+        let root = key(databases.main(), Scope::Cluster, "root", "admin").await;
+        let refused = Keys::of(databases.main()).create(&root, Scope::Database, new_key("web", "@forward")).await;
+        assert_eq!(code(refused), Code::PreconditionFailed);
+    });
+}

@@ -11,7 +11,7 @@ fn claims(host: &Host, subject: &str) -> Jwt {
     Jwt {
         digest: Digest::of(&runtime.random().to_be_bytes()),
         subject: subject.to_owned(),
-        roles: ["admin", "monitor", "@backup", "editor"].map(str::to_owned).into(),
+        roles: ["admin", "monitor", "@backup", "@forward", "editor"].map(str::to_owned).into(),
         claims: Arc::default(),
         issued_at: Some(runtime.now_micros()),
         expires_at: runtime.now_micros() + 3_600_000_000,

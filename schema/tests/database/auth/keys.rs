@@ -222,3 +222,17 @@ fn the_planted_bug_of_backup_keys_is_detected() {
     let test = "auth::keys::a_backup_key_runs_no_operation_and_the_name_backup_stays_the_applications";
     vivarium_storage::runtime::mutation_testing::assert_killed("backup-key-runs-operations", test);
 }
+
+#[test]
+fn a_forwarding_key_runs_no_operation_and_takes_no_backup() {
+    run(async {
+        let host = Host::open(NOTES).await;
+        let root = host.close().await;
+        let mut mixed = new_key("mixed", "@forward");
+        mixed.roles.insert("reader".to_owned());
+        assert_eq!(code(Keys::of(&host.main).create(&root, Scope::Database, mixed).await), Code::BadUserInput);
+        let web = key(&host.main, Scope::Database, "web", "@forward").await;
+        assert_eq!(code(host.main.api_for(&web).await), Code::Forbidden);
+        assert!(Bulk::of(&host.main).recheck_backup(&web).await.is_err());
+    });
+}

@@ -78,7 +78,8 @@ fn a_delete_cannot_clear_a_reference_that_a_check_needs() {
     let admin = app.admin();
     admin.refused("CHECK_VIOLATION", "deleteMessage(by: { n: 1 })");
     let message = admin.values("{ message(by: { n: 1 }) { id } }");
-    admin.write("updateReaction(by: { n: 1 }, data: { message: { disconnect: true }, comment: { connect: { n: 1 } } })");
+    admin
+        .write("updateReaction(by: { n: 1 }, data: { message: { disconnect: true }, comment: { connect: { n: 1 } } })");
     admin.write(&format!(r#"updateReaction(by: {{ n: 1 }}, data: {{ quotes: [{{ of: "{message}" }}] }})"#));
     admin.refused("CHECK_VIOLATION", "deleteMessages(where: { n: { eq: 1 } })");
     admin.write("deleteComment(by: { n: 1 })");

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 use vivarium_schema::access::{MONITOR, Principal};
-use vivarium_schema::auth::backup_only;
+use vivarium_schema::auth::single_purpose;
 use vivarium_schema::{ApiError, Code, Database, Session};
 
 /// What a route or a field of the control plane requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Privilege {
-    /// A valid credential other than a backup key, or none. The schema's rules decide the rest.
+    /// A valid credential other than a key of one purpose, or none. The schema's rules decide the rest.
     Any,
     /// An admin or a monitor, of any scope.
     Operator,
@@ -54,7 +54,7 @@ impl Caller {
     pub fn has(&self, privilege: Privilege) -> bool {
         let is_operator = || self.principal.is_admin() || self.principal.roles.contains(MONITOR);
         match privilege {
-            Privilege::Any => !self.principal.only_backs_up(),
+            Privilege::Any => !self.principal.is_single_purpose(),
             Privilege::Backup => self.principal.is_admin() || self.principal.only_backs_up(),
             Privilege::Operator => is_operator(),
             Privilege::Monitor => self.cluster_wide && is_operator(),
@@ -68,8 +68,8 @@ impl Caller {
     /// # Errors
     /// `FORBIDDEN` without it; `UNAVAILABLE` for an admin's privilege that the leader has not confirmed.
     pub fn require(&self, privilege: Privilege) -> Result<(), ApiError> {
-        if !self.has(privilege) && self.principal.only_backs_up() {
-            return Err(backup_only());
+        if !self.has(privilege) && self.principal.is_single_purpose() {
+            return Err(single_purpose(&self.principal));
         }
         if !self.has(privilege) {
             return Err(ApiError::new(Code::Forbidden, format!("This needs {}.", privilege.credential())));

@@ -16,7 +16,7 @@ use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::mutant;
 
 /// Headers by which proxies and tunnels reveal themselves.
-const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
+const FORWARDING: [&str; 4] = ["forwarded", "x-forwarded-for", "x-real-ip", "vivarium-forwarded"];
 
 /// One request to a route of the table.
 pub struct RequestContext<'a> {
@@ -26,8 +26,10 @@ pub struct RequestContext<'a> {
     pub request_id: &'a str,
     /// Decides what a caller without a credential may do while there is no key.
     pub origin: Origin,
-    /// The address that rate limits are keyed by.
-    pub address: IpAddr,
+    /// The address that the request came from.
+    address: IpAddr,
+    /// The address that a key with the role `@forward` has named.
+    forwarded: OnceLock<IpAddr>,
     /// The other end of the HTTP connection.
     pub client: Option<SocketAddr>,
     /// How long it has waited for the memory of its body, which counts against its time limit.
@@ -73,6 +75,7 @@ impl<'a> RequestContext<'a> {
             request_id,
             origin,
             address,
+            forwarded: OnceLock::new(),
             client: request.remote_addr().as_socket_addr().copied(),
             waited: OnceLock::new(),
             is_direct,
@@ -96,10 +99,22 @@ impl<'a> RequestContext<'a> {
             request_id,
             origin,
             address,
+            forwarded: OnceLock::new(),
             client: None,
             waited: OnceLock::new(),
             is_direct,
         }
+    }
+
+    /// The address that rate limits are keyed by.
+    pub fn address(&self) -> IpAddr {
+        *self.forwarded.get().unwrap_or(&self.address)
+    }
+
+    /// From now on, the request counts as one from this address.
+    pub fn forward_for(&self, address: IpAddr) {
+        let prefix_bits = self.service.options().rate_limits.ipv6_prefix_bits;
+        self.forwarded.get_or_init(|| client_address::network(address, prefix_bits));
     }
 
     /// A path of this server as clients reach it, for links.
@@ -143,7 +158,7 @@ impl<'a> RequestContext<'a> {
 
     /// Logs an `audit` event. `detail` must hold no secret.
     pub fn audit(&self, event: &'static str, detail: &str) {
-        let (database, address, request_id) = (&*self.database_name, self.address, self.request_id);
+        let (database, address, request_id) = (&*self.database_name, self.address(), self.request_id);
         self.service.attempts().record(Attempt { event, database, address, detail, request_id });
     }
 
@@ -172,7 +187,7 @@ impl<'a> RequestContext<'a> {
 
     /// A limit's address key, its rate, and a description of what it counts.
     fn describe(&self, limit: Limit<'_>) -> (Option<IpAddr>, Rate, &'static str) {
-        let (limits, address) = (&self.service.options().rate_limits, Some(self.address));
+        let (limits, address) = (&self.service.options().rate_limits, Some(self.address()));
         match limit {
             Limit::Failures => {
                 (address, Rate::per_minute(limits.failures_per_minute), "invalid tokens from this address")

@@ -5,6 +5,7 @@ use crate::auth::jwt::TOKEN_BYTES_MAX;
 use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use vivarium_schema::auth::{Secret, Token, ViewAs};
 
 /// Longer headers are not parsed.
@@ -12,6 +13,7 @@ const HEADER_BYTES_MAX: usize = "Bearer ".len() + TOKEN_BYTES_MAX;
 /// The prefixes of Vivarium's own tokens.
 const PREFIXES: [&str; 3] = ["vivk_", "vivs_", "vivr_"];
 pub static VIEW_AS: HeaderName = HeaderName::from_static("vivarium-as");
+pub static FORWARDED: HeaderName = HeaderName::from_static("vivarium-forwarded");
 
 /// The content of `Authorization`.
 #[derive(Clone, Copy)]
@@ -81,6 +83,13 @@ fn parse_view_as(text: &str) -> Option<ViewAs> {
         ("user", user) => decode(user).map(ViewAs::User),
         _ => None,
     }
+}
+
+/// The text of the key and the address in `Vivarium-Forwarded`; `None` if the header is absent, repeated or malformed.
+pub fn forwarded(headers: &HeaderMap) -> Option<(&str, IpAddr)> {
+    let (first, second) = single(headers, &FORWARDED).ok()??.to_str().ok()?.split_once(';')?;
+    let parameter = |name| [first, second].into_iter().find_map(|part| part.trim().strip_prefix(name));
+    Some((parameter("key=").filter(|key| !key.contains(';'))?, parameter("for=")?.parse().ok()?))
 }
 
 /// A proxy and this server could each pick a different one of repeated headers.

@@ -14,10 +14,10 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::access::{ADMIN, PUBLIC, Principal, USER};
-use vivarium_schema::auth::{self, Identity, Origin, ViewAs};
+use vivarium_schema::auth::{self, Identity, Origin, Token, TokenKind, ViewAs};
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, GlobalId, Session};
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// How long status and metrics wait for the leader to confirm a caller. They matter most when there is no leader.
 const MONITORING_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -37,6 +37,9 @@ pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Ca
     let Some(database) = select(context).await? else {
         return Err(Box::pin(unknown_database(context, credential)).await);
     };
+    if request.headers().contains_key(&credential::FORWARDED) {
+        Box::pin(forward(context, &database, request)).await?;
+    }
     let mut session = session(context, &database, credential).await?;
     session.diagnostics = context.is_development();
     let (principal, cluster_wide) = if is_keyless_operation(context, &session) {
@@ -135,6 +138,34 @@ async fn unknown_database(context: &RequestContext<'_>, credential: Credential<'
     } else {
         missing_credential(context.route.privilege)
     }
+}
+
+/// Applies `Vivarium-Forwarded`. A wrong one counts as an invalid token of the sender. The answer is never 401, which
+/// would tell a client that its user has to sign in again.
+async fn forward(context: &RequestContext<'_>, database: &Database, request: &Request) -> Result<(), HttpError> {
+    let reword = |refusal: HttpError, code, message: &'static str| match refusal.code {
+        Code::Unauthenticated => HttpError::of(code, message),
+        _ => refusal,
+    };
+    let Some((key, address)) = credential::forwarded(request.headers()) else {
+        let message = "Send one Vivarium-Forwarded, as key=KEY; for=ADDRESS, with an IPv4 or IPv6 address that has no \
+                       port and no brackets.";
+        return Err(reword(context.reject_token("Vivarium-Forwarded is malformed"), Code::BadUserInput, message));
+    };
+    let wrong_key = |refusal| {
+        let message = "The key in Vivarium-Forwarded is not a valid key of this database with the role @forward. Create \
+                       one with `vivarium key create NAME --role @forward`.";
+        reword(refusal, Code::Forbidden, message)
+    };
+    let Some(token) = Token::parse(key).filter(|token| token.kind == TokenKind::Key) else {
+        return Err(wrong_key(context.reject_token("Vivarium-Forwarded has no API key")));
+    };
+    let principal = identify(context, database, &Session::token(token)).await.map_err(wrong_key)?.principal;
+    if !principal.only_forwards() && !mutant("any-key-names-an-address") {
+        return Err(wrong_key(context.reject_token(&format!("{} lacks the role @forward", principal.name))));
+    }
+    context.forward_for(address);
+    Ok(())
 }
 
 async fn session(
@@ -267,7 +298,7 @@ pub fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) 
         Vec::new()
     } else if is_public(caller) {
         vec![
-            hold(Holder::Address(context.address), limits.address_subscriptions_max, "address_subscriptions_max")?,
+            hold(Holder::Address(context.address()), limits.address_subscriptions_max, "address_subscriptions_max")?,
             hold(Holder::Public, limits.public_subscriptions_max, "public_subscriptions_max")?,
         ]
     } else if caller.principal.roles.contains(USER) {

@@ -5,7 +5,7 @@
 use super::accept::ResponseMediaType;
 use super::body::{self, BodyError};
 use super::context::RequestContext;
-use super::credential::percent_decode;
+use super::credential::{FORWARDED, percent_decode};
 use super::execution::Allowance;
 use super::graphql::body_refusal;
 use super::response::{self, HttpError};
@@ -33,7 +33,7 @@ pub async fn handle(
     let body = read_text(context, &mut request).await?;
     let allowance = Allowance::of(service, caller, database);
     let (_within_quota, slot) = allowance.admit(service, caller).await?;
-    let headers = request.headers().iter();
+    let headers = request.headers().iter().filter(|(name, _)| **name != FORWARDED);
     let headers = headers.map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into()));
     let call = HookRequest {
         name: name.clone(),
@@ -50,7 +50,7 @@ pub async fn handle(
     database.counters().count_operation(elapsed, answer.is_err());
     if elapsed >= service.options().slow() {
         let work = Work::Hook(format!("POST /hooks/{name}"));
-        Operation::new(caller, context.address, context.request_id, began, work).log_slow(code.map(Failure::Code));
+        Operation::new(caller, context.address(), context.request_id, began, work).log_slow(code.map(Failure::Code));
     }
     if code == Some(Code::Unauthenticated) {
         context.audit("hook.refused", &format!("the request to {name} was not verified"));

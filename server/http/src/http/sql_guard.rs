@@ -77,7 +77,7 @@ impl SqlGuard {
             tls: None,
             is_private: true,
             origin: context.origin,
-            address: context.address,
+            address: context.address(),
             id: context.request_id.to_owned(),
             signed_in: OnceLock::from((caller, database)),
             statement: Mutex::default(),

@@ -87,7 +87,7 @@ impl Supervision<'_> {
             Some((method, path)) => Work::Rest(format!("{method} {path}"), request),
             None => Work::Graphql(request),
         };
-        Operation::new(self.caller, self.context.address, self.context.request_id, self.began, work)
+        Operation::new(self.caller, self.context.address(), self.context.request_id, self.began, work)
     }
 }
 

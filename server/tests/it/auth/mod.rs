@@ -5,6 +5,7 @@ mod bodies;
 mod browsers;
 mod cluster;
 mod databases;
+mod forwarded;
 mod jwt;
 mod limits;
 mod mail;
