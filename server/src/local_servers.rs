@@ -42,6 +42,13 @@ pub fn data_folder(target: SocketAddr) -> Option<PathBuf> {
     live_entries(&private_dir().ok()?).into_iter().find(serves_target).map(|entry| entry.data)
 }
 
+/// The address of this user's server that has the folder `data` open.
+pub fn address(data: &Path) -> Option<SocketAddr> {
+    let data = data.canonicalize().ok()?;
+    let serves_data = |entry: &Entry| entry.data == data && entry.namespace == network_namespace();
+    live_entries(&private_dir().ok()?).into_iter().find(serves_data).map(|entry| entry.address)
+}
+
 fn try_register(address: SocketAddr, data: &Path) -> io::Result<Registration> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir())?;
     let dir = private_dir()?;

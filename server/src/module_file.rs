@@ -2,6 +2,7 @@
 
 use crate::terminal::diagnostic::Source;
 use crate::terminal::{CliError, Exit};
+use std::io::ErrorKind;
 use std::path::Path;
 use vivarium_schema::database::ModuleSource;
 
@@ -21,7 +22,22 @@ impl ModuleFile {
     /// When it is unreadable, or in another encoding.
     pub fn read(path: &Path) -> Result<ModuleFile, CliError> {
         let bytes = std::fs::read(path).map_err(|error| CliError::file("read", path, &error))?;
-        let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+        ModuleFile::decode(path, &bytes)
+    }
+
+    /// As [`ModuleFile::read`], but a missing file is a blank module, which removes the applied one.
+    ///
+    /// # Errors
+    /// As [`ModuleFile::read`].
+    pub fn read_or_blank(path: &Path) -> Result<ModuleFile, CliError> {
+        match path.symlink_metadata() {
+            Err(error) if error.kind() == ErrorKind::NotFound => ModuleFile::decode(path, &[]),
+            _ => ModuleFile::read(path),
+        }
+    }
+
+    fn decode(path: &Path, bytes: &[u8]) -> Result<ModuleFile, CliError> {
+        let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
         if is_malformed {
             let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
             let message =

@@ -12,7 +12,13 @@ use vivarium_schema::Database;
 use vivarium_schema::database::{self, ApplyOptions, Change, MAIN_NAME, Safety};
 
 /// The polling interval of `--dev`. A change takes two polls to apply.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// What follows the `--accept` options of a refused change.
+pub const OPTIONS_ADVICE: &str = "These are options of this command, and of `vivarium schema apply`.";
+/// The same under `vivarium dev`.
+const PROJECT_ADVICE: &str = "These are options of `vivarium dev`, and while that runs, of `vivarium schema apply \
+                              vivarium/`.\nTo delete the development data and seed it again: vivarium dev --reset";
 
 /// A schema to apply before serving: a file's or one that is built in.
 #[derive(Clone, PartialEq)]
@@ -27,6 +33,8 @@ pub struct SchemaFile {
     pub only_first: bool,
     /// Schema coordinates at which it may break clients or lose data.
     pub accept: Vec<String>,
+    /// How to go on after a breaking change was refused.
+    pub advice: &'static str,
 }
 
 /// Where the settings say that the schema is.
@@ -34,6 +42,7 @@ pub struct SchemaPaths {
     schema: PathBuf,
     module: Option<PathBuf>,
     accept: Vec<String>,
+    is_project: bool,
 }
 
 /// Why startup cannot continue.
@@ -77,6 +86,7 @@ impl SchemaPaths {
             schema: settings.schema.clone()?,
             module: settings.module.clone(),
             accept: settings.accept.clone(),
+            is_project: settings.is_project,
         })
     }
 
@@ -87,12 +97,19 @@ impl SchemaPaths {
     pub fn read(&self) -> Result<SchemaFile, CliError> {
         let path = &self.schema;
         let sdl = std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))?;
-        let module = self.module.as_deref().map(ModuleFile::read).transpose()?;
-        Ok(SchemaFile { name: path.display().to_string(), sdl, module, only_first: false, accept: self.accept.clone() })
+        let read_module = if self.is_project { ModuleFile::read_or_blank } else { ModuleFile::read };
+        Ok(SchemaFile {
+            name: path.display().to_string(),
+            sdl,
+            module: self.module.as_deref().map(read_module).transpose()?,
+            only_first: false,
+            accept: self.accept.clone(),
+            advice: if self.is_project { PROJECT_ADVICE } else { OPTIONS_ADVICE },
+        })
     }
 
     fn exist(&self) -> bool {
-        self.module.iter().chain([&self.schema]).all(|path| path.exists())
+        self.schema.exists() && (self.is_project || self.module.iter().all(|path| path.exists()))
     }
 }
 
@@ -164,11 +181,7 @@ impl SchemaFile {
             }
             database::Error::Breaking(breaking) => {
                 let breaking: Vec<_> = breaking.iter().map(changes::Change::from).collect();
-                format!(
-                    "{}: {}\nThese are options of this command, and of `vivarium schema apply`.",
-                    self.name,
-                    changes::refusal(&breaking)
-                )
+                format!("{}: {}\n{}", self.name, changes::refusal(&breaking), self.advice)
             }
             error => format!("{}: {}.", self.name, error.to_string().trim_end_matches('.')),
         };

@@ -49,8 +49,8 @@ const LOADING_KEYS: &str = "This node is waiting for its master keys. Its key co
 /// The exit code after a second signal: the shell's code for an interrupted program.
 pub const EXIT_AT_ONCE: i32 = 130;
 
-/// A hook that runs once the server answers, before its address is printed. `demo` loads its data here.
-pub type AfterStart = Box<dyn FnOnce(SocketAddr) -> Result<(), CliError> + Send>;
+/// A hook that runs once the server answers, before its address is printed. `demo` and `dev` load their data here.
+pub type AfterStart = Box<dyn FnOnce(SocketAddr, Database) -> Result<(), CliError> + Send>;
 
 /// Serves until a signal arrives or the node stops.
 ///
@@ -281,7 +281,10 @@ async fn start(
     }
     match after_start {
         Some(after_start) => {
-            tokio::task::spawn_blocking(move || after_start(address)).await.expect("the start hook does not panic")
+            let database = state.databases().main().clone();
+            tokio::task::spawn_blocking(move || after_start(address, database))
+                .await
+                .expect("the start hook does not panic")
         }
         None => Ok(()),
     }

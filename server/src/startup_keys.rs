@@ -37,7 +37,7 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
     if !is_closed && (settings.is_exposed() || settings.sql.is_exposed()) {
         return Err(StartError::Fatal(settings.missing_admin_key().into()));
     }
-    if settings.auth.dev {
+    if settings.auth.dev && !settings.is_project {
         tracing::info!("development mode: programs on this machine are admins without a key");
     } else if !is_closed {
         tracing::info!(

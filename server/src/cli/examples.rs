@@ -30,6 +30,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Serve a sample shop at http://127.0.0.1:4000", "demo"),
         ("Serve it from a cluster of three nodes", "demo --nodes 3"),
     ]),
+    ("dev", [
+        ("Serve vivarium/schema.graphql, with Vite beside it", "dev -- vite"),
+        ("Delete the development data, and seed it again", "dev --reset"),
+    ]),
     ("cluster", [
         ("Show the nodes and their roles", "cluster status"),
         ("Create the first node of a cluster", "cluster init --data ./node-1 --cluster-listen 127.0.0.1:4100"),

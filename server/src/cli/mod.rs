@@ -9,6 +9,7 @@ mod compact;
 mod convert;
 mod database;
 mod demo;
+mod dev;
 mod encryption;
 mod environment;
 mod erase;
@@ -76,6 +77,8 @@ enum Command {
     Serve(serve::Serve),
     /// Start a server with sample data, in its own data folder
     Demo(demo::Demo),
+    /// Develop an app: serve the folder vivarium/, and run the app's own command beside it
+    Dev(dev::Dev),
     /// Create, inspect and change a cluster
     #[command(subcommand)]
     Cluster(cluster::Cluster),
@@ -163,6 +166,7 @@ pub fn run() -> ExitCode {
     let ended = match cli.command {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),
+        Command::Dev(dev) => dev.run(),
         Command::Cluster(cluster) => cluster.run(),
         Command::Schema(schema) => schema.run(),
         Command::Database(database) => database.run(),

@@ -32,8 +32,9 @@ pub struct Query {
     json: bool,
 }
 
+/// The response to an operation.
 #[derive(Deserialize)]
-struct Response {
+pub(super) struct Response {
     data: Option<Value>,
     #[serde(default)]
     errors: Vec<ResponseError>,
@@ -52,6 +53,17 @@ struct ResponseError {
 struct Location {
     line: u32,
     column: u32,
+}
+
+impl Response {
+    /// Each error with its location.
+    pub(super) fn error_lines(&self) -> Vec<String> {
+        let line = |error: &ResponseError| match error.locations.first() {
+            Some(place) => format!("{} (line {}, column {})", error.message, place.line, place.column),
+            None => error.message.clone(),
+        };
+        self.errors.iter().map(line).collect()
+    }
 }
 
 impl Query {
@@ -81,11 +93,7 @@ impl Query {
         if read.errors.is_empty() {
             return Ok(());
         }
-        let line = |error: &ResponseError| match error.locations.first() {
-            Some(place) => format!("{} (line {}, column {})", error.message, place.line, place.column),
-            None => error.message.clone(),
-        };
-        let mut lines: Vec<String> = read.errors.iter().map(line).collect();
+        let mut lines = read.error_lines();
         if answer.status == UNAUTHORIZED {
             lines.extend(client.advice("UNAUTHENTICATED"));
         } else if client.is_public() {

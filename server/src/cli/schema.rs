@@ -4,6 +4,7 @@ use super::schema_progress;
 use super::server_args::ServerArgs;
 use crate::client::Client;
 use crate::module_file::ModuleFile;
+use crate::project;
 use crate::terminal::changes::{self, Change, table};
 use crate::terminal::diagnostic::{self, Diagnostic, Source};
 use crate::terminal::{CliError, Exit, output};
@@ -44,6 +45,9 @@ pub struct Print {
     /// Print the generated API instead
     #[arg(long)]
     api: bool,
+    /// Print the API of another caller: role=ROLE[,ROLE...] or user=LOGIN_OR_ID
+    #[arg(long = "as", value_name = "CALLER", requires = "api", value_parser = super::query::view_as_header)]
+    view_as: Option<String>,
     /// Print the SQL tables, as PostgreSQL DDL
     #[arg(long, conflicts_with = "api")]
     sql: bool,
@@ -59,7 +63,7 @@ pub struct Print {
 pub struct Diff {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema file; `-` for standard input
+    /// The schema file, or a folder with schema.graphql and optionally functions.js; `-` for standard input
     file: PathBuf,
     /// The JavaScript module of the schema's functions; an empty file removes it [default: the applied module stays]
     #[arg(long, value_name = "FILE")]
@@ -76,7 +80,7 @@ pub struct Diff {
 pub struct Apply {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema file; `-` for standard input
+    /// The schema file, or a folder with schema.graphql and optionally functions.js; `-` for standard input
     file: PathBuf,
     /// The JavaScript module of the schema's functions; an empty file removes it [default: the applied module stays]
     #[arg(long, value_name = "FILE")]
@@ -159,6 +163,11 @@ impl Print {
         }
         if self.functions {
             return print_module(&self.server.client()?.admin_field("{ schema { functions { text } } }", &json!({}))?);
+        }
+        if self.view_as.is_some() {
+            let client = self.server.client()?.with_view_as(self.view_as);
+            let sdl = std::io::read_to_string(client.download("/schema.graphql")?);
+            return output::data(&sdl.map_err(|_| client.silent("Run the command again."))?);
         }
         let field = if self.api { "api" } else { "schema" };
         let declared: SchemaResponse =
@@ -243,12 +252,30 @@ struct Files {
 }
 
 impl Files {
-    fn read(schema: &Path, module: Option<&Path>) -> Result<Files, CliError> {
+    fn read(schema: &Path, module: Option<&Path>, server: &ServerArgs) -> Result<Files, CliError> {
+        if schema.is_dir() {
+            return Files::of_folder(schema, module, server);
+        }
         Ok(Files {
             name: schema.display().to_string(),
             sdl: read(schema)?,
             module: module.map(ModuleFile::read).transpose()?,
         })
+    }
+
+    /// The files of a folder as `vivarium dev` has it. One without a module removes the applied module.
+    fn of_folder(folder: &Path, module: Option<&Path>, server: &ServerArgs) -> Result<Files, CliError> {
+        let mut files = Files::read(&folder.join(project::SCHEMA), module, server)?;
+        // Even a blank module needs more than a database's admin, so it is sent only to remove one.
+        let has_module = || {
+            let schema = server.client()?.admin_field::<Value>("{ schema { functions { name } } }", &json!({}));
+            schema.map(|schema| !schema["functions"].is_null())
+        };
+        let own = folder.join(project::MODULE);
+        if module.is_none() && (own.is_symlink() || own.exists() || has_module()?) {
+            files.module = Some(ModuleFile::read_or_blank(&own)?);
+        }
+        Ok(files)
     }
 
     /// Adds the files to an operation. It names `functions` only for a module, because earlier releases lack that.
@@ -265,7 +292,7 @@ impl Files {
 
 impl Diff {
     fn run(self) -> Result<(), CliError> {
-        let files = Files::read(&self.file, self.functions.as_deref())?;
+        let files = Files::read(&self.file, self.functions.as_deref(), &self.server)?;
         let (operation, variables) = files.request(DIFF, json!({}));
         let diffed: DiffResponse = self.server.client()?.admin(&operation, &variables)?;
         let changes = match diffed.result {
@@ -288,7 +315,7 @@ impl Diff {
 
 impl Apply {
     fn run(self) -> Result<(), CliError> {
-        let files = Files::read(&self.file, self.functions.as_deref())?;
+        let files = Files::read(&self.file, self.functions.as_deref(), &self.server)?;
         let variables = json!({
             "dryRun": self.dry_run,
             "force": self.force,

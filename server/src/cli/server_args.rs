@@ -1,9 +1,17 @@
 //! The options of every command that talks to a server.
 
 use crate::client::{Client, ClientOptions, Credential};
+use crate::project;
 use crate::terminal::CliError;
 use clap::Args;
 use std::path::PathBuf;
+use std::sync::LazyLock;
+
+/// In a project whose `vivarium dev` runs, commands go to that server, whatever its port.
+static URL_DEFAULT: LazyLock<String> = LazyLock::new(|| match project::running_server() {
+    Some(address) => format!("http://{address}"),
+    None => "http://127.0.0.1:4000".to_owned(),
+});
 
 /// The server, database and key of a command.
 #[derive(Clone, Debug, Args)]
@@ -13,7 +21,7 @@ pub struct ServerArgs {
         long,
         env = "VIVARIUM_URL",
         value_name = "URL",
-        default_value = "http://127.0.0.1:4000",
+        default_value = URL_DEFAULT.as_str(),
         help_heading = "Connection"
     )]
     url: String,

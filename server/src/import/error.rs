@@ -35,6 +35,22 @@ impl ImportError {
         }
     }
 
+    /// The failure with its location, for a command that lacks the options of `import`.
+    pub fn without_advice(self) -> CliError {
+        let message = match self {
+            ImportError::Row(RowProblem { line, field, reason }, name, _) => {
+                format!("{}: {reason}", place(&name, line, &field))
+            }
+            ImportError::InputError(input_error, name) => match &input_error.place {
+                Some(at) => format!("{}: {}", place(&name, at.line, &at.field), input_error.reason),
+                None => format!("{name}: {}", input_error.reason),
+            },
+            ImportError::Database(failure) => failure.message,
+            ImportError::Fatal(failure) => return failure,
+        };
+        CliError::new(Exit::Refused, message)
+    }
+
     /// The failure with location and advice.
     pub fn failure(self, imported: Imported) -> CliError {
         let again = "running the same import again does not duplicate them.";
@@ -46,10 +62,6 @@ impl ImportError {
             Imported { records, may_be_more: false } => format!("{records} records are imported; {again}"),
             Imported { records: 0 | 1, may_be_more: true } => format!("Some records may be imported; {again}"),
             Imported { records, may_be_more: true } => format!("At least {records} records are imported; {again}"),
-        };
-        let place = |name: &str, line: u64, field: &str| {
-            let field = if field.is_empty() { String::new() } else { format!(", field {field}") };
-            format!("{name}, line {line}{field}")
         };
         // The server speaks of one attempt at one batch.
         let of_batch = |message: &str| message.replace("Nothing was written", "The last attempt was refused");
@@ -79,6 +91,11 @@ impl ImportError {
             }
         }
     }
+}
+
+fn place(name: &str, line: u64, field: &str) -> String {
+    let field = if field.is_empty() { String::new() } else { format!(", field {field}") };
+    format!("{name}, line {line}{field}")
 }
 
 impl From<CliError> for ImportError {

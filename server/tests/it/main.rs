@@ -13,6 +13,7 @@ mod cli;
 mod cluster;
 mod compaction;
 mod crash;
+mod dev;
 mod encryption;
 mod folders;
 mod founding;

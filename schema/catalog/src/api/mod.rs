@@ -19,15 +19,15 @@ mod spatial;
 mod typescript;
 
 use crate::Catalog;
-use apollo_compiler::Schema;
 use apollo_compiler::validation::Valid;
+use apollo_compiler::{Schema, ast};
 use definition::{Definition, TypeNames};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use filter::{list_operators, operators};
 pub use function::{argument_type, result_type};
 pub use input::literal;
-pub use typescript::{broken_operations, typescript};
+pub use typescript::{broken_operations, gql_tada, typescript};
 
 /// A name collision in the generated API.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,14 @@ pub fn compile(generated: &str) -> Valid<Schema> {
         Ok(schema) => schema,
         Err(failed) => panic!("the generated API is not valid: {}", failed.errors),
     }
+}
+
+/// The names of a document's operations, in their order. `None` stands for an anonymous one, and for a document that
+/// does not parse, so that running it reports the error.
+pub fn operation_names(text: &str) -> Vec<Option<String>> {
+    let Ok(document) = ast::Document::parse(text, "operations") else { return vec![None] };
+    let operations = document.definitions.iter().filter_map(ast::Definition::as_operation_definition);
+    operations.map(|operation| operation.name.as_ref().map(ToString::to_string)).collect()
 }
 
 /// Whether a catalog that was derived from another one, not declared in SDL, yields a valid API.

@@ -38,6 +38,9 @@ pub struct ServeFlags {
     /// Set by `demo --with-key`
     #[arg(skip)]
     pub is_keyed_demo: bool,
+    /// Set by `vivarium dev`
+    #[arg(skip)]
+    pub is_project: bool,
     /// The address for HTTP clients; port 0 selects a free port [default: 127.0.0.1:4000]
     #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS", help_heading = "Network")]
     pub listen: Option<String>,

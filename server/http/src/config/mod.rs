@@ -51,6 +51,9 @@ const PROXY_IDLE_MS_DEFAULT: u64 = 620_000;
 
 /// Vivarium's own events, and only actionable ones from libraries.
 const LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn";
+/// `vivarium dev` shares its terminal with the app, so it leaves out the steps of a start and a stop.
+const PROJECT_LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn,vivarium_consensus=warn,\
+                                          vivarium::resources=error,vivarium::serve=warn,vivarium::startup_keys=warn";
 
 /// How the log is written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]
@@ -222,6 +225,8 @@ pub struct Settings {
     pub dev: bool,
     /// A demo that requires a key. It may serve plain HTTP beyond loopback, as it must to leave a container.
     pub is_keyed_demo: bool,
+    /// The server of `vivarium dev`. Its module's file may be missing, and programs without a key obey the rules.
+    pub is_project: bool,
     /// Stop when standard input ends.
     pub until_input_ends: bool,
     /// Logging.
@@ -277,6 +282,7 @@ impl Settings {
         let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;
         let token = TokenFlags { token_file: flags.token.token_file.or(file.cluster.token_file), ..flags.token };
         let data = expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?;
+        let filter_default = if flags.is_project { PROJECT_LOG_FILTER_DEFAULT } else { LOG_FILTER_DEFAULT };
         let settings = Settings {
             key_source: flags.encryption.or(file.encryption).source(&data)?,
             data,
@@ -289,10 +295,11 @@ impl Settings {
             accept: flags.accept,
             dev,
             is_keyed_demo: flags.is_keyed_demo,
+            is_project: flags.is_project,
             until_input_ends: flags.until_input_ends,
             log: LogSettings {
                 format: flags.log.or(file.log.format).unwrap_or_default(),
-                filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| LOG_FILTER_DEFAULT.to_owned()),
+                filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| filter_default.to_owned()),
             },
             http: flags.exposure.apply_to(file.http)?,
             sql: SqlSettings { listen: flags.sql_listen.or(file.sql.listen), ..file.sql },

@@ -99,7 +99,7 @@ pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Re
         "roles": roles,
         "admin": identity.is_admin(),
         "user": identity.user.map(user),
-        "open": identity.open || context.is_development(),
+        "open": (identity.open || context.is_development()) && !context.service.options().is_project,
         "accounts": identity.accounts,
     });
     Ok(response::json(StatusCode::OK, &body, context.request_id))

@@ -153,7 +153,12 @@ impl<'a> RequestContext<'a> {
 
     /// The session of this client without a credential.
     pub fn anonymous(&self) -> Session {
-        if self.is_development() { Session::development(self.origin) } else { Session::anonymous(self.origin) }
+        if !self.is_development() {
+            return Session::anonymous(self.origin);
+        }
+        // An app's tests and its rendering on a server must meet the rules as its pages do.
+        let is_app = self.service.options().is_project && !mutant("program-of-a-project-is-admin");
+        Session::development(if is_app { Origin::ForeignPage } else { self.origin })
     }
 
     /// Logs an `audit` event. `detail` must hold no secret.

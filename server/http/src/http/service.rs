@@ -46,6 +46,8 @@ pub struct ServiceOptions {
     pub exposed: bool,
     /// Local callers need no key.
     pub dev: bool,
+    /// `vivarium dev`: once there are rules, local callers need a key after all.
+    pub is_project: bool,
 }
 
 impl ServiceOptions {
@@ -62,6 +64,7 @@ impl ServiceOptions {
             },
             exposed: settings.is_exposed(),
             dev: settings.auth.dev,
+            is_project: settings.is_project,
         }
     }
 

@@ -21,7 +21,7 @@ pub fn run(mut settings: Settings, schema: SchemaFile) -> Result<(), CliError> {
     };
     let in_folder = settings.data.join(admin_key::FILE_NAME);
     let key_file = settings.auth.admin_key_file.get_or_insert(in_folder).clone();
-    let after_start = move |address: SocketAddr| {
+    let after_start = move |address: SocketAddr, _| {
         let port = address.port();
         let options = ClientOptions { credential: Credential::given(Some(&key_file))?, ..ClientOptions::default() };
         super::fill(&Client::with_options(&format!("http://{}", SocketAddr::new(loopback, port)), options)?)?;

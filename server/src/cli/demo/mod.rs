@@ -5,10 +5,8 @@ mod keyed;
 mod process;
 
 use crate::client::Client;
-use crate::import::{
-    Destination, ImportError, ImportOptions, ImportSource, Job, SourceContent, SourceIdentity, import,
-};
-use crate::schema_file::SchemaFile;
+use crate::import::{Destination, ImportOptions, ImportSource, Job, SourceContent, SourceIdentity, import};
+use crate::schema_file::{OPTIONS_ADVICE, SchemaFile};
 use crate::serve;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
@@ -85,13 +83,14 @@ impl Demo {
             module: None,
             only_first: true,
             accept: Vec::new(),
+            advice: OPTIONS_ADVICE,
         };
         if self.with_key {
             return keyed::run(settings, schema);
         }
         settings.auth.dev = true;
         let data = settings.data.clone();
-        let after_start = move |address: SocketAddr| {
+        let after_start = move |address: SocketAddr, _| {
             fill(&Client::new(&format!("http://{address}"))?)?;
             output::print_info(&next_steps(address, &data));
             Ok(())
@@ -159,22 +158,12 @@ fn load_shop(client: Client) -> Result<(), CliError> {
         Job { collection: collection.id, source, rejects: None, parser: None }
     };
     let jobs = RECORDS.iter().map(job).collect();
-    import(&Destination::Server(client), &catalog, jobs, &ImportOptions::default(), |_, _| Ok(())).map_err(
-        |(ended, _)| match ended {
-            ImportError::Fatal(failure) => failure,
-            ImportError::Database(failure) => CliError::new(Exit::Refused, failure.message),
-            ImportError::Row(problem, name, _) => {
-                CliError::new(Exit::Refused, format!("{name}, line {}: {}", problem.line, problem.reason))
-            }
-            ImportError::InputError(input_error, name) => {
-                CliError::new(Exit::Refused, format!("{name}: {}", input_error.reason))
-            }
-        },
-    )
+    import(&Destination::Server(client), &catalog, jobs, &ImportOptions::default(), |_, _| Ok(()))
+        .map_err(|(ended, _)| ended.without_advice())
 }
 
 /// Counts the collection's records. A collection that the user removed from the schema counts as non-empty.
-fn count(client: &Client, plural: &str) -> Result<u64, CliError> {
+pub(super) fn count(client: &Client, plural: &str) -> Result<u64, CliError> {
     let body = json!({ "query": format!("{{ {plural} {{ totalCount }} }}") }).to_string();
     let answer = client.graphql(body.as_bytes(), None)?;
     let answer: Value = serde_json::from_slice(&answer.body).unwrap_or_default();

@@ -1,7 +1,7 @@
 //! The types of the variables and the data of each operation that a module has as a literal.
 
 use super::literals::{self, Literal};
-use super::{Direction, Named, array, enumeration, nullable, object, scalar};
+use super::{Direction, Named, SHAPE, array, enumeration, nullable, object, scalar};
 use crate::catalog::{Catalog, Scalar};
 use crate::sdl::SchemaError;
 use apollo_compiler::ast::Type;
@@ -11,9 +11,6 @@ use apollo_compiler::validation::Valid;
 use apollo_compiler::{ExecutableDocument, Name, Schema};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-
-const SHAPE: &str =
-    r#"{ type: "Polygon"; coordinates: number[][][] } | { type: "MultiPolygon"; coordinates: number[][][][] }"#;
 
 /// The members of the interface `Operations`, by the text of each operation.
 pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Result<String, Vec<SchemaError>> {

@@ -1,0 +1,106 @@
+//! The first records of a project's database: the files `seed/*.jsonl`, and then the operations of `seed.graphql`.
+
+use crate::cli::demo::count;
+use crate::cli::import::fetch_catalog;
+use crate::cli::query::Response;
+use crate::client::Client;
+use crate::import::{Destination, ImportOptions, ImportSource, Job, import};
+use crate::project;
+use crate::terminal::{CliError, Exit, output};
+use serde_json::json;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use vivarium_import::read;
+use vivarium_schema::bulk::in_import_order;
+use vivarium_schema::{Catalog, api};
+
+/// The files of a seed.
+pub struct Seed {
+    records: Vec<PathBuf>,
+    operations: Option<PathBuf>,
+    /// The data folder was missing or empty before the server opened it.
+    is_data_new: bool,
+}
+
+impl Seed {
+    /// `None` if the project has none.
+    ///
+    /// # Errors
+    /// When the folder `seed` cannot be listed.
+    pub fn find() -> Result<Option<Seed>, CliError> {
+        let folder = project::path("seed");
+        let records = record_files(&folder).map_err(|error| CliError::file("read", &folder, &error))?;
+        let operations = Some(project::path("seed.graphql")).filter(|path| path.exists());
+        let is_data_new = project::data().read_dir().into_iter().flatten().next().is_none();
+        Ok((!records.is_empty() || operations.is_some()).then_some(Seed { records, operations, is_data_new }))
+    }
+
+    /// Seeds the database, unless it has records.
+    ///
+    /// # Errors
+    /// The first failure. The caller must then undo what was written.
+    pub fn run(&self, client: &Client) -> Result<(), CliError> {
+        let catalog = fetch_catalog(client)?;
+        for collection in &catalog.collections {
+            if !self.is_data_new && count(client, &collection.plural)? != 0 {
+                output::print_info("The database has records, so the seed is not run. To run it: vivarium dev --reset");
+                return Ok(());
+            }
+        }
+        self.write(client, &catalog).map_err(|failure| {
+            let advice = "The seed failed, and the database is empty again. Correct the file, and start again.";
+            CliError::new(failure.exit, format!("{}\n{advice}", failure.message))
+        })?;
+        output::print_info("The database is seeded.");
+        Ok(())
+    }
+
+    fn write(&self, client: &Client, catalog: &Catalog) -> Result<(), CliError> {
+        let mut jobs = self.records.iter().map(|file| job(catalog, file)).collect::<Result<Vec<_>, _>>()?;
+        let order = in_import_order(catalog);
+        jobs.sort_by_key(|job| order.iter().position(|collection| collection.id == job.collection));
+        import(&Destination::Server(client.clone()), catalog, jobs, &ImportOptions::default(), |_, _| Ok(()))
+            .map_err(|(ended, _)| ended.without_advice())?;
+        self.operations.iter().try_for_each(|file| run_operations(client, file))
+    }
+}
+
+fn record_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match folder.read_dir() {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?,
+    };
+    let mut files = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    // Editors keep their locks in hidden files.
+    let is_hidden = |file: &Path| file.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "jsonl") && !is_hidden(file));
+    files.sort();
+    Ok(files)
+}
+
+fn job(catalog: &Catalog, file: &Path) -> Result<Job, CliError> {
+    let Some(collection) = read::collection(catalog, &read::stem(file)) else {
+        let names = Vec::from_iter(catalog.collections.iter().map(|collection| collection.name.as_str()));
+        let message = format!("{} must have the name of a collection: {}.", file.display(), names.join(", "));
+        return Err(CliError::new(Exit::Refused, message));
+    };
+    Ok(Job { collection: collection.id, source: ImportSource::open(file, "")?, rejects: None, parser: None })
+}
+
+fn run_operations(client: &Client, file: &Path) -> Result<(), CliError> {
+    let text = std::fs::read_to_string(file).map_err(|error| CliError::file("read", file, &error))?;
+    let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    if lines.all(|line| line.is_empty() || line.starts_with('#')) {
+        return Ok(());
+    }
+    for name in api::operation_names(&text) {
+        let answer = client.graphql(json!({ "query": text, "operationName": name }).to_string().as_bytes(), None)?;
+        let response: Response =
+            serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
+        let errors = Vec::from_iter(response.error_lines().iter().map(|line| format!("{}: {line}", file.display())));
+        if !errors.is_empty() {
+            return Err(CliError::new(Exit::Refused, errors.join("\n")));
+        }
+    }
+    Ok(())
+}

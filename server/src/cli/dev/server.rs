@@ -1,0 +1,53 @@
+//! The process that serves: `serve --dev`, which seeds the database and writes the types before it announces itself.
+
+use super::seed::Seed;
+use super::state::{self, State};
+use super::{Dev, types};
+use crate::client::{Client, ClientOptions, Credential};
+use crate::project;
+use crate::schema_file::SchemaPaths;
+use crate::serve;
+use crate::terminal::CliError;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use vivarium_http::admin_key;
+
+/// Serves until the supervisor closes standard input.
+///
+/// # Errors
+/// As `serve`, and when the seed fails or the types cannot be written.
+pub fn run(dev: &Dev) -> Result<(), CliError> {
+    let settings = dev.settings()?;
+    let schema = SchemaPaths::of(&settings).map(|paths| paths.read()).transpose()?;
+    let state = State::open()?;
+    if dev.reset {
+        state.reset()?;
+    }
+    let seed = if state::is_seeded() { None } else { Seed::find()? };
+    if seed.is_some() {
+        state.begin_seed()?;
+    }
+    let roles = BTreeSet::from_iter(dev.types_as.iter().cloned());
+    let after_start = move |address: SocketAddr, database| {
+        let client = admin_client(address)?;
+        if let Some(seed) = seed {
+            seed.run(&client)?;
+            state::commit_seed()?;
+        }
+        types::keep_current(database, roles)
+    };
+    let served = serve::run(settings, schema, Some(Box::new(after_start)));
+    state.settle_seed()?;
+    served
+}
+
+/// Puts the key into the data folder, where the command line looks for it, unless `key rotate` has put a newer one.
+fn admin_client(address: SocketAddr) -> Result<Client, CliError> {
+    let in_data = project::data().join(admin_key::FILE_NAME);
+    if !in_data.exists() {
+        let copied = admin_key::read(&state::key_file()).and_then(|key| admin_key::write(&in_data, &key));
+        copied.map_err(|error| CliError::file("write", &in_data, &error))?;
+    }
+    let options = ClientOptions { credential: Credential::given(Some(&in_data))?, ..ClientOptions::default() };
+    Client::with_options(&format!("http://{address}"), options)
+}

@@ -1,0 +1,158 @@
+//! `vivarium/.dev/`: the data and the key of a project's server, which git ignores.
+//!
+//! Invariants: nothing is deleted in a folder that `vivarium dev` did not make, or that another server uses. A seed
+//! takes effect whole or not at all: until it is committed, a copy of the data folder waits to replace it.
+
+use crate::terminal::{CliError, Exit};
+use crate::{local_servers, project};
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use vivarium_storage::runtime::mutant;
+
+/// This file marks the folder as ours, and is its lock.
+const IGNORE: &str = ".gitignore";
+const IGNORE_TEXT: &str = "# Made by `vivarium dev`, which keeps its data and its admin key here.\n*\n";
+/// Exists once the data needs no seed.
+const SEEDED: &str = "seeded";
+/// The data folder as it was before a seed that is not committed.
+const BEFORE_SEED: &str = "before-seed";
+/// That copy while it is made.
+const COPYING: &str = "copying";
+
+/// The folder, locked.
+pub struct State {
+    _lock: File,
+}
+
+/// A file of the folder.
+pub fn path(name: &str) -> PathBuf {
+    project::path(project::STATE).join(name)
+}
+
+/// The admin key. It is outside the data folder, so that an open playground outlasts a reset.
+pub fn key_file() -> PathBuf {
+    path("admin-key")
+}
+
+/// Whether the data needs no seed.
+pub fn is_seeded() -> bool {
+    path(SEEDED).exists()
+}
+
+/// Makes the seed final.
+///
+/// # Errors
+/// When the folder cannot be written.
+pub fn commit_seed() -> Result<(), CliError> {
+    let marked = File::create(path(SEEDED)).and_then(|_| File::open(path(""))?.sync_all());
+    marked.and_then(|()| remove(&path(BEFORE_SEED))).map_err(failure)
+}
+
+impl State {
+    /// Makes the folder if it is missing, locks it, and undoes a seed that was interrupted.
+    ///
+    /// # Errors
+    /// When it is somebody else's, or in use.
+    pub fn open() -> Result<State, CliError> {
+        let folder = project::path(project::STATE);
+        private_folder(&folder).map_err(failure)?;
+        if folder.read_dir().map_err(failure)?.next().is_none() {
+            fs::write(path(IGNORE), IGNORE_TEXT).map_err(failure)?;
+        }
+        let is_ours = fs::read(path(IGNORE)).is_ok_and(|text| text.starts_with(IGNORE_TEXT.as_bytes()));
+        if !is_ours && !mutant("dev-takes-a-foreign-folder") {
+            let message = format!(
+                "`vivarium dev` did not make the folder {}, and needs that name for its data. Nothing was changed. \
+                 Move the folder elsewhere.",
+                folder.display()
+            );
+            return Err(CliError::new(Exit::Folder, message));
+        }
+        let lock = File::open(path(IGNORE)).map_err(failure)?;
+        match (lock.try_lock(), local_servers::address(&project::data())) {
+            (Ok(()), None) => {}
+            (Err(TryLockError::Error(error)), _) => return Err(failure(error)),
+            (_, address) => {
+                let at = address.map(|address| format!(", at http://{address}")).unwrap_or_default();
+                let message =
+                    format!("A server already runs for this project{at}. Nothing was changed. Stop it first.");
+                return Err(CliError::new(Exit::Folder, message));
+            }
+        }
+        let state = State { _lock: lock };
+        state.settle_seed()?;
+        // The user may have deleted the data by hand.
+        if !project::data().exists() {
+            state.reset()?;
+        }
+        Ok(state)
+    }
+
+    /// Deletes the data.
+    ///
+    /// # Errors
+    /// When the folder cannot be written.
+    pub fn reset(&self) -> Result<(), CliError> {
+        remove(&project::data()).and_then(|()| remove(&path(SEEDED))).map_err(failure)
+    }
+
+    /// Keeps a copy of the data folder, which must be closed.
+    ///
+    /// # Errors
+    /// When the folder cannot be written.
+    pub fn begin_seed(&self) -> Result<(), CliError> {
+        let begin = || {
+            remove(&path(COPYING))?;
+            private_folder(&project::data())?;
+            copy_folder(&project::data(), &path(COPYING))?;
+            fs::rename(path(COPYING), path(BEFORE_SEED))
+        };
+        begin().map_err(failure)
+    }
+
+    /// Undoes a seed that was begun and not committed. The data folder must be closed.
+    ///
+    /// # Errors
+    /// When the folder cannot be written.
+    pub fn settle_seed(&self) -> Result<(), CliError> {
+        let before = path(BEFORE_SEED);
+        if is_seeded() || !before.exists() || mutant("failed-seed-stays") {
+            return remove(&before).map_err(failure);
+        }
+        remove(&project::data()).and_then(|()| fs::rename(before, project::data())).map_err(failure)
+    }
+}
+
+fn private_folder(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    private_folder(to)?;
+    for entry in from.read_dir()? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy_folder(&entry.path(), &target)?;
+        } else {
+            fs::copy(entry.path(), target)?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes a file or a folder, if it exists. Of a symbolic link it removes only the link.
+fn remove(path: &Path) -> io::Result<()> {
+    match path.symlink_metadata() {
+        Ok(found) if found.is_dir() => fs::remove_dir_all(path),
+        Ok(_) => fs::remove_file(path),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn failure(error: io::Error) -> CliError {
+    CliError::file("write", &project::path(project::STATE), &error)
+}

@@ -1,0 +1,33 @@
+//! The layout of a project's folder `vivarium/`, which `vivarium dev` serves and `vivarium schema apply` deploys.
+
+use crate::local_servers;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+/// The folder, in the project's root.
+pub const FOLDER: &str = "vivarium";
+/// The schema in it.
+pub const SCHEMA: &str = "schema.graphql";
+/// The module of the schema's functions.
+pub const MODULE: &str = "functions.js";
+/// The server's configuration.
+pub const CONFIG: &str = "config.toml";
+/// The folder of what `vivarium dev` keeps out of git.
+pub const STATE: &str = ".dev";
+
+/// A file of the folder, relative to the project's root.
+pub fn path(name: &str) -> PathBuf {
+    Path::new(FOLDER).join(name)
+}
+
+/// The data folder, relative to the project's root.
+pub fn data() -> PathBuf {
+    path(STATE).join("data")
+}
+
+/// The address of `vivarium dev` for the project that the working directory is in.
+pub fn running_server() -> Option<SocketAddr> {
+    let here = std::env::current_dir().ok()?;
+    let root = here.ancestors().find(|root| root.join(path(SCHEMA)).exists())?;
+    local_servers::address(&root.join(data()))
+}

@@ -1,0 +1,61 @@
+//! The app's command.
+
+use super::{Project, SCHEMA, await_condition};
+use crate::harness::Server;
+use rustix::process::{Pid, Signal, kill_process, test_kill_process};
+use std::os::unix::process::ExitStatusExt;
+
+/// Starts a process whose parent then ends, and says so.
+const START: &str = "(sleep 600 > /dev/null 2>&1 & echo $! > orphan); echo started >&2";
+
+/// Whether the process of [`START`] was still there. It ends here in any case.
+fn kill_orphan(project: &Project) -> bool {
+    kill_process(pid(project, "orphan"), Signal::KILL).is_ok()
+}
+
+fn pid(project: &Project, file: &str) -> Pid {
+    Pid::from_raw(std::fs::read_to_string(project.dir.path(file)).unwrap().trim().parse().unwrap()).unwrap()
+}
+
+/// Starts a command that waits, and that has an exit code for each signal.
+fn start_waiting(project: &Project) -> Server {
+    let script = format!("trap 'exit 21' INT; trap 'exit 22' TERM; {START}; sleep 600");
+    let server = project.start(&["--", "sh", "-c", &script]);
+    server.await_log("started");
+    server
+}
+
+#[test]
+fn the_command_gets_the_url_and_its_end_ends_everything() {
+    let project = Project::new(SCHEMA);
+    let script = format!("{START}; echo $VIVARIUM_URL $VITE_VIVARIUM_URL \"$0\" >&2; exit 9");
+    let server = project.start(&["--", "sh", "-c", &script, "--reset $HOME"]);
+    let (url, endpoint) = (server.url.clone(), server.endpoint.clone());
+    let (status, printed) = server.end();
+    assert!(!kill_orphan(&project));
+    assert_eq!(status.code(), Some(9), "{printed}");
+    assert!(printed.contains(&format!("{url} {url} --reset $HOME\n")), "{printed}");
+    assert!(endpoint.connect().is_err());
+    assert!(project.run(127, &["dev", "--", "./missing"]).contains("Cannot run ./missing"));
+}
+
+#[test]
+fn signals_reach_the_command() {
+    let project = Project::new(SCHEMA);
+    for (signal, code) in [("INT", 21), ("TERM", 22)] {
+        let server = start_waiting(&project);
+        server.signal(signal);
+        assert_eq!(server.end().0.code(), Some(code));
+        assert!(!kill_orphan(&project));
+    }
+}
+
+#[test]
+fn nothing_outlives_a_killed_supervisor() {
+    let project = Project::new(SCHEMA);
+    let server = start_waiting(&project);
+    server.signal("KILL");
+    // This waits until every process has closed standard error.
+    assert_eq!(server.end().0.signal(), Some(9));
+    await_condition("the orphan has ended", || test_kill_process(pid(&project, "orphan")).is_err());
+}

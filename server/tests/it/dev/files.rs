@@ -1,0 +1,110 @@
+//! The schema, the module, the configuration and the generated types.
+
+use super::{Project, SCHEMA, await_condition};
+use crate::harness::Server;
+use serde_json::json;
+
+const WITH_RULES: &str = r#"
+type Note @collection @access(to: [READ], role: "user") { id: ID! text: String! @unique price: Decimal }
+type Secret @collection { id: ID! }
+"#;
+const WITH_FUNCTION: &str = "type Note @collection { id: ID! text: String! }\ntype Query { answer: Int! @function(role: \"public\") }\n";
+
+#[test]
+fn saved_files_are_applied_and_the_types_follow() {
+    let project = Project::new(SCHEMA);
+    let server = project.start(&[]);
+    assert!(project.read("graphql.ts").contains("  Decimal: string;\n"));
+
+    project.save("schema.graphql", "\u{feff}type Note @collection {\r\n  id: ID!\r\n  text: String! @unique\r\n}\r\n");
+    assert!(server.await_log("To accept").contains("--accept Note.price"));
+    server.await_log("vivarium dev --reset");
+    assert!(project.read("api.graphql").contains("price: Decimal"));
+    project.run(0, &["schema", "apply", "vivarium/", "--accept", "Note.price"]);
+    await_condition("the types lack the field", || !project.read("graphql.ts").contains("'price'"));
+    assert!(!project.read("api.graphql").contains("price"));
+
+    project.save("functions.js", "\u{feff}export function answer() {\r\n  return 42;\r\n}\r\n");
+    project.save("schema.graphql", WITH_FUNCTION);
+    await_condition("the types have the function", || project.read("graphql.ts").contains("'answer'"));
+    assert_eq!(server.data("{ answer }", json!({})), json!({ "answer": 42 }));
+}
+
+#[test]
+fn a_saved_configuration_restarts_the_server_at_its_address() {
+    let project = Project::new(SCHEMA);
+    let server = project.start(&[]);
+    server.data(r#"mutation { createNote(data: { text: "a" }) { note { id } } }"#, json!({}));
+    project.save("config.toml", "[limits]\npage_mux = 5\n");
+    server.await_log("Nothing was applied.");
+    server.data("{ notes(first: 6) { totalCount } }", json!({}));
+
+    project.save("schema.graphql", "type Note {");
+    project.save("config.toml", "\u{feff}[limits]\r\npage_max = 5\r\npage_default = 5\r\n");
+    server.await_log("The server is stopped.");
+    project.save("schema.graphql", SCHEMA);
+    server.await_log("The server has restarted.");
+    assert_eq!(super::texts(&server), ["a"]);
+    assert!(server.ask("{ notes(first: 6) { nodes { id } } }", json!({}))["errors"].is_array());
+}
+
+#[test]
+fn rules_bind_every_caller_without_the_key() {
+    let project = Project::new(WITH_RULES);
+    let server = project.start(&[]);
+    let link = server.await_log("#key=");
+    let key = link.trim().rsplit('=').next();
+    assert_eq!(server.get("/auth/session", None).json()["admin"], false);
+    assert_eq!(server.get("/auth/session", key).json()["admin"], true);
+    assert!(server.ask("{ secrets { totalCount } }", json!({}))["errors"].is_array());
+    project.run(0, &["query", "{ secrets { totalCount } }"]);
+
+    let api = project.run(0, &["schema", "print", "--api", "--as", "role=user"]);
+    assert!(api.contains("type Note") && !api.contains("Secret"), "{api}");
+    assert!(project.read("api.graphql").trim_end().ends_with(api.trim_end()));
+    assert!(project.run(4, &["schema", "print", "--api", "--as", "role=usr"]).contains("no role \"usr\""));
+    project.run(2, &["schema", "print", "--as", "role=user"]);
+    assert!(server.stop().0.success());
+
+    project.run(0, &["dev", "--types-as", "admin", "--", "true"]);
+    assert!(project.read("graphql.ts").contains("'secrets'"));
+}
+
+#[test]
+fn a_folder_is_deployed_and_compared() {
+    let project = Project::new(WITH_FUNCTION);
+    project.save("functions.js", "export const answer = () => 42;");
+    let server = Server::start(&["--data", &project.dir.text("production")]);
+    let diff = ["schema", "diff", "vivarium/", "--exit-code", "--url", &server.url];
+    let apply = ["schema", "apply", "vivarium/", "--force", "--url", &server.url];
+    project.run(1, &diff);
+    project.run(0, &apply);
+    project.run(0, &diff);
+    assert_eq!(server.data("{ answer }", json!({})), json!({ "answer": 42 }));
+
+    project.save("schema.graphql", SCHEMA);
+    std::fs::remove_file(project.dir.path("vivarium/functions.js")).unwrap();
+    project.run(0, &apply);
+    assert!(project.run(0, &["schema", "print", "--functions", "--url", &server.url]).contains("no module"));
+}
+
+#[test]
+fn a_failed_start_names_the_way_out() {
+    let project = Project::new(SCHEMA);
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = taken.local_addr().unwrap().to_string();
+    let printed = project.run(6, &["dev", "--listen", &address, "--", "touch", "started"]);
+    assert!(printed.contains("is in use") && printed.contains("--listen"), "{printed}");
+    assert!(!project.dir.path("started").exists());
+    assert!(project.run(2, &["dev", "--listen", "0.0.0.0:0"]).contains("this machine only"));
+
+    project.save("graphql.ts", "mine");
+    assert!(project.run(8, &["dev"]).contains("Move or delete the file"));
+    assert_eq!(project.read("graphql.ts"), "mine");
+
+    project.save("schema.graphql", "type Note @collection { id: ID! text: String! @unique }");
+    let printed = project.run(4, &["dev"]);
+    assert!(printed.contains("--accept Note.price") && printed.contains("--reset"), "{printed}");
+    std::fs::remove_file(project.dir.path("vivarium/schema.graphql")).unwrap();
+    assert!(project.run(2, &["dev"]).contains("There is no vivarium/schema.graphql"));
+}
