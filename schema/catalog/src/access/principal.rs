@@ -41,6 +41,11 @@ impl Principal {
         self.roles.contains(ADMIN)
     }
 
+    /// Whether the caller has no role beyond `public`.
+    pub fn is_public(&self) -> bool {
+        self.roles.iter().all(|role| role == PUBLIC)
+    }
+
     /// Whether the caller may take backups, and nothing else.
     pub fn only_backs_up(&self) -> bool {
         self.roles.contains(BACKUP)

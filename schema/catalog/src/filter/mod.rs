@@ -24,7 +24,7 @@ pub use comparison::Test;
 pub use comparison::{Operator, TextOperator};
 pub use criterion::Criterion;
 pub use json::{JSON_CONTAINER, JsonTest, walk};
-pub use predicate::Quantifier;
+pub use predicate::{CONDITION_STEPS, Quantifier};
 pub use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
 pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
 

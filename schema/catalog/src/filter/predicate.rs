@@ -10,7 +10,7 @@ use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
 
 /// The steps of the meter for one condition, without those for its value.
-pub(super) const CONDITION_STEPS: usize = 16;
+pub const CONDITION_STEPS: usize = 16;
 
 /// The value of a predicate for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 //! Invariant: no permit is free while a party that is within its limits waits. The order depends on no clock.
 
 use super::lock;
-use crate::access::{PUBLIC, Principal};
+use crate::access::Principal;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::{Arc, Mutex};
@@ -78,7 +78,7 @@ struct Account {
 
 impl Party {
     pub(super) fn of(database: DatabaseId, principal: &Principal) -> Party {
-        let class = if principal.roles.iter().all(|role| role == PUBLIC) { Class::Public } else { Class::Client };
+        let class = if principal.is_public() { Class::Public } else { Class::Client };
         Party { class, database, name: principal.name.clone() }
     }
 

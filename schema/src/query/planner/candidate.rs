@@ -9,7 +9,7 @@ use super::filter_to_index_range::{IndexablePredicate, conjuncts, extract_indexa
 use super::key_ranges::key_ranges;
 use super::optimizer::{Requirements, SubqueryPlanner};
 use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
-use crate::filter::{Condition, Filter, Operator, Predicate, Quantifier, RelationKind};
+use crate::filter::{CONDITION_STEPS, Condition, Filter, Operator, Predicate, Quantifier, RelationKind};
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
 use vivarium_storage::key::{self, Direction};
@@ -19,8 +19,6 @@ use vivarium_storage::{FieldId, Value};
 
 /// The words and regions of one filter after which no further ones are looked at.
 const PARTS_MAX: usize = 256;
-/// The steps of the meter for one condition, in a pass over all of them.
-const CONDITION_STEPS: usize = 16;
 
 /// A possible access with its estimates.
 #[derive(Clone)]

@@ -13,7 +13,7 @@ use poem::Request;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::access::{ADMIN, PUBLIC, Principal, USER};
+use vivarium_schema::access::{ADMIN, Principal, USER};
 use vivarium_schema::auth::{self, Identity, Origin, Token, TokenKind, ViewAs};
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, GlobalId, Session};
@@ -71,7 +71,7 @@ pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Ca
 
 /// Whether a caller has no role beyond `public`.
 pub fn is_public(caller: &Caller) -> bool {
-    caller.principal.roles.iter().all(|role| role == PUBLIC)
+    caller.principal.is_public()
 }
 
 /// Checks a caller again, at the newest version. Handlers call this after reading a body, which a client can delay
