@@ -1,22 +1,63 @@
-//! The allocator, and how much freed memory it may keep.
+//! The allocator, and how much memory it may keep that is not in use.
 
+use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
 
 /// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Under a flood of large requests the allocator keeps some 600 MiB that are free. Less memory than this has no room for them.
+/// Under a flood of large requests the allocator keeps some 600 MiB that are free. Smaller budgets than this have no room for them.
 const ROOMY_BYTES_MIN: u64 = 2 << 30;
-/// `mi_option_purge_delay` of `mimalloc.h`: the milliseconds before free pages go back to the system.
-const PURGE_DELAY: c_int = 15;
+/// A larger limit on the data segment has room for unused pages, and Linux might allow too few mappings to fill it.
+const TIGHT_DATA_BYTES_MAX: u64 = 8 << 30;
+/// The part of such a limit that allows for one further thread, whose stack and pages count against it.
+const DATA_BYTES_PER_THREAD: u64 = 64 << 20;
 
-#[expect(unsafe_code, reason = "the crate has no constant for this option")]
+// The positions in `mi_option_e` of `mimalloc.h`.
+/// Whether an arena is writable as a whole from the start.
+const ARENA_EAGER_COMMIT: c_int = 4;
+/// The milliseconds before free pages go back to the system.
+const PURGE_DELAY: c_int = 15;
+/// Whether a page becomes writable only as it fills.
+const PAGE_COMMIT_ON_DEMAND: c_int = 40;
+/// The KiB of the largest page in an arena. Larger ones are mapped one by one, and unmapped when they are free.
+const ARENA_MAX_OBJECT_SIZE: c_int = 45;
+/// The size of the pages for the smallest objects.
+const SMALL_PAGE_KIB: c_long = 64;
+
+#[expect(unsafe_code, reason = "the crate has no constants for these options")]
 // SAFETY: the signatures are those of `mimalloc.h`. The options may change at any time, and unknown ones are ignored.
 unsafe extern "C" {
     safe fn mi_option_set(option: c_int, value: c_long);
     #[cfg(test)]
     safe fn mi_option_get(option: c_int) -> c_long;
+}
+
+/// Rust allocates before `main`, and the first allocation maps an arena.
+#[used]
+#[cfg_attr(target_os = "linux", expect(unsafe_code, reason = "nothing else runs early enough"))]
+// SAFETY: the function neither allocates nor needs Rust's runtime.
+#[cfg_attr(target_os = "linux", unsafe(link_section = ".init_array"))]
+static BEFORE_MAIN: extern "C" fn() = map_only_what_is_used;
+
+/// Each thread takes a page of up to 4 MiB for each size of object, of which it may touch little. That costs nothing,
+/// except under `ulimit -d`, which counts all that is writable.
+extern "C" fn map_only_what_is_used() {
+    if tight_data_limit().is_some() {
+        mi_option_set(ARENA_EAGER_COMMIT, 0);
+        mi_option_set(PAGE_COMMIT_ON_DEMAND, 1);
+        mi_option_set(ARENA_MAX_OBJECT_SIZE, SMALL_PAGE_KIB);
+    }
+}
+
+fn tight_data_limit() -> Option<u64> {
+    getrlimit(Resource::Data).current.filter(|bytes| cfg!(target_os = "linux") && *bytes < TIGHT_DATA_BYTES_MAX)
+}
+
+/// The further threads for which a limit on the data segment has room, if there is one.
+pub fn threads_max() -> Option<usize> {
+    usize::try_from(tight_data_limit()?.div_ceil(DATA_BYTES_PER_THREAD)).ok()
 }
 
 /// With little memory, returns free pages to the system at once, and uses no huge pages. That costs some speed.

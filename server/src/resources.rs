@@ -48,7 +48,10 @@ impl Resources {
         let Budgets { store_files, connections } = shares;
         let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
         let budgets = settings.fit_memory(memory_bytes, cores);
-        crate::allocator::fit(memory_bytes);
+        crate::allocator::fit(memory_bytes.min(budgets.total()));
+        if let Some(threads) = crate::allocator::threads_max() {
+            vivarium_storage::meter::limit_threads(threads);
+        }
         let (answers_bytes, long_queries) = (budgets.answers, settings.http.long_queries_max);
         tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, long_queries, "resource limits");
         log_budgets(budgets, memory_bytes);

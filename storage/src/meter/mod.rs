@@ -177,6 +177,11 @@ pub fn hold_now(holding: Holding, bytes: usize) {
     });
 }
 
+/// Lowers the number of sections that can have a thread of their own. For the start of the process.
+pub fn limit_threads(threads: usize) {
+    turns::limit(threads);
+}
+
 impl Current {
     #[cold]
     fn check(&self) {

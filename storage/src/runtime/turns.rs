@@ -4,9 +4,9 @@
 //! no other, so there a section just continues, as in simulation.
 
 #[cfg(madsim)]
-pub(crate) use simulated::{block_on, end, is_crowded, take};
+pub(crate) use simulated::{block_on, end, is_crowded, limit, take};
 #[cfg(not(madsim))]
-pub(crate) use threads::{block_on, end, is_crowded, take};
+pub(crate) use threads::{block_on, end, is_crowded, limit, take};
 
 #[cfg(madsim)]
 mod simulated {
@@ -23,6 +23,8 @@ mod simulated {
     }
 
     pub(crate) fn end() {}
+
+    pub(crate) fn limit(_: usize) {}
 }
 
 #[cfg(not(madsim))]
@@ -35,8 +37,9 @@ mod threads {
     use tokio::runtime::{Handle, RuntimeFlavor};
     use tokio::sync::{Semaphore, SemaphorePermit};
 
+    const THREADS_MAX: usize = 32;
     /// The sections that have stepped aside. The stack of each counts against a limit on the process's memory.
-    static THREADS: Semaphore = Semaphore::const_new(32);
+    static THREADS: Semaphore = Semaphore::const_new(THREADS_MAX);
     static TURNS: LazyLock<Semaphore> =
         LazyLock::new(|| Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)));
     /// Tokio gives the tasks back to a thread that returns before the other one has started.
@@ -71,6 +74,11 @@ mod threads {
     /// Whether no further section can step aside.
     pub(crate) fn is_crowded() -> bool {
         THREADS.available_permits() == 0
+    }
+
+    /// Lets at most so many sections step aside. None may have done so yet.
+    pub(crate) fn limit(threads: usize) {
+        THREADS.forget_permits(THREADS.available_permits().saturating_sub(threads));
     }
 
     /// Releases what the section of this thread has taken.
