@@ -48,6 +48,8 @@ impl ResponseData {
 
 /// The output after which the writer charges the meter.
 pub(crate) const UNCHECKED_BYTES: usize = 64 << 10;
+/// A smaller response grows as any vector does.
+const LARGE_BYTES: usize = 4 << 20;
 
 /// A null that propagates to the parent.
 #[derive(Debug)]
@@ -191,6 +193,10 @@ impl JsonWriter<'_> {
         meter::charge(bytes - self.unchecked_end + UNCHECKED_BYTES);
         // The buffer grows by doubling.
         meter::hold_now(Holding::Response, 2 * bytes);
+        if bytes > LARGE_BYTES.max(self.bytes_max / 4) && self.answer.data.capacity() < self.bytes_max {
+            // Further doubling could take three times the limit, while it copies. The last value may cross the limit.
+            self.answer.data.reserve_exact(self.bytes_max + self.bytes_max / 8 - bytes);
+        }
         self.unchecked_end = bytes + UNCHECKED_BYTES;
         Ok(())
     }

@@ -16,13 +16,15 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{Instant, Sleep};
 
 /// The idle timeout while the connection limit is reached.
 pub const IDLE_WHEN_FULL: Duration = Duration::from_secs(5);
+/// hyper doubles a connection's buffer whenever a read fills it, up to 400 KiB that no budget counts. This stops it at 64.
+const READ_BYTES_MAX: usize = 60 << 10;
 
 /// Why an address cannot be listened on.
 #[derive(Debug, thiserror::Error)]
@@ -226,7 +228,12 @@ impl AsyncRead for Connection {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        let poll = self.stream.poll(context, |stream, context| stream.poll_read(context, buffer));
+        let poll = self.stream.poll(context, |stream, context| {
+            if buffer.remaining() <= READ_BYTES_MAX {
+                return stream.poll_read(context, buffer);
+            }
+            Pin::new(&mut stream.take(READ_BYTES_MAX as u64)).poll_read(context, buffer)
+        });
         if buffer.filled().len() > before && self.request_since.is_none() {
             self.request_since = Some(Instant::now());
         } else if poll.is_ready() && self.request_since.is_none() && buffer.remaining() > 0 {
@@ -272,7 +279,7 @@ impl AsyncWrite for Connection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::io::AsyncWriteExt;
     use tokio::sync::Semaphore;
 
     async fn pair(idle_ms: u64, request_ms: u64) -> (Connection, TcpStream) {
