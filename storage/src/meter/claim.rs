@@ -204,13 +204,13 @@ pub(super) fn try_hold(holding: Holding, bytes: usize) -> bool {
 pub(super) async fn granted() -> Result<(), Exceeded> {
     let (memory, deadline) = CLAIM.with(|claim| (claim.borrow().memory.clone(), claim.borrow().deadline));
     loop {
-        let changed = memory.changed.notified();
-        if CLAIM.with(|claim| claim.borrow_mut().try_grow()) {
-            return Ok(());
-        }
         let left = deadline.saturating_duration_since(runtime::now());
         if left.is_zero() || runtime::count_steps(0).is_break() {
             return Err(Exceeded::Deadline);
+        }
+        let changed = memory.changed.notified();
+        if CLAIM.with(|claim| claim.borrow_mut().try_grow()) {
+            return Ok(());
         }
         // The loop looks again in either case.
         let _ = runtime::timeout(left.min(RECHECK), changed).await;

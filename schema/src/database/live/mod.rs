@@ -37,7 +37,7 @@ use subscriber::Subscriber;
 use subscription_registry::Reservation;
 use tracing::Instrument;
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, BoxFuture};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// A running subscription. Dropping it unsubscribes.
 pub struct Subscription {
@@ -147,24 +147,23 @@ fn start_or_refuse(
     subscriber: Arc<Subscriber>,
     session: Session,
 ) -> BoxFuture<'static, Result<Subscription, Response>> {
+    let deadline = operation::deadline(subscriber.database.limits(), &subscriber.request);
     let starting = async move {
-        let Subscriber { database, request, .. } = &*subscriber;
-        let claim =
-            database.claim_memory(operation::deadline(database.limits(), request)).of_visitor(request.visitor_percent);
-        let started = claim.scope(catch_panic(pin!(start(&subscriber, &session)))).await;
+        let claim = subscriber.database.claim_memory(deadline).of_visitor(subscriber.request.visitor_percent);
+        let started = claim.scope(catch_panic(pin!(start(&subscriber, &session, deadline)))).await;
         let started = started.unwrap_or_else(|panic| Err(panic.into()));
         started.map_err(|interruption| response::refused(&subscriber.request, false, interruption.failures))
     };
     Box::pin(starting.in_current_span())
 }
 
-async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscription, Interruption> {
+async fn start(subscriber: &Arc<Subscriber>, session: &Session, deadline: Instant) -> Result<Subscription, Interruption> {
     let Subscriber { database, request, .. } = &**subscriber;
     operation::hold_input(request).await?;
     let (subscriptions, limits) = (&database.inner.shared.subscriptions, &database.inner.limits);
     let mut reserved =
         vec![subscriptions.admit_subscription(limits)?, subscriptions.reserve_memory(limits, request.text_bytes())?];
-    let (caller, mut transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;
+    let (caller, mut transaction) = database.authorize_newest(session, deadline).await?;
     let ready = PreparedOperation::new(database, caller, request).await?;
     if !ready.prepared.operation.is_subscription() {
         let message = "This operation is not a subscription: send it as an ordinary request.";

@@ -46,8 +46,9 @@ pub(in crate::database) fn execute(
 ) -> BoxFuture<'static, Response> {
     // Keeps its log lines in the request's span on any thread.
     let span = tracing::Span::current();
+    // From now, because it may wait for a thread of the pool before it is first polled.
+    let deadline = deadline(&database.inner.limits, &request);
     Box::pin(async move {
-        let deadline = deadline(&database.inner.limits, &request);
         let running = pin!(run(&database, &request, &session, deadline));
         let claim = database.claim_memory(deadline).of_visitor(request.visitor_percent);
         let answered = claim.scope(catch_panic(running)).instrument(span).await;
@@ -61,8 +62,8 @@ pub(in crate::database) fn explain(
     request: Request,
     session: Session,
 ) -> BoxFuture<'static, Result<String, Response>> {
+    let deadline = deadline(&database.inner.limits, &request);
     Box::pin(async move {
-        let deadline = deadline(&database.inner.limits, &request);
         let request = Request { explain: Some(Explain::Plan), ..request };
         let (ready, _) = begin(&database, &request, &session, deadline).await?;
         Ok(ready.explained().to_string())
