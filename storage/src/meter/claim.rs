@@ -1,7 +1,8 @@
 //! The memory of running requests. Each claims what it is about to allocate, and waits while the node has none.
 //!
 //! Waiting requests are served in the order of their first claim. The one that was served last may always grow, so they
-//! cannot wait for each other. Invariant: visitors, and all others, each exceed their share by at most one request.
+//! cannot wait for each other. Invariant: visitors, and all others, each exceed their share by at most one request,
+//! or by two while one has skipped another queue.
 
 use super::Exceeded;
 use crate::memory::{MemoryBudget, Reservation};
@@ -45,6 +46,8 @@ struct Class {
     waiting: BTreeSet<u64>,
     /// The ticket that was served last, until its request ends.
     served: Option<u64>,
+    /// That request has skipped another queue. So that no second one does, it stays the one that may always grow.
+    has_skipped: bool,
 }
 
 /// What a request holds memory for.
@@ -148,7 +151,9 @@ impl Claim {
             class.waiting.insert(ticket);
             return false;
         }
-        class.served = Some(ticket);
+        if !class.has_skipped {
+            class.served = Some(ticket);
+        }
         if class.waiting.remove(&ticket) {
             self.memory.changed.notify_waiters();
         }
@@ -157,13 +162,29 @@ impl Claim {
         true
     }
 
+    /// Whether it may skip another queue, because others wait for it. `None` unless it was served last.
+    fn try_skip(&self) -> Option<bool> {
+        let ticket = self.ticket?;
+        let mut ledger = self.memory.ledger();
+        let has_room = ledger.has_room(self);
+        let class = ledger.class(self);
+        if class.served != Some(ticket) {
+            return None;
+        }
+        let is_blocking = !has_room && !class.waiting.is_empty() && !mutant("memory-and-engines-wait-for-each-other");
+        class.has_skipped |= is_blocking;
+        Some(is_blocking)
+    }
+
     /// Leaves the queue, and changes its size at once.
     fn set(&mut self, bytes: usize) {
         let Some(ticket) = self.ticket else { return };
         let mut ledger = self.memory.ledger();
         let class = ledger.class(self);
         class.waiting.remove(&ticket);
-        class.served.take_if(|served| *served == ticket);
+        if class.served.take_if(|served| *served == ticket).is_some() {
+            class.has_skipped = false;
+        }
         ledger.resize(self, bytes);
         self.granted = bytes;
         self.memory.changed.notify_waiters();
@@ -182,6 +203,20 @@ impl Drop for Claim {
 /// [`Exceeded::Deadline`].
 pub async fn hold(holding: Holding, bytes: usize) -> Result<(), Exceeded> {
     if try_hold(holding, bytes) { Ok(()) } else { Box::pin(granted()).await }
+}
+
+/// Waits for something that other requests hold. `None` once requests wait for the memory of this one, since the holders
+/// may be among them: it must then go on without. That happens to one request of each kind of caller at a time.
+pub async fn wait_unless_blocking<F: Future + Unpin>(mut wait: F) -> Option<F::Output> {
+    while let Some(is_blocking) = CLAIM.try_with(|claim| claim.borrow().try_skip()).ok().flatten() {
+        if is_blocking {
+            return None;
+        }
+        if let Ok(output) = runtime::timeout(RECHECK, &mut wait).await {
+            return Some(output);
+        }
+    }
+    Some(wait.await)
 }
 
 /// Whether so much is more than the current request may take.

@@ -16,6 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot::error::TryRecvError;
 use vivarium_consensus::Error;
 use vivarium_script::{Call, HEAP_STEP_BYTES, Host};
+use vivarium_storage::meter::wait_unless_blocking;
 use vivarium_storage::runtime::{self, Instant};
 
 /// A turn at a core: about a millisecond, beside which the change of threads is cheap.
@@ -41,7 +42,8 @@ struct State {
     meter: Arc<Meter>,
     heap_bytes_max: usize,
     claim: Claim,
-    _permit: Ticket,
+    /// `None` if it could not wait for one, because their holders may wait for its request's memory.
+    _permit: Option<Ticket>,
     /// Its place in the queue for a core, or the core. `None` between its steps.
     turn: Option<Ticket>,
     /// Since it last joined that queue.
@@ -88,11 +90,14 @@ impl Engine {
     pub(super) async fn admit(claim: Claim, meter: Arc<Meter>, deadline: Instant) -> Result<Engine, TransactionError> {
         claim.scheduler.check_abandoned(&claim.origin)?;
         let (permit, mut granted) = claim.scheduler.engines.join(&claim.party);
-        if granted.try_recv().is_err() {
+        let permit = if granted.try_recv().is_ok() {
+            Some(permit)
+        } else {
             let overloaded = || ApiError::new(Code::Unavailable, "Too many calls wait for an engine. Try again later.");
             let _queued = runtime::enter_queue().ok_or_else(overloaded)?;
-            until(deadline, granted).await?.expect("the ticket is alive");
-        }
+            let granted = until(deadline, wait_unless_blocking(granted)).await?;
+            granted.map(|granted| granted.map(|()| permit).expect("the ticket is alive"))
+        };
         let mut state = State {
             meter: meter.clone(),
             heap_bytes_max: meter.heap_bytes_max,

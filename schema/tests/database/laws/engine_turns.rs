@@ -6,7 +6,7 @@ use crate::functions::fixture::*;
 use crate::functions::limits::limited;
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime::mutation_testing::law_seeds;
-use vivarium_storage::runtime::{self, Task, WorkMeter};
+use vivarium_storage::runtime::{self, Task, WorkMeter, mutant};
 
 const CALLERS: [&str; 4] = ["visitor", "ann", "bob", "cay"];
 const CALLS: usize = 24;
@@ -111,9 +111,38 @@ fn the_heaps_of_visitors_leave_memory_to_others() {
     });
 }
 
+#[test]
+fn a_call_that_waits_for_memory_and_one_that_waits_for_its_engine_both_end() {
+    run(async {
+        // Only the deadline ends a deadlock.
+        let timeout_ms = if mutant("memory-and-engines-wait-for-each-other") { 5_000 } else { 600_000 };
+        let limits = Limits { engines_max: 1, node_memory_bytes_max: 32 << 20, timeout_ms, ..Limits::default() };
+        let server = limited(Limits { function_interrupts_max: u32::MAX, function_time_ms: 600_000, ..limits }).await;
+        let db = &server.database;
+        let (blocker, _) = start(db, "dan", "taken", "for (;;);");
+        until("the engine is taken", async || !lines(db, "taken").is_empty()).await;
+
+        let needs_memory = format!("mutation {{ {} }}", field("write", "await log(tx, 'x'.repeat(3e5)); return 1"));
+        // A brace counts as an object, so this text takes all the memory of requests.
+        let has_memory = format!("{{ {} }} #{}", field("read", "return 1"), "{".repeat(70_000));
+        let mut calls = Vec::new();
+        for query in [needs_memory, has_memory] {
+            let meter = WorkMeter::default();
+            calls.push(tokio::spawn(meter.measure(db.execute(request(&query, Json::Null).into(), &role("ann")))));
+            meter.until_queued().await;
+        }
+        blocker.end().await;
+        for call in calls {
+            let response = call.await.unwrap();
+            assert!(response.errors.is_empty(), "{}", String::from_utf8_lossy(&response.body));
+        }
+    });
+}
+
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "laws::engine_turns::";
         engines_serve_in_arrival_order: "callers_take_turns_and_visitors_get_their_share",
+        memory_and_engines_wait_for_each_other: "a_call_that_waits_for_memory_and_one_that_waits_for_its_engine_both_end",
     }
 }
