@@ -250,6 +250,11 @@ impl Database {
         &self.inner.shared.memory
     }
 
+    /// The part of that budget which running requests hold.
+    pub fn request_memory(&self) -> &Arc<RequestMemory> {
+        &self.inner.shared.requests
+    }
+
     /// The part of that budget which the vector caches of all databases hold.
     pub fn vector_cache_bytes(&self) -> usize {
         self.inner.shared.vector_memory.bytes()

@@ -19,6 +19,8 @@ pub const UNCOUNTED_BYTES: usize = 256 << 10;
 const BUDGET_PARTS: usize = 2;
 /// They get this part of their share even if others have used up the budget.
 const GUARANTEED_PARTS: usize = 4;
+/// Bodies may take this part of a share, so that the requests that have been read can run.
+const BODY_PARTS: usize = 2;
 /// How often a waiting request looks whether its client has left.
 const RECHECK: Duration = Duration::from_millis(100);
 
@@ -30,6 +32,8 @@ tokio::task_local! {
 pub struct RequestMemory {
     ledger: Mutex<Ledger>,
     changed: Notify,
+    /// Held by the body that is next, so that bodies wait in the order of their arrival. The second is for visitors.
+    body_queues: [tokio::sync::Mutex<()>; 2],
 }
 
 struct Ledger {
@@ -43,6 +47,8 @@ struct Ledger {
 #[derive(Default)]
 struct Class {
     bytes: usize,
+    /// The part of them that is for bodies.
+    body_bytes: usize,
     waiting: BTreeSet<u64>,
     /// The ticket that was served last, until its request ends.
     served: Option<u64>,
@@ -81,12 +87,19 @@ pub struct Claim {
     ticket: Option<u64>,
 }
 
+/// The memory of a request's body, which outlasts the claims of its operations. It is released on drop.
+pub struct BodyClaim {
+    memory: Arc<RequestMemory>,
+    visitor_percent: Option<usize>,
+    bytes: usize,
+}
+
 impl RequestMemory {
     /// The memory of requests in a node's budget.
     pub fn new(node: &MemoryBudget) -> RequestMemory {
         let ledger =
             Ledger { reservation: node.reserve(), tickets: 0, visitors: Class::default(), others: Class::default() };
-        RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new() }
+        RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new(), body_queues: Default::default() }
     }
 
     /// An empty claim for a request. `bytes_max` is its limit for [`exceeds_limit`].
@@ -95,27 +108,70 @@ impl RequestMemory {
         Claim { memory: self.clone(), deadline, bytes_max, visitor_percent: None, needed, granted: 0, ticket: None }
     }
 
+    /// Waits until there is room for a body. The percentage is as for [`Claim::of_visitor`]. Its request must hold nothing
+    /// that others wait for.
+    pub async fn claim_body(self: &Arc<Self>, bytes: usize, visitor_percent: Option<usize>) -> BodyClaim {
+        let _next = self.body_queues[usize::from(visitor_percent.is_some())].lock().await;
+        loop {
+            let changed = self.changed.notified();
+            if self.ledger().has_room_for_body(visitor_percent) {
+                let mut claim = BodyClaim { memory: self.clone(), visitor_percent, bytes: 0 };
+                claim.set(bytes);
+                return claim;
+            }
+            changed.await;
+        }
+    }
+
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Ledger {
-    fn class(&mut self, claim: &Claim) -> &mut Class {
-        if claim.visitor_percent.is_some() { &mut self.visitors } else { &mut self.others }
+    fn class(&mut self, visitor_percent: Option<usize>) -> &mut Class {
+        if visitor_percent.is_some() { &mut self.visitors } else { &mut self.others }
     }
 
-    fn has_room(&mut self, claim: &Claim) -> bool {
-        let budget = self.reservation.budget();
-        let share = budget.bytes_max() / BUDGET_PARTS / 100 * claim.visitor_percent.unwrap_or(100).min(100);
-        let is_short = budget.shortage(0).is_some();
-        self.class(claim).bytes < if is_short { share / GUARANTEED_PARTS } else { share }
+    fn share(&self, visitor_percent: Option<usize>) -> usize {
+        self.reservation.budget().bytes_max() / BUDGET_PARTS / 100 * visitor_percent.unwrap_or(100).min(100)
     }
 
-    fn resize(&mut self, claim: &Claim, bytes: usize) {
-        let class = self.class(claim);
-        class.bytes = class.bytes - claim.granted + bytes;
+    fn has_room(&mut self, visitor_percent: Option<usize>) -> bool {
+        let share = self.share(visitor_percent);
+        let is_short = self.reservation.budget().shortage(0).is_some();
+        self.class(visitor_percent).bytes < if is_short { share / GUARANTEED_PARTS } else { share }
+    }
+
+    fn has_room_for_body(&mut self, visitor_percent: Option<usize>) -> bool {
+        let share = self.share(visitor_percent);
+        self.class(visitor_percent).body_bytes <= share / BODY_PARTS
+    }
+
+    fn resize(&mut self, visitor_percent: Option<usize>, old_bytes: usize, bytes: usize) {
+        let class = self.class(visitor_percent);
+        class.bytes = class.bytes - old_bytes + bytes;
         self.reservation.set(self.visitors.bytes + self.others.bytes);
+    }
+}
+
+impl BodyClaim {
+    /// Changes its size at once.
+    pub fn set(&mut self, bytes: usize) {
+        let mut ledger = self.memory.ledger();
+        let class = ledger.class(self.visitor_percent);
+        class.body_bytes = class.body_bytes - self.bytes + bytes;
+        ledger.resize(self.visitor_percent, self.bytes, bytes);
+        if bytes < self.bytes {
+            self.memory.changed.notify_waiters();
+        }
+        self.bytes = bytes;
+    }
+}
+
+impl Drop for BodyClaim {
+    fn drop(&mut self) {
+        self.set(0);
     }
 }
 
@@ -144,8 +200,8 @@ impl Claim {
         let mut ledger = self.memory.ledger();
         ledger.tickets += 1;
         let ticket = *self.ticket.get_or_insert(ledger.tickets);
-        let has_room = ledger.has_room(self) || mutant("requests-never-wait-for-memory");
-        let class = ledger.class(self);
+        let has_room = ledger.has_room(self.visitor_percent) || mutant("requests-never-wait-for-memory");
+        let class = ledger.class(self.visitor_percent);
         let is_next = class.waiting.first().is_none_or(|first| *first >= ticket);
         if !(class.served == Some(ticket) || is_next && (has_room || class.served.is_none())) {
             class.waiting.insert(ticket);
@@ -157,7 +213,7 @@ impl Claim {
         if class.waiting.remove(&ticket) {
             self.memory.changed.notify_waiters();
         }
-        ledger.resize(self, wanted);
+        ledger.resize(self.visitor_percent, self.granted, wanted);
         self.granted = wanted;
         true
     }
@@ -166,8 +222,8 @@ impl Claim {
     fn try_skip(&self) -> Option<bool> {
         let ticket = self.ticket?;
         let mut ledger = self.memory.ledger();
-        let has_room = ledger.has_room(self);
-        let class = ledger.class(self);
+        let has_room = ledger.has_room(self.visitor_percent);
+        let class = ledger.class(self.visitor_percent);
         if class.served != Some(ticket) {
             return None;
         }
@@ -180,12 +236,12 @@ impl Claim {
     fn set(&mut self, bytes: usize) {
         let Some(ticket) = self.ticket else { return };
         let mut ledger = self.memory.ledger();
-        let class = ledger.class(self);
+        let class = ledger.class(self.visitor_percent);
         class.waiting.remove(&ticket);
         if class.served.take_if(|served| *served == ticket).is_some() {
             class.has_skipped = false;
         }
-        ledger.resize(self, bytes);
+        ledger.resize(self.visitor_percent, self.granted, bytes);
         self.granted = bytes;
         self.memory.changed.notify_waiters();
     }

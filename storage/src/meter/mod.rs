@@ -6,7 +6,7 @@
 
 mod claim;
 
-pub use claim::{Claim, Holding, RequestMemory, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking};
+pub use claim::{BodyClaim, Claim, Holding, RequestMemory, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking};
 
 use crate::runtime::{self, Instant, mutant, turns};
 use std::cell::Cell;

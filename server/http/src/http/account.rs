@@ -212,7 +212,7 @@ impl Accounts<'_> {
 
     async fn read<T: Form>(&self, mut request: Request) -> Result<T, HttpError> {
         require_json(request.headers())?;
-        let body = body::read(&mut request, BODY_BYTES_MAX, self.context.service.options().http.arrival_max()).await;
+        let body = body::read_counted(self.context, self.caller, &mut request, BODY_BYTES_MAX).await;
         let body = body.map_err(|error| match body_refusal(error, BODY_BYTES_MAX) {
             // No setting raises this bound.
             refusal if refusal.status == StatusCode::PAYLOAD_TOO_LARGE => {

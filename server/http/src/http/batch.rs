@@ -39,7 +39,7 @@ pub async fn handle(
 ) -> Result<Response, HttpError> {
     let operations = decode(request, body)?;
     let (service, database) = (context.service, context.service.database(caller)?);
-    let deadline = Instant::now() + Allowance::of(service, caller, database).timeout;
+    let deadline = Instant::now() + Allowance::left(context, caller, database).timeout;
     let (mut answers, mut version, mut retry_after, mut reservations) = (vec![b'['], None, None, Vec::new());
     for (position, operation) in operations.into_iter().enumerate() {
         let run = async {

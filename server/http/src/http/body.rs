@@ -1,10 +1,25 @@
-//! Reads a whole request body, within size and time limits.
+//! Reads a whole request body, within size and time limits, and within the memory of requests.
+//!
+//! Invariant: a counted body stays in its socket until there is memory for it, and keeps that until it is answered.
 
+use super::context::RequestContext;
+use super::execution::Allowance;
+use crate::auth::Caller;
 use bytes::Bytes;
-use futures_util::StreamExt;
+use futures_util::{Stream, StreamExt};
 use poem::http::header::CONTENT_LENGTH;
 use poem::{Body, Request};
+use std::io;
+use std::pin::pin;
 use std::time::Duration;
+use tokio::time::{Instant, timeout, timeout_at};
+use vivarium_storage::meter::BodyClaim;
+use vivarium_storage::runtime::mutant;
+
+/// A body up to this size never waits: the number of requests bounds the total.
+const UNCOUNTED_BYTES: usize = 16 << 10;
+/// A body that takes longer than this keeps no others waiting while it arrives, unless it is a visitor's.
+const SLOW: Duration = Duration::from_secs(1);
 
 /// Why reading the body failed.
 #[derive(Debug, PartialEq, Eq)]
@@ -13,20 +28,54 @@ pub enum BodyError {
     TooLarge,
     /// It did not arrive in time.
     TooSlow,
+    /// There was no memory for it within the caller's time limit.
+    NoMemory,
     /// The connection broke.
     Broken(String),
 }
 
-/// Reads the whole body. A body that arrives in one chunk, as most do, is not copied.
+/// The memory of a large body that has been read.
+pub struct CountedBody {
+    _claim: BodyClaim,
+    /// How long it has waited for that, which counts against its time limit.
+    pub waited: Duration,
+}
+
+/// Reads the whole body at once. For the routes of operators, which must work while a node is out of memory.
 ///
 /// # Errors
 /// See [`BodyError`].
 pub async fn read(request: &mut Request, bytes_max: usize, arrival_max: Duration) -> Result<Bytes, BodyError> {
-    let announced = request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
-    if announced.is_some_and(|bytes| bytes > bytes_max as u64) {
-        return Err(BodyError::TooLarge);
-    }
+    announced_bytes(request, bytes_max)?;
+    read_now(request.take_body(), bytes_max, arrival_max).await
+}
+
+/// Reads the whole body. A large one first waits for memory, which the context then holds.
+///
+/// # Errors
+/// See [`BodyError`].
+pub async fn read_counted(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &mut Request,
+    bytes_max: usize,
+) -> Result<Bytes, BodyError> {
+    let announced = announced_bytes(request, bytes_max)?;
     let body = request.take_body();
+    if announced.is_some_and(|bytes| bytes <= UNCOUNTED_BYTES) || mutant("bodies-are-not-counted") {
+        return read_now(body, bytes_max, context.service.options().http.arrival_max()).await;
+    }
+    Box::pin(read_large(context, caller, body, announced, bytes_max)).await
+}
+
+fn announced_bytes(request: &Request, bytes_max: usize) -> Result<Option<usize>, BodyError> {
+    match request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok()) {
+        Some(bytes) if bytes > bytes_max => Err(BodyError::TooLarge),
+        announced => Ok(announced),
+    }
+}
+
+async fn read_now(body: Body, bytes_max: usize, arrival_max: Duration) -> Result<Bytes, BodyError> {
     tokio::select! {
         biased;
         result = collect(body, bytes_max) => result,
@@ -35,23 +84,81 @@ pub async fn read(request: &mut Request, bytes_max: usize, arrival_max: Duration
     }
 }
 
-async fn collect(body: Body, bytes_max: usize) -> Result<Bytes, BodyError> {
-    let mut stream = body.into_bytes_stream();
-    let Some(first) = stream.next().await else { return Ok(Bytes::new()) };
-    let first = first.map_err(|error| BodyError::Broken(error.to_string()))?;
-    if first.len() > bytes_max {
-        return Err(BodyError::TooLarge);
-    }
-    let Some(second) = stream.next().await else { return Ok(first) };
-    let mut whole = Vec::from(first);
-    let mut next = Some(second);
-    while let Some(part) = next {
-        let part = part.map_err(|error| BodyError::Broken(error.to_string()))?;
-        if whole.len() + part.len() > bytes_max {
-            return Err(BodyError::TooLarge);
+/// A body of unknown length counts as the largest, once it has turned out not to be small.
+async fn read_large(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    body: Body,
+    announced: Option<usize>,
+    bytes_max: usize,
+) -> Result<Bytes, BodyError> {
+    let service = context.service;
+    let deadline = Instant::now() + service.options().http.arrival_max();
+    let mut parts = body.into_bytes_stream();
+    let mut whole = Vec::new();
+    if announced.is_none() {
+        let start = timeout_at(deadline, append(&mut parts, &mut whole, UNCOUNTED_BYTES.min(bytes_max)));
+        start.await.map_err(|_| BodyError::TooSlow)??;
+        if whole.len() <= UNCOUNTED_BYTES || whole.len() > bytes_max {
+            return within(whole.into(), bytes_max);
         }
-        whole.extend_from_slice(&part);
-        next = stream.next().await;
     }
-    Ok(whole.into())
+
+    let main = service.state().databases().main();
+    let allowance = Allowance::of(service, caller, main);
+    let began = Instant::now();
+    let claim = main.request_memory().claim_body(announced.unwrap_or(bytes_max), allowance.visitor_percent);
+    let mut claim = timeout(allowance.timeout, claim).await.map_err(|_| BodyError::NoMemory)?;
+    let waited = began.elapsed();
+
+    let arrived = {
+        let mut rest = pin!(timeout_at(deadline + waited, append(&mut parts, &mut whole, bytes_max)));
+        match timeout(SLOW, &mut rest).await {
+            Ok(arrived) => arrived,
+            Err(_) => {
+                if allowance.visitor_percent.is_none() && !mutant("slow-body-keeps-its-memory") {
+                    claim.set(0);
+                }
+                rest.await
+            }
+        }
+    };
+    arrived.map_err(|_| BodyError::TooSlow)??;
+    claim.set(whole.len());
+    context.body.get_or_init(|| CountedBody { _claim: claim, waited });
+    within(whole.into(), bytes_max)
+}
+
+/// A body that arrives in one part, as most do, is not copied.
+async fn collect(body: Body, bytes_max: usize) -> Result<Bytes, BodyError> {
+    let mut parts = body.into_bytes_stream();
+    let Some(first) = parts.next().await else { return Ok(Bytes::new()) };
+    let first = within(first.map_err(broken)?, bytes_max)?;
+    let Some(second) = parts.next().await else { return Ok(first) };
+    let mut whole = Vec::from(first);
+    whole.extend_from_slice(&second.map_err(broken)?);
+    append(&mut parts, &mut whole, bytes_max).await?;
+    within(whole.into(), bytes_max)
+}
+
+/// Reads to the end, or until there are more than so many bytes.
+async fn append(
+    parts: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin),
+    whole: &mut Vec<u8>,
+    bytes: usize,
+) -> Result<(), BodyError> {
+    while whole.len() <= bytes
+        && let Some(part) = parts.next().await
+    {
+        whole.extend_from_slice(&part.map_err(broken)?);
+    }
+    Ok(())
+}
+
+fn within(body: Bytes, bytes_max: usize) -> Result<Bytes, BodyError> {
+    if body.len() > bytes_max { Err(BodyError::TooLarge) } else { Ok(body) }
+}
+
+fn broken(error: io::Error) -> BodyError {
+    BodyError::Broken(error.to_string())
 }

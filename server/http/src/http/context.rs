@@ -1,5 +1,6 @@
 //! The context of a request before authentication: its route and client, with their rate limits and audit events.
 
+use super::body::CountedBody;
 use super::response::{HttpError, retry_after};
 use super::route::Route;
 use super::service::HttpService;
@@ -32,8 +33,8 @@ pub struct RequestContext<'a> {
     forwarded: OnceLock<IpAddr>,
     /// The other end of the HTTP connection.
     pub client: Option<SocketAddr>,
-    /// How long it has waited for the memory of its body, which counts against its time limit.
-    pub waited: OnceLock<Duration>,
+    /// Set once a large body has been read.
+    pub body: OnceLock<CountedBody>,
     /// From this machine to a loopback name, with no sign of a proxy.
     is_direct: bool,
 }
@@ -77,7 +78,7 @@ impl<'a> RequestContext<'a> {
             address,
             forwarded: OnceLock::new(),
             client: request.remote_addr().as_socket_addr().copied(),
-            waited: OnceLock::new(),
+            body: OnceLock::new(),
             is_direct,
         })
     }
@@ -101,7 +102,7 @@ impl<'a> RequestContext<'a> {
             address,
             forwarded: OnceLock::new(),
             client: None,
-            waited: OnceLock::new(),
+            body: OnceLock::new(),
             is_direct,
         }
     }

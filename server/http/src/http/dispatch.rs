@@ -4,7 +4,6 @@ use super::accept::ResponseMediaType;
 use super::context::RequestContext;
 use super::drain::BodyDrain;
 use super::encoding::{Encoding, encoded};
-use super::execution::Allowance;
 use super::graphql::is_get;
 use super::response::{self, HttpError};
 use super::route::{Handler, Route};
@@ -17,8 +16,6 @@ use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Endpoint, Request, Response};
 use std::mem::take;
-use tokio::sync::SemaphorePermit;
-use tokio::time::Instant;
 use vivarium_schema::Code;
 
 impl Endpoint for HttpService {
@@ -88,25 +85,13 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
     let (by_get, has_credential) = (is_get(request), request.headers().contains_key(header::AUTHORIZATION));
     let media = if route.handler == Handler::Graphql { graphql::media_type(request) } else { None };
     let is_reconnect = route.handler == Handler::Graphql && stream::is_reconnect(request);
-    let mut admitted = guard::admit(context, request).await;
-    let mut body_share = None;
-    if let Ok(caller) = &admitted
-        && guard::is_public(caller)
-        && let Some(bytes) = context.service.body_memory().counted_bytes(request)
-    {
-        match Box::pin(wait_for_body_memory(context, caller, bytes)).await {
-            Ok(share) => body_share = Some(share),
-            Err(refusal) => admitted = Err(refusal),
-        }
-    }
-    let handled = match admitted {
+    let handled = match guard::admit(context, request).await {
         Ok(caller) if route.handler == Handler::Graphql => graphql::handle(context, &caller, request, media).await,
         Ok(caller) if route.handler == Handler::Kv => kv::handle(context, &caller, request).await,
         // Boxed, so that the future of every operation does not have the size of the largest handler.
         Ok(caller) => Box::pin(handle(context, caller, take(request))).await,
         Err(refusal) => Err(refusal),
     };
-    drop(body_share);
     let mut response =
         handled.unwrap_or_else(|refusal| refuse(context, refusal, media.unwrap_or(ResponseMediaType::Json)));
     if is_reconnect {
@@ -138,18 +123,6 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     }
     response
-}
-
-async fn wait_for_body_memory<'a>(
-    context: &RequestContext<'a>,
-    caller: &Caller,
-    bytes: usize,
-) -> Result<SemaphorePermit<'a>, HttpError> {
-    let (service, began) = (context.service, Instant::now());
-    let wait_max = Allowance::of(service, caller, service.database(caller)?).timeout;
-    let share = service.body_memory().reserve(bytes, wait_max).await?;
-    context.waited.get_or_init(|| began.elapsed());
-    Ok(share)
 }
 
 fn refuse(context: &RequestContext<'_>, mut refusal: HttpError, media: ResponseMediaType) -> Response {

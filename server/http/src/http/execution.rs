@@ -37,14 +37,24 @@ pub struct AdmittedSubscription {
 impl Allowance {
     pub fn of(service: &HttpService, caller: &Caller, database: &Database) -> Allowance {
         let (options, quotas) = (service.options(), database.quotas());
-        let public = |limit: u64| (limit > 0 && guard::is_public(caller)).then_some(limit);
+        let is_public = guard::is_public(caller);
+        let public = |limit: u64| (limit > 0 && is_public).then_some(limit);
         let timeout = public(options.rate_limits.public_timeout_ms).map_or(Duration::MAX, Duration::from_millis);
         Allowance {
             timeout: timeout.min(options.operation_max),
             cost_max: [public(options.rate_limits.public_cost_max), quotas.cost].into_iter().flatten().min(),
-            visitor_percent: guard::is_public(caller).then(|| options.rate_limits.public_percent()),
+            visitor_percent: is_public.then(|| options.rate_limits.public_percent()),
             quota: quotas.concurrent_operations.map(|slots| service.admission().database_lane(database.id(), slots)),
         }
+    }
+
+    /// What is left of it after a request's body has waited for memory.
+    pub fn left(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Allowance {
+        let mut allowance = Allowance::of(context.service, caller, database);
+        if let Some(body) = context.body.get() {
+            allowance.timeout = allowance.timeout.saturating_sub(body.waited);
+        }
+        allowance
     }
 
     /// Waits for a slot of the database's quota, then for one of the server.
@@ -54,14 +64,13 @@ impl Allowance {
     pub async fn admit<'a>(
         &'a self,
         service: &'a HttpService,
-        caller: &Caller,
     ) -> Result<(Option<SemaphorePermit<'a>>, Slot<'a>), HttpError> {
         let within_quota = match &self.quota {
             Some(lane) => Some(lane.enter_within(self.timeout).await?),
             None => None,
         };
         let admission = service.admission();
-        let slot = if guard::is_public(caller) { admission.admit_public().await? } else { admission.admit().await? };
+        let slot = if self.visitor_percent.is_some() { admission.admit_public().await? } else { admission.admit().await? };
         Ok((within_quota, slot))
     }
 }
@@ -86,7 +95,7 @@ pub fn subscribe<'a>(
         let (service, database) = (context.service, context.service.database(caller)?);
         let slots = guard::hold(context, caller, database)?;
         let allowance = Allowance::of(service, caller, database);
-        let (_within_quota, slot) = allowance.admit(service, caller).await?;
+        let (_within_quota, slot) = allowance.admit(service).await?;
         (request.timeout, request.cost_max) = (Some(allowance.timeout), allowance.cost_max);
         request.visitor_percent = allowance.visitor_percent;
         context.request_id.clone_into(&mut request.request_id);
@@ -112,10 +121,9 @@ pub async fn execute(
 ) -> Result<Response, HttpError> {
     let (service, request_id, session) = (context.service, context.request_id, &caller.session);
     let (database, admission) = (service.database(caller)?, service.admission());
-    let allowance = Allowance::of(service, caller, database);
-    let (_within_quota, slot) = allowance.admit(service, caller).await?;
-    let left = allowance.timeout.saturating_sub(context.waited.get().copied().unwrap_or_default());
-    let timeout = request.timeout.map_or(left, |asked| asked.min(left));
+    let allowance = Allowance::left(context, caller, database);
+    let (_within_quota, slot) = allowance.admit(service).await?;
+    let timeout = request.timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
     (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
     request.visitor_percent = allowance.visitor_percent;
     request_id.clone_into(&mut request.request_id);

@@ -3,11 +3,11 @@
 //! Invariant: every response carries its request id and the version that it read or committed.
 
 use super::accept::{self, ResponseMediaType};
+use super::admission::busy;
 use super::body::{self, BodyError};
 use super::context::RequestContext;
 use super::operation::Operation;
 use super::response::{self, HttpError, TIMING, VERSION};
-use super::service::HttpService;
 use super::{batch, execution, stream};
 use crate::auth::Caller;
 use bytes::Bytes;
@@ -36,7 +36,7 @@ pub async fn handle(
     if media == Some(ResponseMediaType::Html) && is_get(request) && request.uri().query().is_none() {
         return Ok(super::playground::home(context.service));
     }
-    let operation = match (read_body(context.service, request).await?, media) {
+    let operation = match (read_body(context, caller, request).await?, media) {
         (Some(body), Some(media)) if batch::is_batch(&body) => {
             let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
             return Box::pin(batch::handle(context, caller, request, (&body, media))).await;
@@ -78,13 +78,13 @@ fn not_acceptable() -> HttpError {
 }
 
 /// The body of a POST; `None` for a GET.
-async fn read_body(service: &HttpService, request: &mut Request) -> Result<Option<Bytes>, HttpError> {
+async fn read_body(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Option<Bytes>, HttpError> {
     match *request.method() {
         Method::POST => {
             require_json(request.headers())?;
-            let limits = &service.options().http;
-            let body = body::read(request, limits.body_bytes_max, limits.arrival_max()).await;
-            body.map(Some).map_err(|error| body_refusal(error, limits.body_bytes_max))
+            let bytes_max = context.service.options().http.body_bytes_max;
+            let body = body::read_counted(context, caller, request, bytes_max).await;
+            body.map(Some).map_err(|error| body_refusal(error, bytes_max))
         }
         Method::GET | Method::HEAD => Ok(None),
         _ => {
@@ -160,6 +160,7 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> HttpError {
         BodyError::TooSlow => {
             HttpError::new(StatusCode::REQUEST_TIMEOUT, Code::BadUserInput, "The body did not arrive in time.")
         }
+        BodyError::NoMemory => busy(),
         BodyError::Broken(reason) => {
             HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, format!("The body is incomplete: {reason}."))
         }

@@ -30,9 +30,9 @@ pub async fn handle(
     let (service, database) = (context.service, context.service.database(caller)?);
     let name = percent_decode(context.route.split(request.uri().path()).1).filter(|name| !name.is_empty());
     let name = name.ok_or_else(|| HttpError::of(Code::NotFound, "The path of a hook is /hooks/NAME."))?;
-    let body = read_text(context, &mut request).await?;
-    let allowance = Allowance::of(service, caller, database);
-    let (_within_quota, slot) = allowance.admit(service, caller).await?;
+    let body = read_text(context, caller, &mut request).await?;
+    let allowance = Allowance::left(context, caller, database);
+    let (_within_quota, slot) = allowance.admit(service).await?;
     let headers = request.headers().iter().filter(|(name, _)| **name != FORWARDED);
     let headers = headers.map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into()));
     let call = HookRequest {
@@ -60,10 +60,9 @@ pub async fn handle(
     Ok(response::respond(StatusCode::OK, ResponseMediaType::Json, body, context.request_id))
 }
 
-async fn read_text(context: &RequestContext<'_>, request: &mut Request) -> Result<String, HttpError> {
-    let limits = &context.service.options().http;
-    let bytes_max = limits.body_bytes_max.min(PAYLOAD_BYTES_MAX);
-    let body = body::read(request, bytes_max, limits.arrival_max()).await.map_err(|error| match error {
+async fn read_text(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<String, HttpError> {
+    let bytes_max = context.service.options().http.body_bytes_max.min(PAYLOAD_BYTES_MAX);
+    let body = body::read_counted(context, caller, request, bytes_max).await.map_err(|error| match error {
         // No setting raises this bound.
         BodyError::TooLarge if bytes_max == PAYLOAD_BYTES_MAX => {
             let message = format!("The body of a hook has at most {PAYLOAD_BYTES_MAX} bytes.");

@@ -50,7 +50,7 @@ pub async fn handle(
         Some(key) if is_get(request) => Operation::Get { key },
         Some(key) => {
             let condition = condition(request.headers())?;
-            Operation::Write(Write { key, change: Box::pin(change(context, request)).await?, condition })
+            Operation::Write(Write { key, change: Box::pin(change(context, caller, request)).await?, condition })
         }
         None if is_get(request) => {
             let ListParameters { prefix, after, first } = parameters(request)?;
@@ -78,14 +78,14 @@ fn bucket_and_key(path: &str) -> Result<(String, Option<String>), HttpError> {
     Ok((bucket, Some(key).filter(|key| !key.is_empty())))
 }
 
-async fn change(context: &RequestContext<'_>, request: &mut Request) -> Result<Change, HttpError> {
+async fn change(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Change, HttpError> {
     let WriteParameters { ttl, by } = parameters(request)?;
     let ttl = ttl.as_deref().map(kv::parse_ttl).transpose()?;
     match (request.method().clone(), by) {
         (Method::PUT, None) => {
-            let limits = &context.service.options().http;
-            let body = body::read(request, limits.body_bytes_max, limits.arrival_max()).await;
-            Ok(Change::Put { value: body.map_err(|error| body_refusal(error, limits.body_bytes_max))?.into(), ttl })
+            let bytes_max = context.service.options().http.body_bytes_max;
+            let body = body::read_counted(context, caller, request, bytes_max).await;
+            Ok(Change::Put { value: body.map_err(|error| body_refusal(error, bytes_max))?.into(), ttl })
         }
         (Method::POST, Some(by)) => Ok(Change::Increment { by, ttl }),
         (Method::DELETE, None) if ttl.is_none() => Ok(Change::Delete),
@@ -128,8 +128,8 @@ async fn execute(
     mut call: kv::Request,
 ) -> Result<kv::Response, HttpError> {
     let (service, database) = (context.service, context.service.database(caller)?);
-    let allowance = execution::Allowance::of(service, caller, database);
-    let _slots = allowance.admit(service, caller).await?;
+    let allowance = execution::Allowance::left(context, caller, database);
+    let _slots = allowance.admit(service).await?;
     call.timeout = Some(allowance.timeout);
     let began = Instant::now();
     let answer = database.kv(&call, &caller.session).await.map_err(HttpError::from);

@@ -8,7 +8,6 @@ mod admission;
 mod backup;
 mod batch;
 mod body;
-mod body_memory;
 mod bulk;
 mod client_address;
 mod connection;

@@ -1,7 +1,6 @@
 //! The state that all handlers share.
 
 use super::admission::Admission;
-use super::body_memory::BodyMemory;
 use super::connection::TimeoutExemptions;
 use super::cors::Cors;
 use super::handlers::Handlers;
@@ -87,7 +86,6 @@ struct Inner {
     options: ServiceOptions,
     request_ids: RequestIds,
     admission: Admission,
-    body_memory: BodyMemory,
     response_memory: ResponseMemory,
     exemptions: Arc<TimeoutExemptions>,
     occupancy: Occupancy,
@@ -122,7 +120,6 @@ impl HttpService {
             metrics,
             request_ids: RequestIds::new(process),
             admission: Admission::new(&options.http, limits).with_memory(memory.clone(), query_bytes),
-            body_memory: BodyMemory::new(&options.http),
             response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX), &memory),
             exemptions: Arc::default(),
             occupancy: Occupancy::new(options.http.connections_max),
@@ -238,9 +235,6 @@ impl HttpService {
     }
     pub(super) fn admission(&self) -> &Admission {
         &self.inner.admission
-    }
-    pub(super) fn body_memory(&self) -> &BodyMemory {
-        &self.inner.body_memory
     }
     pub(super) fn response_memory(&self) -> &ResponseMemory {
         &self.inner.response_memory

@@ -1,36 +1,82 @@
-//! The memory for the bodies of visitors.
+//! The memory for bodies.
 
 use crate::app::*;
 use crate::harness::cluster::until;
-use crate::harness::request;
-use serde_json::json;
+use crate::harness::{Reply, request};
+use serde_json::{Value, json};
 use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
 use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+/// One body of the largest size fills the share of each kind of caller.
+const SMALL_NODE: &str = "limits.node_memory_bytes_max = 2097152";
+const JSON: (&str, &str) = ("content-type", "application/json");
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+fn padded(bytes: usize) -> Value {
+    json!({ "query": format!("{{ __typename }} #{}", "x".repeat(bytes)) })
+}
+
+/// Announces the largest body, and returns when the server has the memory for it.
+fn begin_upload(app: &App, headers: &[(&str, &str)]) -> TcpStream {
+    let announcement = [JSON, ("content-length", "1048576"), ("expect", "100-continue")];
+    let mut upload = app.connect();
+    upload.write_all(&request("POST", "/graphql", &[&announcement, headers].concat(), b"")).unwrap();
+    let mut head = [0; 25];
+    upload.read_exact(&mut head).unwrap();
+    assert_eq!(&head, b"HTTP/1.1 100 Continue\r\n\r\n");
+    upload
+}
+
+/// The status for a visitor's body of unknown length.
+fn post_chunked(app: &App, body: &Value) -> u16 {
+    let body = body.to_string();
+    let head = "POST /graphql HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/json";
+    let sent = format!("{head}\r\ntransfer-encoding: chunked\r\n\r\n{:x}\r\n{body}\r\n0\r\n\r\n", body.len());
+    app.send(sent.as_bytes()).unwrap().status
+}
 
 #[test]
 fn a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does() {
-    let app = App::start("http.answers_bytes_max = 1048576\nrate_limits.public_timeout_ms = 1000");
-    let headers = [("content-type", "application/json"), ("content-length", "1048576"), ("expect", "100-continue")];
-    let mut holder = app.connect();
-    holder.write_all(&request("POST", "/graphql", &headers, b"")).unwrap();
-    let mut status = [0; 12];
-    holder.read_exact(&mut status).unwrap();
-    assert_eq!(&status, b"HTTP/1.1 100", "its body has all the memory");
+    let app = App::start(&format!("{SMALL_NODE}\nrate_limits.public_timeout_ms = 1000"));
+    let holder = begin_upload(&app, &[]);
 
-    let small = json!({ "query": "{ __typename }" });
-    let large = json!({ "query": format!("{{ __typename }} #{}", "x".repeat(100_000)) });
+    let (small, large) = (padded(0), padded(100_000));
     let refused = app.post("/graphql", None, &large);
     assert_eq!(refused.status, 503);
     assert_eq!(refused.code(), "UNAVAILABLE");
+    assert_eq!(post_chunked(&app, &large), 503);
     assert_eq!(app.post("/graphql", None, &small).status, 200);
+    assert_eq!(post_chunked(&app, &small), 200);
     assert_eq!(app.post("/graphql", Some(&app.admin), &large).status, 200);
     drop(holder);
     until("the memory is free", || (app.post("/graphql", None, &large).status == 200).then_some(()));
+    assert_eq!(post_chunked(&app, &large), 200);
+    assert_eq!(post_chunked(&app, &padded(BODY_BYTES_MAX)), 413);
+}
+
+#[test]
+fn a_slow_body_of_an_admin_delays_the_next_and_both_are_answered() {
+    let app = App::start(&format!("{SMALL_NODE}\nlimits.timeout_ms = 10000"));
+    let began = Instant::now();
+    let mut slow = begin_upload(&app, &[("authorization", &format!("Bearer {}", app.admin))]);
+    data(&app.post("/graphql", Some(&app.admin), &padded(100_000)));
+    assert!(began.elapsed() >= Duration::from_secs(1), "it has not waited");
+
+    let mut body = padded(0).to_string().into_bytes();
+    body.resize(BODY_BYTES_MAX, b' ');
+    slow.write_all(&body).unwrap();
+    data(&Reply::read(slow).unwrap());
 }
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
-fn the_planted_bug_of_uncounted_bodies_is_detected() {
-    let test = "auth::bodies::a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does";
-    assert_killed("bodies-are-not-counted", test);
+fn the_planted_bugs_of_bodies_are_detected() {
+    for (bug, test) in [
+        ("bodies-are-not-counted", "a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does"),
+        ("slow-body-keeps-its-memory", "a_slow_body_of_an_admin_delays_the_next_and_both_are_answered"),
+    ] {
+        assert_killed(bug, &format!("auth::bodies::{test}"));
+    }
 }

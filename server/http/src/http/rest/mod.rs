@@ -78,7 +78,7 @@ impl Command {
         if request.method() != method {
             return Err(request::wrong_method(allowed));
         }
-        let body = request::read_body(context, request).await?;
+        let body = request::read_body(context, caller, request).await?;
         guard::confirm(context, caller).await?;
         Ok(if name.is_empty() { Command::Create(body) } else { Command::Delete(name) })
     }

@@ -51,7 +51,7 @@ pub async fn handle(
     caller: &Caller,
     mut request: Request,
 ) -> Result<Response, HttpError> {
-    let request = RestRequest::read(context, &mut request).await?;
+    let request = RestRequest::read(context, caller, &mut request).await?;
     let exchange = Exchange { context, caller, database: context.service.database(caller)?, request };
     let outcome = exchange.outcome().await?;
     exchange.respond(outcome)

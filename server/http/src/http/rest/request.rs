@@ -1,6 +1,7 @@
 //! A request to `/rest`, decoded as far as possible without a catalog.
 
 use super::parameters::{Parameters, SEARCH};
+use crate::auth::Caller;
 use crate::http::body;
 use crate::http::context::RequestContext;
 use crate::http::credential::percent_decode;
@@ -58,8 +59,8 @@ impl RestRequest {
     /// Reads a request with its body.
     ///
     /// # Errors
-    /// 404 for a path of another form; 400, 408, 413, 414 and 415.
-    pub async fn read(context: &RequestContext<'_>, request: &mut Request) -> Result<RestRequest, HttpError> {
+    /// 404 for a path of another form; 400, 408, 413, 414, 415 and 503.
+    pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<RestRequest, HttpError> {
         let (base, below) = context.route.split(request.uri().path());
         let mut segments = below.split('/');
         let (plural, id, relation) = (segments.next().unwrap_or_default(), segments.next(), segments.next());
@@ -88,7 +89,7 @@ impl RestRequest {
             encoding: Encoding::choose(headers),
         };
         if read.method != Method::GET {
-            read.body = read_body(context, request).await?;
+            read.body = read_body(context, caller, request).await?;
         }
         if read.is_search {
             let members: Map<String, Value> = parse_object(&read.body)?;
@@ -130,8 +131,8 @@ impl RestRequest {
 /// The body of a request other than GET. Requiring JSON keeps pages of other origins from posting without a preflight.
 ///
 /// # Errors
-/// 400, 408, 413 and 415.
-pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> Result<Bytes, HttpError> {
+/// 400, 408, 413, 415 and 503.
+pub async fn read_body(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Bytes, HttpError> {
     let takes_body = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
     let content_type = request.content_type().unwrap_or_default();
     if let Some(rest) = content_type.strip_prefix("application/merge-patch+json")
@@ -143,9 +144,9 @@ pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> R
     if takes_body {
         require_json(request.headers())?;
     }
-    let limits = &context.service.options().http;
-    let body = body::read(request, limits.body_bytes_max, limits.arrival_max()).await;
-    let body = body.map_err(|error| body_refusal(error, limits.body_bytes_max))?;
+    let bytes_max = context.service.options().http.body_bytes_max;
+    let body = body::read_counted(context, caller, request, bytes_max).await;
+    let body = body.map_err(|error| body_refusal(error, bytes_max))?;
     if request.method() == Method::DELETE && !body.is_empty() {
         return Err(HttpError::bad_request("DELETE takes no body. Filters go into the query string."));
     }

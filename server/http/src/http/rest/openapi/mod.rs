@@ -33,7 +33,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
     let (service, database) = (context.service, context.service.database(caller)?);
     // A large schema takes as long as a large query.
     let allowance = Allowance::of(service, caller, database);
-    let _slots = allowance.admit(service, caller).await?;
+    let _slots = allowance.admit(service).await?;
     let catalog = database.catalog_for(&caller.session, Consistency::Strong).await?;
     let server = context.public_path(request.uri().path().trim_end_matches(context.route.path));
     let (name, encoding) = (context.database_name.clone(), Encoding::choose(request.headers()));
