@@ -10,7 +10,7 @@ use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
 use apollo_compiler::response::{JsonMap, JsonValue};
-use apollo_compiler::schema::{ExtendedType, InputObjectType};
+use apollo_compiler::schema::{ExtendedType, InputObjectType, InputValueDefinition};
 use apollo_compiler::{Name, Node};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
@@ -300,10 +300,15 @@ impl Coercion<'_> {
             return Err(self.failure(format!("is {}, but {name} is an object.{form}", shown(value))));
         };
         let (mut fields, mut wrong) = (Vec::with_capacity(given.len()), ApiErrorCollector::default());
+        let is_expected = |known: &InputValueDefinition| known.default_value.is_some() || known.ty.is_non_null();
+        let mut expected_given = 0;
         for (field, value) in given.iter_mut() {
             self.path.push(PathItem::Name(field.clone()));
             let read = match definition.fields.get(field.as_str()) {
-                Some(known) => self.value(&known.ty, value),
+                Some(known) => {
+                    expected_given += usize::from(is_expected(known));
+                    self.value(&known.ty, value)
+                }
                 None => {
                     let meant = input_field(self.schema, definition, field);
                     Err(self.failure(format!("is not a field of {name}.{meant}")))
@@ -322,8 +327,11 @@ impl Coercion<'_> {
                 _ => Err(self.failure(format!("gives {} fields: {name} takes exactly one", fields.len()))),
             };
         }
+        if definition.fields.values().filter(|known| is_expected(known)).count() == expected_given {
+            return wrong.end().map(|()| Input::Object(fields));
+        }
         for (field, known) in &definition.fields {
-            if known.default_value.is_none() && !known.ty.is_non_null() || given.contains_key(field.as_str()) {
+            if !is_expected(known) || given.contains_key(field.as_str()) {
                 continue;
             }
             if let Some(default) = &known.default_value {

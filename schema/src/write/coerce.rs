@@ -3,7 +3,7 @@
 //! Nothing is read here: values that depend on other records are passed on as a [`Draft`]'s references.
 
 use super::relation::{self, Action, One, Related};
-use super::{Origin, hidden, violation};
+use super::{Origin, hidden};
 use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
 use crate::enum_value::enum_value;
@@ -62,7 +62,7 @@ pub(super) struct Target {
     /// It is the schema's default, so the caller need not be able to read it.
     pub(super) is_default: bool,
     /// The key as it was given, for the error.
-    pub(super) key: serde_json::Value,
+    pub(super) key: Input,
     pub(super) path: Vec<PathItem>,
 }
 
@@ -431,13 +431,7 @@ impl<'a> Coercer<'a> {
     pub(super) fn target(&self, target: CollectionId, key: &Input, path: &InputPath<'_>) -> Result<Target, ApiError> {
         let collection = self.catalog.collection(target).expect("a relation leads to a collection");
         let record = RecordKey::read(self.catalog, self.database, collection, key, path)?;
-        Ok(Target {
-            collection: target,
-            record,
-            is_default: false,
-            key: violation::input_json(key),
-            path: path.items(),
-        })
+        Ok(Target { collection: target, record, is_default: false, key: key.clone(), path: path.items() })
     }
 }
 

@@ -216,7 +216,8 @@ impl<'a> WorkingSet<'a> {
         match self.find(target) {
             Some(id) => Ok(id),
             None => {
-                let failure = InputPath::Root(&target.path).blame(violation::not_found(collection, target.key.clone()));
+                let failure = InputPath::Root(&target.path)
+                    .blame(violation::not_found(collection, violation::input_json(&target.key)));
                 let verbs = ["connect", "disconnect", "set", "update", "delete", "by"];
                 let field = target.path.iter().rev().find_map(|item| match item {
                     PathItem::Name(name) if !verbs.contains(&name.as_str()) => Some(name.as_str()),

@@ -157,7 +157,11 @@ fn start_or_refuse(
     Box::pin(starting.in_current_span())
 }
 
-async fn start(subscriber: &Arc<Subscriber>, session: &Session, deadline: Instant) -> Result<Subscription, Interruption> {
+async fn start(
+    subscriber: &Arc<Subscriber>,
+    session: &Session,
+    deadline: Instant,
+) -> Result<Subscription, Interruption> {
     let Subscriber { database, request, .. } = &**subscriber;
     operation::hold_input(request).await?;
     let (subscriptions, limits) = (&database.inner.shared.subscriptions, &database.inner.limits);

@@ -57,8 +57,10 @@ async fn dispatch(service: &HttpService, request: &mut Request) -> Response {
     let (route, cors) = (context.route, &service.options().cors);
     let origin = cors.allowed_origin(request.headers()).filter(|_| route.is_for_apps());
     // The browser withholds the response from the page, so only the log can tell why.
-    let is_refused = origin.is_none() && (cors::is_preflight(request) || !cors.admits(request));
-    if let Some(page) = request.headers().get(header::ORIGIN).filter(|_| is_refused) {
+    if let Some(page) = request.headers().get(header::ORIGIN)
+        && origin.is_none()
+        && (cors::is_preflight(request) || !cors.admits(request))
+    {
         let page = String::from_utf8_lossy(page.as_bytes());
         context.audit("origin.refused", &format!("{page} at {}", route.path));
     }

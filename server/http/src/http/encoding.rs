@@ -33,19 +33,28 @@ pub enum CompressionLevel {
 }
 
 impl Encoding {
-    /// The client's preferred encoding; brotli on a tie.
+    /// The client's preferred encoding; brotli on a tie. An unlisted one has the quality of `*`, or 0.
     pub fn choose(headers: &HeaderMap) -> Encoding {
-        if !headers.contains_key(header::ACCEPT_ENCODING) {
-            return Encoding::Plain;
-        }
-        let mut best = (0, Encoding::Plain);
-        for (name, encoding) in [("br", Encoding::Brotli), ("gzip", Encoding::Gzip)] {
-            let quality = quality(headers, name);
-            if quality > best.0 {
-                best = (quality, encoding);
+        let mut brotli = None;
+        let mut gzip = None;
+        let mut any = 0;
+        for value in headers.get_all(header::ACCEPT_ENCODING) {
+            for entry in value.as_bytes().split(|byte| *byte == b',') {
+                let name = entry.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
+                if name.eq_ignore_ascii_case(b"br") {
+                    brotli.get_or_insert_with(|| quality(entry));
+                } else if name.eq_ignore_ascii_case(b"gzip") {
+                    gzip.get_or_insert_with(|| quality(entry));
+                } else if name == b"*" {
+                    any = quality(entry);
+                }
             }
         }
-        best.1
+        match (brotli.unwrap_or(any), gzip.unwrap_or(any)) {
+            (0, 0) => Encoding::Plain,
+            (brotli, gzip) if brotli >= gzip => Encoding::Brotli,
+            _ => Encoding::Gzip,
+        }
     }
 
     /// This encoding, or `Plain` when the body is too small to benefit.
@@ -91,23 +100,11 @@ impl Encoding {
     }
 }
 
-/// An encoding's quality in thousandths. An unlisted one has the quality of `*`, or 0.
-fn quality(headers: &HeaderMap, name: &str) -> u16 {
-    let values = headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
-    let mut any = 0;
-    for one in values.flat_map(|value| value.split(',')) {
-        let mut parts = one.split(';').map(str::trim);
-        let named = parts.next().unwrap_or_default();
-        let quality = parts.find_map(|part| part.strip_prefix("q=").or_else(|| part.strip_prefix("Q=")));
-        let quality = quality.map_or(1000, super::accept::thousandths);
-        if named.eq_ignore_ascii_case(name) {
-            return quality;
-        }
-        if named == "*" {
-            any = quality;
-        }
-    }
-    any
+/// The quality of one entry of `Accept-Encoding`, in thousandths.
+fn quality(entry: &[u8]) -> u16 {
+    let mut parameters = str::from_utf8(entry).unwrap_or_default().split(';').skip(1).map(str::trim);
+    let quality = parameters.find_map(|part| part.strip_prefix("q=").or_else(|| part.strip_prefix("Q=")));
+    quality.map_or(1000, super::accept::thousandths)
 }
 
 /// A response extension that marks a body which must not be buffered.

@@ -70,7 +70,8 @@ impl Allowance {
             None => None,
         };
         let admission = service.admission();
-        let slot = if self.visitor_percent.is_some() { admission.admit_public().await? } else { admission.admit().await? };
+        let slot =
+            if self.visitor_percent.is_some() { admission.admit_public().await? } else { admission.admit().await? };
         Ok((within_quota, slot))
     }
 }

@@ -78,7 +78,11 @@ fn not_acceptable() -> HttpError {
 }
 
 /// The body of a POST; `None` for a GET.
-async fn read_body(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Option<Bytes>, HttpError> {
+async fn read_body(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &mut Request,
+) -> Result<Option<Bytes>, HttpError> {
     match *request.method() {
         Method::POST => {
             require_json(request.headers())?;

@@ -60,7 +60,11 @@ impl RestRequest {
     ///
     /// # Errors
     /// 404 for a path of another form; 400, 408, 413, 414, 415 and 503.
-    pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<RestRequest, HttpError> {
+    pub async fn read(
+        context: &RequestContext<'_>,
+        caller: &Caller,
+        request: &mut Request,
+    ) -> Result<RestRequest, HttpError> {
         let (base, below) = context.route.split(request.uri().path());
         let mut segments = below.split('/');
         let (plural, id, relation) = (segments.next().unwrap_or_default(), segments.next(), segments.next());
@@ -132,7 +136,11 @@ impl RestRequest {
 ///
 /// # Errors
 /// 400, 408, 413, 415 and 503.
-pub async fn read_body(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Bytes, HttpError> {
+pub async fn read_body(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &mut Request,
+) -> Result<Bytes, HttpError> {
     let takes_body = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
     let content_type = request.content_type().unwrap_or_default();
     if let Some(rest) = content_type.strip_prefix("application/merge-patch+json")
