@@ -1,8 +1,9 @@
 //! The world outside the cluster, to which functions send requests.
 //!
 //! Each destination answers 200 with the body that it got. Until healing it also loses requests and answers, delays
-//! both, and answers 503, so that the outbox repeats itself.
+//! both, and answers 503, so that the outbox repeats itself. A user's application has destinations of its own.
 
+use crate::application::Run;
 use crate::rng::Rng;
 use crate::simfs::Drive;
 use crate::trace;
@@ -25,6 +26,7 @@ struct World {
     rng: Rng,
     is_healed: bool,
     received: Vec<Received>,
+    application: Option<Run>,
 }
 
 /// A request that a destination has acted on.
@@ -53,8 +55,13 @@ fn with<R>(act: impl FnOnce(&mut World) -> R) -> Option<R> {
 /// Gives a database its destinations and secrets, on all nodes that start from now on.
 pub fn begin(seed: u64, database: &str, endpoints: Endpoints) {
     let (endpoints, rng) = ([(database.to_owned(), endpoints)].into(), Rng::stream(seed, "destinations"));
-    let world = World { endpoints, rng, is_healed: false, received: Vec::new() };
+    let world = World { endpoints, rng, is_healed: false, received: Vec::new(), application: None };
     *WORLD.lock().unwrap_or_else(PoisonError::into_inner) = Some(world);
+}
+
+/// From now on, this run carries the requests.
+pub fn leave_to(run: Run) {
+    with(|world| world.application = Some(run));
 }
 
 /// From now on, each request is answered at once.
@@ -86,9 +93,13 @@ pub fn connect(database: &Database, drive: Option<Drive>) {
             loop {
                 let delivery = database.next_delivery().await;
                 // What a node sends after its power was cut never leaves it.
-                if !drive.is_some_and(Drive::is_cut) {
-                    madsim::task::spawn(carry(delivery));
+                if drive.is_some_and(Drive::is_cut) {
+                    continue;
                 }
+                match with(|world| world.application.clone()).flatten() {
+                    Some(run) => madsim::task::spawn(run.carry(database.clone(), delivery)),
+                    None => madsim::task::spawn(carry(delivery)),
+                };
             }
         });
     }

@@ -63,6 +63,8 @@ pub use expiry::{ClockJump, ExpiryStatus};
 pub use functions::{Endpoints, HookRequest, LogLevel, LogLine, ModuleSource, Outgoing, PAYLOAD_BYTES_MAX};
 pub use index_usage::IndexUse;
 pub use jobs::{DELIVERY_TIMEOUT, Delivery, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply};
+#[cfg(madsim)]
+pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
 pub use leftovers::{ClearHistory, PurgedCollection};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};

@@ -68,6 +68,7 @@ pub fn load(name: &str) -> Option<&'static Loaded> {
         Application { files, functions, migration, ..Application::default() }
             .load()
             .expect("a built-in application is valid")
+            .into_built_in()
     }))
 }
 

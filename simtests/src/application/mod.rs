@@ -3,6 +3,8 @@
 pub mod built_in;
 #[cfg(madsim)]
 mod check;
+mod destination_fault;
+pub mod event;
 pub mod file;
 pub mod init;
 mod module;
@@ -12,9 +14,11 @@ pub mod record;
 #[cfg(madsim)]
 mod run;
 pub mod values;
+mod waits;
 
+pub use destination_fault::{DestinationFault, DestinationFaultKind};
 pub use file::Source;
-pub use plan::{AWAITED_TTL_S_MAX, ApplicationPlan, Migration, PlannedFlow, TIME_S, TIME_S_MAX};
+pub use plan::{AWAITED_TTL_S_MAX, ApplicationPlan, Migration, PlannedFlow, TIME_S, TIME_S_MAX, Wait};
 pub use planner::{Application, Loaded};
 pub use record::{Blame, Finding, Record};
 #[cfg(madsim)]

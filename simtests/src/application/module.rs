@@ -30,8 +30,18 @@ pub struct Module {
 }
 
 impl Module {
+    /// With the destinations that the workload declares. One that records requests commits as a job does.
+    pub fn of(source: &Source, workload: &file::Application) -> Module {
+        let mut module = Module::new(source, &workload.catalog);
+        module.has_jobs |= workload.routes.iter().any(|route| route.collection.is_some());
+        if module.has_computed_destination {
+            module.endpoints.destinations.extend(workload.routes.iter().map(|route| route.destination.clone()));
+        }
+        module
+    }
+
     /// Looks at a module, which may be invalid.
-    pub fn new(Source { name, text }: &Source, catalog: &Catalog) -> Module {
+    fn new(Source { name, text }: &Source, catalog: &Catalog) -> Module {
         let logic = &catalog.logic;
         let words = BTreeSet::from_iter(text.split(|letter: char| !letter.is_ascii_alphanumeric()));
         let named = Vec::from_iter(text.split(".send(").skip(1).map(|arguments| destination(text, arguments)));
@@ -73,7 +83,9 @@ impl Module {
         let rare = logic.schedules.iter().filter(|it| it.every_micros.unsigned_abs() > TIME_S * 1_000_000);
         notes.extend(rare.map(|it| format!("the schedule of {} may not be due within a run", it.run)));
         if self.has_computed_destination {
-            notes.push("a destination is computed, and exists only if another tx.send names it in quotes".to_owned());
+            notes.push(
+                "a destination is computed, and exists only if a @destination or another tx.send names it".into(),
+            );
         }
         if self.has_jobs {
             notes.push("jobs may commit between the steps, so the commits are not replayed on a calm node".to_owned());

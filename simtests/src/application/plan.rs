@@ -2,6 +2,7 @@
 //!
 //! A flow depends on no other entry, so the minimiser may remove any of them.
 
+use super::destination_fault::DestinationFault;
 use super::file::Source;
 use crate::defaults::is_default;
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,7 @@ pub const TIME_S: u64 = 30;
 /// The longest one.
 pub const TIME_S_MAX: u64 = 300;
 /// At its end, a run with invariants waits for the expiry of a `@ttl` of up to this many seconds, and any run for
-/// the jobs that are due by then.
+/// the jobs that are due by then. A flow may wait as long between two steps.
 pub const AWAITED_TTL_S_MAX: u64 = 60;
 
 /// What the clients of an application do.
@@ -24,6 +25,10 @@ pub struct ApplicationPlan {
     /// The flows of all clients, by their start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flows: Vec<PlannedFlow>,
+    /// `None` in the plans of built-in applications and of earlier releases. Their destinations draw the fate of each
+    /// request from the seed, and their runs record no events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub destination_faults: Option<Vec<DestinationFault>>,
     /// The schema and the workload.
     pub files: Vec<Source>,
     /// The module of `--functions`.
@@ -56,6 +61,21 @@ pub struct PlannedFlow {
     pub pause_micros: u64,
     /// Seeds its values, its choice of nodes and the fates of its calls.
     pub stream: u64,
+    /// A long pause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Wait>,
+    /// The index of the step before which it is abandoned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leaves_before: Option<usize>,
+}
+
+/// A pause between two steps in which a record may expire or a job may run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Wait {
+    /// The index of the step that follows it.
+    pub before: usize,
+    /// Its length.
+    pub ms: u64,
 }
 
 impl ApplicationPlan {

@@ -4,8 +4,10 @@ use super::file::{self, Source};
 use super::module::Module;
 use super::plan::{ApplicationPlan, Migration, PlannedFlow, TIME_S};
 use super::record::APPLICATION_CHECKERS;
+use super::{destination_fault, waits};
 use crate::plan::{Calls, Cluster, Images, Plan, Profile, RunOptions};
 use crate::rng::Rng;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_schema::did_you_mean;
 
@@ -46,6 +48,15 @@ pub struct Application {
 pub struct Loaded {
     given: Application,
     workload: Arc<file::Application>,
+    /// `None` for a built-in application.
+    outside: Option<Outside>,
+}
+
+/// What the files and the module tell about the world outside the cluster.
+#[derive(Clone, Debug)]
+struct Outside {
+    destinations: BTreeSet<String>,
+    delays_micros: BTreeSet<u64>,
 }
 
 impl Application {
@@ -64,12 +75,21 @@ impl Application {
         if self.nodes.is_some_and(|nodes| !(1..=NODES_MAX).contains(&nodes)) {
             return Err(format!("--nodes is a number from 1 to {NODES_MAX}."));
         }
-        self.allow.iter().try_for_each(|allowed| check_allowed(&workload, allowed))?;
-        Ok(Loaded { given: self, workload: Arc::new(workload) })
+        let module = self.functions.as_ref().map(|source| Module::of(source, &workload));
+        let destinations = module.map(|module| module.endpoints.destinations).unwrap_or_default();
+        workload.routes.iter().try_for_each(|route| check_route(route, &destinations))?;
+        self.allow.iter().try_for_each(|allowed| check_allowed(&workload, &destinations, allowed))?;
+        let delays_micros = waits::delays(&workload, self.functions.as_ref(), self.migration.as_ref());
+        Ok(Loaded { given: self, workload: Arc::new(workload), outside: Some(Outside { destinations, delays_micros }) })
     }
 }
 
 impl Loaded {
+    /// Its plans get no waits and no faults of destinations: the recorded seeds of planted bugs depend on them.
+    pub(super) fn into_built_in(self) -> Loaded {
+        Loaded { outside: None, ..self }
+    }
+
     /// The parsed files.
     pub fn workload(&self) -> &file::Application {
         &self.workload
@@ -77,7 +97,7 @@ impl Loaded {
 
     /// What a run cannot tell about the module, in lines for the user.
     pub fn module_notes(&self) -> Vec<String> {
-        let module = self.given.functions.as_ref().map(|source| Module::new(source, &self.workload.catalog));
+        let module = self.given.functions.as_ref().map(|source| Module::of(source, &self.workload));
         module.map(|module| module.notes(&self.workload)).unwrap_or_default()
     }
 
@@ -109,7 +129,12 @@ impl Loaded {
                 faults_micros.push(faults_micros.last().unwrap_or(&0) + scheduled.wait_ms * 1000);
             }
         }
-        let flows = self.draw_flows(time_micros, &faults_micros, &mut rng);
+        let mut flows = self.draw_flows(time_micros, &faults_micros, &mut rng);
+        let destination_faults = self.outside.as_ref().map(|Outside { destinations, delays_micros }| {
+            waits::draw(&mut flows, &self.workload, (delays_micros, time_micros), &mut Rng::stream(plan.seed, "waits"));
+            let rng = &mut Rng::stream(plan.seed, "destinations' faults");
+            destination_fault::draw(destinations, &self.workload.routes, &flows, rng)
+        });
         // It meets some data, and some flows are still to come.
         let at_ms = flows.get(rng.between(flows.len() as u64 / 4, flows.len() as u64 * 3 / 4) as usize);
         let at_ms = at_ms.map_or(0, |flow| flow.at_micros / 1000);
@@ -120,6 +145,7 @@ impl Loaded {
             application: Some(ApplicationPlan {
                 allow,
                 flows,
+                destination_faults,
                 files,
                 functions: self.given.functions.clone(),
                 migration,
@@ -150,6 +176,7 @@ impl Loaded {
         }
         if let Some(application) = &mut plan.application {
             (application.flows, application.migration) = (Vec::new(), None);
+            application.destination_faults.iter_mut().for_each(Vec::clear);
         }
         plan
     }
@@ -162,6 +189,9 @@ impl Loaded {
         let application = plan.application.as_mut().ok_or("This plan runs no application, so it takes no files.")?;
         application.files = self.workload.sources.clone();
         application.functions.clone_from(&self.given.functions);
+        if !self.workload.routes.is_empty() {
+            application.destination_faults.get_or_insert_default();
+        }
         application.allow.extend(self.given.allow.iter().cloned());
         if let Some(schema) = self.given.migration.clone() {
             let at_ms = application.migration.as_ref().map_or(0, |migration| migration.at_ms);
@@ -201,6 +231,8 @@ impl Loaded {
                     at_micros: wave_micros + rng.below(length_micros),
                     pause_micros: rng.spread(1_000, PAUSE_MICROS_MAX),
                     stream: rng.below(1 << 32),
+                    wait: None,
+                    leaves_before: None,
                 });
             }
             wave_micros = match faults_micros {
@@ -221,7 +253,17 @@ pub(super) fn flow_named(workload: &file::Application, name: &str) -> Result<usi
     })
 }
 
-fn check_allowed(workload: &file::Application, allowed: &str) -> Result<(), String> {
+fn check_route(route: &file::Route, destinations: &BTreeSet<String>) -> Result<(), String> {
+    let name = &route.destination;
+    let advice = match destinations.is_empty() {
+        _ if destinations.contains(name) => return Ok(()),
+        true => " Give the module that does with --functions.".to_owned(),
+        false => did_you_mean(name, destinations.iter().map(String::as_str)),
+    };
+    Err(file::Error::new(&route.position, format!("No tx.send names the destination \"{name}\".{advice}")).to_string())
+}
+
+fn check_allowed(workload: &file::Application, destinations: &BTreeSet<String>, allowed: &str) -> Result<(), String> {
     let (checker, subject) = allowed.split_once(':').map_or((allowed, None), |(checker, name)| (checker, Some(name)));
     if !APPLICATION_CHECKERS.contains(&checker) {
         let (all, meant) = (APPLICATION_CHECKERS.join(", "), did_you_mean(checker, APPLICATION_CHECKERS));
@@ -229,7 +271,8 @@ fn check_allowed(workload: &file::Application, allowed: &str) -> Result<(), Stri
     }
     let steps = workload.steps().map(|step| &step.operation);
     let operations = steps.chain(workload.invariants.iter().map(|invariant| &invariant.operation));
-    let names: Vec<&str> = operations.map(|operation| operation.name.as_str()).collect();
+    let names: Vec<&str> =
+        operations.map(|operation| &operation.name).chain(destinations).map(String::as_str).collect();
     match subject.filter(|subject| !names.contains(subject)) {
         Some(name) => {
             Err(format!("--allow {allowed}: the files have no operation {name}.{}", did_you_mean(name, names)))
@@ -296,6 +339,14 @@ query Again @step(flow: "two") { items { nodes { n } } }
         assert!(allowing("duplicate:Add").is_ok() && allowing("duplicate").is_ok());
         assert!(allowing("duplicat:Add").unwrap_err().contains("Did you mean"));
         assert!(allowing("duplicate:Ad").unwrap_err().contains("no operation Ad."));
+        let functions = Some(Source { name: "app.js".into(), text: "tx.send('payments')".into() });
+        let declaring = |name: &str| {
+            let text = format!("{FILE}extend schema @destination(name: \"{name}\")");
+            let allow = vec!["duplicate:payments".into()];
+            Application { functions: functions.clone(), allow, ..application(&text) }.load()
+        };
+        assert!(declaring("payments").is_ok());
+        assert!(declaring("payment").unwrap_err().starts_with("a.graphql:5:15: No tx.send names the destination"));
         let loaded = application(FILE).load().unwrap();
         let plan = (0..).map(|seed| loaded.draw(seed, &options(Profile::Application)));
         let renamed = application(&FILE.replace("two", "twos")).load().unwrap();

@@ -3,6 +3,7 @@
 //! Times are virtual microseconds since the run began, as in the timeline. Steps are referred to by their index in
 //! [`Record::steps`].
 
+use super::event::Event;
 use crate::check::Violation;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -33,6 +34,12 @@ pub struct Record {
     /// The jobs that were not done in the end, by their function or destination, each with the reason of one.
     #[serde(default)]
     pub unfinished_jobs: BTreeMap<String, String>,
+    /// What happened beside the steps. The commits of steps are in their order.
+    #[serde(default)]
+    pub events: Vec<Event>,
+    /// The attempts of requests that each `@destination` has matched, by its `file:line`.
+    #[serde(default)]
+    pub routes: BTreeMap<String, u64>,
     /// The first finding of each checker and subject, the gravest first. The first that is not allowed is the verdict.
     pub findings: Vec<Finding>,
 }
@@ -239,8 +246,11 @@ pub enum Blame {
 }
 
 impl Record {
-    /// When a finding at a step came about: as the step ended, as a message arrived, or with the migration.
+    /// When a finding came about: at its event, as its step ended, as a message arrived, or with the migration.
     pub fn moment_of(&self, finding: &Finding) -> Option<u64> {
+        if let Some(event) = self.event_of(finding) {
+            return Some(self.events[event].micros);
+        }
         let step = self.steps.get(finding.step?)?;
         let message = finding.attempt.and_then(|nth| step.attempts.get(nth)).map(|it| it.ended_micros);
         let migration = self.migration.as_ref().filter(|_| self.is_at_migration(finding));

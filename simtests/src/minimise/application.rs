@@ -2,8 +2,9 @@
 //! first: every later candidate is then a short run.
 
 use super::{Search, Trial};
-use crate::application::ApplicationPlan;
+use crate::application::event::EventKind;
 use crate::application::record::Record;
+use crate::application::{ApplicationPlan, DestinationFault, DestinationFaultKind};
 use crate::plan::{Calls, Messages, Plan};
 use std::collections::BTreeSet;
 
@@ -13,6 +14,8 @@ const PAUSE_MICROS: u64 = 10_000;
 const NEIGHBOURS: usize = 8;
 /// The rate of lost answers, per thousand, that is tried in place of all faults.
 const ANSWERS_LOST: u64 = 500;
+/// The length of the 503 that is tried in place of all faults.
+const OVERLOAD_MS: u64 = 1_000;
 /// The other random streams with which the last flows are tried.
 const STREAMS: u64 = 6;
 
@@ -22,15 +25,15 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         let Some(verdict) = record.findings.iter().find(|finding| !finding.is_allowed) else { return };
         let at_failure = record.findings.iter().filter(|finding| finding.step == verdict.step);
         let named = at_failure.flat_map(|finding| finding.step.iter().chain(&finding.related));
-        let involved: BTreeSet<usize> =
-            named.filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
+        let involved = named.filter_map(|step| record.steps.get(*step)).map(|step| step.flow).collect();
+        let involved = with_twins(&self.plan, &involved);
         let until = record.moment_of(verdict).unwrap_or(u64::MAX);
         let earlier = record.steps.iter().filter(|step| step.begun_micros <= until);
         let earlier: BTreeSet<usize> = earlier.map(|step| step.flow).collect();
         // A migration fails at no step, and mostly on any data.
-        let nearby: BTreeSet<usize> = match verdict.step {
-            Some(_) => earlier.iter().rev().take(NEIGHBOURS).chain(&involved).copied().collect(),
-            None => (0..NEIGHBOURS).collect(),
+        let nearby: BTreeSet<usize> = match involved.is_empty() {
+            false => earlier.iter().rev().take(NEIGHBOURS).chain(&involved).copied().collect(),
+            true => (0..NEIGHBOURS).collect(),
         };
         let whole = Plan { time_s: 0, ..self.plan.clone() };
         for flows in [&involved, &nearby, &earlier] {
@@ -42,7 +45,9 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
             let calls = candidate.cluster.as_ref().map(|one| one.calls).unwrap_or_default();
             // A partition or a crash may have done no more than lose an answer.
             let losing = Calls { answers_lost: ANSWERS_LOST, ..Calls::default() };
-            let mut candidates = [Calls::default(), losing, calls].map(|calls| calm(&candidate, calls)).to_vec();
+            let mut candidates = vec![calm(&candidate, Calls::default())];
+            candidates.extend(overloaded(&candidates[0], record, &involved));
+            candidates.extend([losing, calls].map(|calls| calm(&candidate, calls)));
             candidates.push(candidate);
             candidates.dedup();
             if self.accept_first(candidates) {
@@ -51,9 +56,11 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         }
     }
 
-    /// Removes the migration, and each kind of fault of calls.
+    /// Removes the migration, the faults of destinations, the waits, and each kind of fault of calls.
     pub(super) fn simplify_application(&mut self) {
         self.try_change(|plan| edit(plan, |application| application.migration = None));
+        self.try_edit(|application| application.destination_faults.iter_mut().for_each(Vec::clear));
+        self.try_edit(|application| application.flows.iter_mut().for_each(|flow| flow.wait = None));
         let kinds: [fn(&mut Calls) -> &mut u64; 4] = [
             |calls| &mut calls.late,
             |calls| &mut calls.doubled,
@@ -68,11 +75,19 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
     /// Makes the story easy to read: it starts at once, has short gaps, and its clients are numbered from 1.
     pub(super) fn tidy_application(&mut self) {
         self.drop_idle_faults();
+        for index in 0..self.plan.application.as_ref().map_or(0, |one| one.flows.len().min(NEIGHBOURS)) {
+            self.try_edit(|application| application.flows[index].wait = None);
+            self.try_edit(|application| application.flows[index].leaves_before = None);
+        }
         self.try_edit(|application| {
             let migration = application.migration.iter().map(|migration| migration.at_ms * 1000);
             let first = application.flows.iter().map(|flow| flow.at_micros).chain(migration).min().unwrap_or(0);
             application.flows.iter_mut().for_each(|flow| flow.at_micros -= first);
             application.migration.iter_mut().for_each(|migration| migration.at_ms -= first / 1000);
+            for fault in application.destination_faults.iter_mut().flatten() {
+                fault.lasts_ms = fault.lasts_ms.saturating_sub((first / 1000).saturating_sub(fault.at_ms));
+                fault.at_ms = fault.at_ms.saturating_sub(first / 1000);
+            }
         });
         for part in [100, 10] {
             self.try_edit(|application| {
@@ -81,6 +96,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
                 if last / part >= PAUSE_MICROS {
                     application.flows.iter_mut().for_each(|flow| flow.at_micros /= part);
                     application.migration.iter_mut().for_each(|migration| migration.at_ms /= part);
+                    application.destination_faults.iter_mut().flatten().for_each(|fault| fault.at_ms /= part);
                 }
             });
         }
@@ -123,6 +139,29 @@ fn edit(plan: &mut Plan, change: impl FnOnce(&mut ApplicationPlan)) {
     if let Some(application) = &mut plan.application {
         change(application);
     }
+}
+
+/// These flows, and those that draw the same values: a flow that waits has such a twin.
+fn with_twins(plan: &Plan, these: &BTreeSet<usize>) -> BTreeSet<usize> {
+    let flows = || plan.application.iter().flat_map(|application| &application.flows).enumerate();
+    let streams = BTreeSet::from_iter(flows().filter(|(index, _)| these.contains(index)).map(|(_, flow)| flow.stream));
+    flows().filter(|(_, flow)| streams.contains(&flow.stream)).map(|(index, _)| index).collect()
+}
+
+/// A crash may have done no more than hold up a request. So the first destination of these flows answers 503 as the
+/// plan begins.
+fn overloaded(plan: &Plan, record: &Record, flows: &BTreeSet<usize>) -> Option<Plan> {
+    let is_theirs = |step: &usize| record.steps.get(*step).is_some_and(|step| flows.contains(&step.flow));
+    let mut theirs = record.events.iter().filter(|event| event.steps.iter().any(is_theirs));
+    let destination = theirs.find_map(|event| match &event.kind {
+        EventKind::Request(attempt) => Some(attempt.destination.clone()),
+        _ => None,
+    })?;
+    let at_ms = plan.application.as_ref()?.flows.first()?.at_micros / 1000;
+    let fault = DestinationFault { destination, at_ms, lasts_ms: OVERLOAD_MS, kind: DestinationFaultKind::Overloaded };
+    let mut plan = plan.clone();
+    edit(&mut plan, |application| application.destination_faults = Some(vec![fault]));
+    Some(plan)
 }
 
 /// The plan without faults, except for these of calls.

@@ -22,12 +22,15 @@ pub(super) enum List {
     Steps,
     /// The flows of an application.
     Flows,
+    /// The faults of its destinations.
+    DestinationFaults,
 }
 
 /// All lists, those with the largest elements first.
-pub(super) const LISTS: [List; 8] = [
+pub(super) const LISTS: [List; 9] = [
     List::Clients,
     List::Flows,
+    List::DestinationFaults,
     List::ClusterFaults,
     List::NodeFaults,
     List::IsolatedFaults,
@@ -42,6 +45,9 @@ impl List {
             List::Clients => plan.clients.len(),
             List::ClusterFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len()),
             List::Flows => plan.application.as_ref().map_or(0, |application| application.flows.len()),
+            List::DestinationFaults => {
+                plan.application.iter().flat_map(|one| &one.destination_faults).flatten().count()
+            }
             List::Operations => plan.operations.len(),
             List::NodeFaults => plan.node_faults.len(),
             List::IsolatedFaults => plan.cluster.as_ref().map_or(0, |cluster| cluster.isolated_faults.len()),
@@ -56,6 +62,11 @@ impl List {
         match self {
             List::Clients => drop(plan.clients.drain(range.clone())),
             List::Flows => plan.application.iter_mut().for_each(|one| drop(one.flows.drain(range.clone()))),
+            List::DestinationFaults => {
+                for faults in plan.application.iter_mut().flat_map(|one| &mut one.destination_faults) {
+                    faults.drain(range.clone());
+                }
+            }
             List::Operations => drop(plan.operations.drain(range.clone())),
             List::NodeFaults => drop(plan.node_faults.drain(range.clone())),
             List::ClusterFaults => {

@@ -48,8 +48,9 @@ impl Size {
     /// The size of a plan.
     pub fn of(plan: &Plan) -> Size {
         let flows = plan.application.iter().flat_map(|application| &application.flows);
+        let faults = [List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::DestinationFaults];
         Size {
-            faults: List::ClusterFaults.len(plan) + List::NodeFaults.len(plan) + List::IsolatedFaults.len(plan),
+            faults: faults.iter().map(|list| list.len(plan)).sum(),
             operations: List::Steps.len(plan) + List::Flows.len(plan),
             clients: plan.clients.len() + flows.map(|flow| flow.client).collect::<BTreeSet<_>>().len(),
             nodes: plan.cluster.as_ref().map_or(1, |cluster| cluster.nodes),

@@ -20,11 +20,11 @@ function drawFlows(pen, lane, width) {
   }
 }
 
-// Below each call of the story: its number and its words, in the first row that has room.
+// Below each call and event of the story: its number and its words, in the first row that has room.
 function drawLabels(pen, lane, width) {
-  const ends = Array(labelRows(lane.client)).fill(-Infinity);
-  for (const line of storyLines.filter((one) => one.call?.lane === lane)) {
-    const place = placeOf(line.call, width);
+  const lines = labelsOf(lane.name), ends = lines.map(() => -Infinity);
+  for (const line of lines) {
+    const place = { left: x(line.micros, width), right: x(Math.max(line.micros, (line.call ?? line.event).to), width) };
     if (place.right < GUTTER || place.left > width) continue;
     const words = [line.what, line.words].filter(Boolean).join('  '), remark = line.finding || line.note;
     pen.font = `400 11.5px ${colours.mono}`;
@@ -33,15 +33,17 @@ function drawLabels(pen, lane, width) {
     const anchor = Math.min(Math.max(place.left - 4, GUTTER + 2), width - 18), fits = anchor + wide <= width || anchor - GUTTER < width - anchor;
     const left = fits ? anchor : Math.max(anchor + 16 - wide, GUTTER + 2), right = fits ? Math.min(anchor + wide, width) : anchor + 16;
     const row = ends.findIndex((end) => end < left);
-    if (row < 0) continue;
     ends[row] = right + 6;
-    const top = lane.top + FLOW_TOP + lane.rows * FLOW_CALL_HEIGHT + 4 + row * LABEL_HEIGHT;
+    const top = lane.top + lane.labelTop + row * LABEL_HEIGHT;
     pen.fillStyle = colours['surface-1']; pen.fillRect(left, top, right - left, 16);
     pen.fillStyle = colours[line.finding ? 'bad' : 'ink-2'];
     pen.beginPath(); pen.arc(anchor + 8, top + 8, 8, 0, 7); pen.fill();
     pen.textAlign = 'center'; text(pen, String(line.number), anchor + 8, top + 12, { colour: 'bg', size: 11, weight: 600, mono: true }); pen.textAlign = 'left';
     const start = fits ? left + 21 : left, room = right - left - 21;
-    const used = text(pen, remark ? `${words}  ` : words, start, top + 12, { mono: true, room });
+    // Where room is short, the words give way to a finding.
+    pen.font = `400 11.5px ${colours.mono}`;
+    const kept = line.finding ? Math.min(pen.measureText(remark).width + 1, room * 0.7) : 0;
+    const used = text(pen, remark ? `${words}  ` : words, start, top + 12, { mono: true, room: room - kept });
     if (remark) text(pen, remark, start + used, top + 12, { mono: true, colour: line.finding ? 'bad' : 'ink-2', room: room - used });
   }
 }
@@ -79,7 +81,7 @@ function invariantDetails(invariant, at) {
 }
 
 function storyParts(story) {
-  const follow = (line) => { toggle(false); if (line.call) choose(line.call, { follow: true }); else show(momentDetails(line.micros)); };
+  const follow = (line) => { toggle(false); if (line.call) choose(line.call, { follow: true }); else if (line.event) chooseEvent(line.event); else show(momentDetails(line.micros)); };
   const rows = storyLines.map((line) => element('tr', { class: line.finding ? 'is-found' : false },
     cell(element('button', { onclick: () => follow(line), 'aria-label': `Show event ${line.number}` }, String(line.number))),
     cell(`${(Math.max(0, line.micros - ZERO) / 1e6).toFixed(story.digits)} s`, 'number'), cell(line.who), cell(line.what), cell(line.words, 'words'),
@@ -100,5 +102,6 @@ function showStory() {
   whole.to = Math.max(whole.to, to + length * 0.45);
   toggle(false); look(from - length * 0.05, to + length * 0.45);
   const broken = wrong.checker === 'invariant' && application.invariants.find((one) => one.name === wrong.class), call = callOf.get(wrong.calls.at(-1));
-  if (broken) show(invariantDetails(broken, wrong.at)); else if (call) choose(call); else show(momentDetails(wrong.at));
+  const event = storyLines.find((line) => line.finding && line.event)?.event;
+  if (broken) show(invariantDetails(broken, wrong.at)); else if (call) choose(call); else if (event) chooseEvent(event); else show(momentDetails(wrong.at));
 }

@@ -1,9 +1,10 @@
 //! What the page of an application's run adds: its requests as calls, its flows, its invariants and the story.
 
-use super::describe;
-use super::page_data::{CALLS_BYTES_MAX, PageData, ShownCall, TEXT_CHARS_MAX, shortened};
-use super::story::{self, Story};
+use super::page_data::{CALLS_BYTES_MAX, FaultSpan, PageData, ShownCall, TEXT_CHARS_MAX, shortened};
+use super::story::{self, Line, Story};
+use super::{describe, event_lines};
 use crate::application::ApplicationPlan;
+use crate::application::event::EventKind;
 use crate::application::file::Application;
 use crate::application::record::{Attempt, MigrationRecord, Outcome, Record, StepKind, StepRecord};
 use crate::verdict::Verdict;
@@ -24,6 +25,8 @@ pub struct ShownApplication {
     pub story: Option<Story>,
     /// The steps, as in the record.
     pub steps: Vec<ShownStep>,
+    /// Jobs, requests to destinations, expiries and waits.
+    pub events: Vec<ShownEvent>,
     /// The invariants.
     pub invariants: Vec<ShownInvariant>,
     /// The schema change.
@@ -41,6 +44,21 @@ pub struct ShownStep {
     pub caller: String,
     /// Its calls, by their numbers.
     pub calls: Vec<u64>,
+}
+
+/// An event.
+#[derive(Clone, Debug, Serialize)]
+pub struct ShownEvent {
+    /// As a story would tell it.
+    pub line: Line,
+    /// The name of its lane.
+    pub lane: String,
+    /// When it began.
+    pub from: u64,
+    /// When it ended.
+    pub to: u64,
+    /// As [`ShownCall::end`]. `None` for one that has no mark of its own in the lane of its client.
+    pub end: Option<&'static str>,
 }
 
 /// An invariant.
@@ -90,7 +108,17 @@ impl PageData {
             story = Some(Story::new(violation, record, &self.faults));
         }
         let (invariants, migration) = (invariants(record, files.as_ref()), record.migration.clone());
-        self.application = Some(ShownApplication { began: record.began_micros, story, steps, invariants, migration });
+        let began = record.began_micros;
+        // The story tells them at the requests that they meet.
+        self.faults.extend(plan.destination_faults.iter().flatten().map(|fault| FaultSpan {
+            from: began + fault.at_ms * 1000,
+            until: began + (fault.at_ms + fault.lasts_ms) * 1000,
+            kind: "destination".to_owned(),
+            words: fault.words(),
+            nodes: Vec::new(),
+        }));
+        let events = (0..record.events.len()).filter_map(|index| event(record, index)).collect();
+        self.application = Some(ShownApplication { began, story, steps, events, invariants, migration });
     }
 
     fn add_steps(&mut self, plan: &ApplicationPlan, record: &Record, files: Option<&Application>) -> Vec<ShownStep> {
@@ -143,6 +171,31 @@ fn call(step: &StepRecord, attempt: &Attempt, (order, document): (u64, usize), c
         variables: shortened(&Value::Object(step.variables.clone()), chars_max),
         answer,
     }
+}
+
+fn event(record: &Record, index: usize) -> Option<ShownEvent> {
+    let line = event_lines::line(record, index)?;
+    let shown = ShownEvent { lane: line.who.clone(), from: line.micros, to: line.micros, end: Some("done"), line };
+    Some(match &record.events[index].kind {
+        EventKind::Commit(_) => return None,
+        EventKind::Job(job) => {
+            let end = Some(if job.error.is_some() { "refused" } else { "done" });
+            ShownEvent { lane: format!("job {}", job.name), end, ..shown }
+        }
+        EventKind::Request(attempt) => {
+            let end =
+                Some(match attempt.status.filter(|_| attempt.ended_micros.is_some() && !attempt.is_answer_lost) {
+                    None => "lost",
+                    Some(..300) => "done",
+                    Some(_) => "refused",
+                });
+            ShownEvent { from: attempt.sent_micros, to: attempt.ended_micros.unwrap_or(shown.to), end, ..shown }
+        }
+        EventKind::Expiry { .. } => ShownEvent { lane: "expiry".to_owned(), ..shown },
+        EventKind::Wait { client, .. } | EventKind::Leave { client, .. } => {
+            ShownEvent { lane: format!("client {client}"), end: None, ..shown }
+        }
+    })
 }
 
 fn invariants(record: &Record, files: Option<&Application>) -> Vec<ShownInvariant> {

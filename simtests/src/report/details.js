@@ -92,6 +92,7 @@ function eventRows() {
     node.statuses.forEach(([at, role, term, leader]) => events.push([at, `n${node.number}`, `${role} in term ${term}${role === 'leader' ? '' : leader ? `, leader n${leader}` : ', no leader'}`]));
     node.schemas.forEach(([at, version]) => events.push([at, `n${node.number}`, `serves schema ${version}`]));
   });
+  shownEvents.forEach(({ line }) => events.push([line.micros, line.who, [line.what, line.words, line.note].filter(Boolean).join('  ')]));
   if (data.violation) events.push([data.violation.at, 'violation', `${data.violation.checker} (${data.violation.class}): ${data.violation.detail}`]);
   return events.sort((a, b) => a[0] - b[0]);
 }

@@ -4,6 +4,7 @@
 
 mod application;
 mod describe;
+mod event_lines;
 mod junit;
 mod page;
 mod page_data;

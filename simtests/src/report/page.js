@@ -196,6 +196,7 @@ function drawLanes({ step }) {
     if (lane.kind === 'node') drawNode(pen, lane, width);
     if (lane.kind === 'client' && application) drawFlows(pen, lane, width);
     if (lane.kind === 'client') drawClient(pen, lane, width);
+    if (lane.kind === 'events') drawEvents(pen, lane, width);
     if (lane.kind === 'invariant') drawInvariant(pen, lane, width);
     pen.restore();
     text(pen, lane.name, 8, lane.top + (lane.kind === 'node' ? 18 : lane.kind === 'invariant' ? 22 : 16), { mono: true, room: GUTTER - 12, weight: lane.kind === 'node' ? 600 : 400, size: 12, colour: lane.kind === 'stages' || lane.kind === 'faults' ? 'ink-3' : 'ink-1' });
@@ -208,7 +209,7 @@ function drawLanes({ step }) {
     const px = x(data.violation.at, width);
     pen.fillStyle = colours.bad; pen.fillRect(px - 1, 0, 2, height);
   }
-  for (const lane of lanes) if (lane.kind === 'client' && application) drawLabels(pen, lane, width);
+  for (const lane of lanes) if (lane.labelTop && application) drawLabels(pen, lane, width);
   pen.restore();
 }
 
@@ -234,6 +235,7 @@ function under(event) {
     const near = lane.calls.filter((call) => { const place = placeOf(call, width); return py >= place.top - 1 && py <= place.top + place.height + 2 && px >= place.left - 2 && px <= Math.max(place.right, place.left + 3) + 2; });
     return { at: at(px, width), call: near.at(-1) };
   }
+  if (lane.kind === 'events') return { at: at(px, width), event: eventUnder(lane, px, py, width) };
   if (lane.kind === 'invariant') return { at: at(px, width), invariant: lane.invariant };
   if (lane.kind === 'faults') {
     const row = Math.floor((py - lane.top - 4) / ROW_HEIGHT);
@@ -307,14 +309,14 @@ function listen() {
   let drag = null;
   lanes.addEventListener('pointerdown', (event) => { drag = { px: event.clientX, view: { ...view }, moved: false }; lanes.setPointerCapture(event.pointerId); });
   lanes.addEventListener('pointermove', (event) => {
-    if (!drag) { const { call, fault } = under(event); lanes.classList.toggle('is-over', Boolean(call || fault)); lanes.title = call ? `${clientName(call.client)}: ${call.kind}, ${ENDS[call.end]}, ${call.until === null ? '' : span(call.until - call.from)}` : fault ? `${fault.kind}: ${fault.words}` : ''; return; }
+    if (!drag) { const found = under(event), { call, fault } = found; lanes.classList.toggle('is-over', Boolean(call || fault || found.event)); lanes.title = call ? `${clientName(call.client)}: ${call.kind}, ${ENDS[call.end]}, ${call.until === null ? '' : span(call.until - call.from)}` : fault ? `${fault.kind}: ${fault.words}` : ''; return; }
     const by = (drag.px - event.clientX) / (lanes.clientWidth - GUTTER) * (drag.view.to - drag.view.from);
     if (Math.abs(event.clientX - drag.px) > 3) { drag.moved = true; lanes.classList.add('is-dragged'); }
     if (drag.moved) look(drag.view.from + by, drag.view.to + by);
   });
   lanes.addEventListener('pointerup', (event) => {
     lanes.classList.remove('is-dragged');
-    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.invariant) show(invariantDetails(found.invariant, found.at)); else if (found.fault) show(faultDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
+    if (drag && !drag.moved) { const found = under(event); if (found.call) choose(found.call); else if (found.event) chooseEvent(found.event); else if (found.invariant) show(invariantDetails(found.invariant, found.at)); else if (found.fault) show(faultDetails(found.fault)); else if (found.at !== undefined) show(momentDetails(Math.max(0, Math.round(found.at)))); }
     drag = null;
   });
   lanes.addEventListener('dblclick', (event) => { const found = under(event); if (found.at !== undefined) zoom(0.4, found.at); });

@@ -10,6 +10,7 @@ pub fn page(page_data: &PageData) -> String {
         include_str!("scene.js"),
         include_str!("details.js"),
         include_str!("application.js"),
+        include_str!("events.js"),
         include_str!("page.js")
     );
     let parts = [

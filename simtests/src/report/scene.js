@@ -5,7 +5,7 @@ const application = data.application;
 // The axis of an application's run counts from when its clients began, as its story does.
 const ZERO = application ? application.began : 0;
 const GUTTER = application ? 132 : 96;
-const FLOW_TOP = 24, FLOW_CALL_HEIGHT = 18, LABEL_HEIGHT = 18, LABEL_ROWS = 3;
+const FLOW_TOP = 24, FLOW_CALL_HEIGHT = 18, LABEL_HEIGHT = 18, EVENT_TOP = 6;
 const NODE_HEIGHT = 38, CALL_HEIGHT = 15, ROW_HEIGHT = 20;
 const ENDS = { done: '✓ done', refused: '✕ refused', lost: '? lost', open: '… open' };
 const STATES = { opening: 'opening', up: 'up', closing: 'closing', down: 'down', paused: 'paused' };
@@ -44,10 +44,16 @@ function intervals(changes, end) {
   return changes.map((change, place) => ({ from: change[0], to: place + 1 < changes.length ? changes[place + 1][0] : end, is: change.slice(1) }));
 }
 
-// The lines of the story, each with its number and its call.
-const storyLines = (application?.story?.lines ?? []).map((line, place) => (
-  { ...line, number: place + 1, call: line.attempt && callOf.get(application.steps[line.attempt[0]].calls[line.attempt[1]]) }));
-const labelRows = (client) => Math.min(LABEL_ROWS, storyLines.filter((line) => line.call?.client === client).length);
+const shownEvents = (application?.events ?? []).map((event) => ({ ...event, laneName: event.lane })).sort((a, b) => a.from - b.from);
+const eventOf = new Map(shownEvents.map((event) => [event.line.event, event]));
+
+// The lines of the story, each with its number, and its call or its event.
+const storyLines = (application?.story?.lines ?? []).map((line, place) => {
+  const call = line.attempt && callOf.get(application.steps[line.attempt[0]].calls[line.attempt[1]]), event = eventOf.get(line.event);
+  return { ...line, number: place + 1, call, event, laneName: call ? clientName(call.client) : event?.laneName };
+});
+// A lane has a row for each of its labels, since all of them may meet.
+const labelsOf = (name) => storyLines.filter((line) => line.laneName === name);
 
 function makeLanes() {
   const lanes = [];
@@ -82,9 +88,15 @@ function makeLanes() {
     const calls = data.calls.filter((call) => call.client === client).sort((a, b) => a.from - b.from);
     calls.forEach((call) => { call.to = call.until === null ? data.ends : call.until; });
     const rows = pack(calls, 1);
-    const height = application ? FLOW_TOP + rows * FLOW_CALL_HEIGHT + labelRows(client) * LABEL_HEIGHT + 8 : rows * CALL_HEIGHT + 10;
-    const lane = add({ kind: 'client', name: client === 0 || application ? clientName(client) : `c${client}`, client, calls, rows, height });
+    const height = application ? FLOW_TOP + rows * FLOW_CALL_HEIGHT + labelsOf(clientName(client)).length * LABEL_HEIGHT + 8 : rows * CALL_HEIGHT + 10;
+    const lane = add({ kind: 'client', name: client === 0 || application ? clientName(client) : `c${client}`, client, calls, rows, height, labelTop: FLOW_TOP + rows * FLOW_CALL_HEIGHT + 4 });
     calls.forEach((call) => { call.lane = lane; });
+  }
+  const marked = shownEvents.filter((event) => event.end);
+  for (const name of new Set(marked.map((event) => event.laneName))) {
+    const items = marked.filter((event) => event.laneName === name), labelTop = EVENT_TOP + pack(items, 1) * FLOW_CALL_HEIGHT + 2;
+    const lane = add({ kind: 'events', name, items, labelTop, height: labelTop + labelsOf(name).length * LABEL_HEIGHT + 4 });
+    items.forEach((event) => { event.lane = lane; });
   }
   for (const invariant of application?.invariants ?? []) add({ kind: 'invariant', name: invariant.name, invariant, height: 36 });
   return { lanes, height: top + 6 };

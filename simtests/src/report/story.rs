@@ -2,8 +2,8 @@
 //!
 //! Every text in it has passed [`printable`], so data from the run cannot move a terminal's cursor.
 
-use super::describe;
 use super::page_data::FaultSpan;
+use super::{describe, event_lines};
 use crate::application::record::{
     Attempt, Blame, Cause, Finding, InvariantVerdict, Outcome, Record, StepKind, StepRecord,
 };
@@ -23,7 +23,7 @@ const TEXT_CHARS_MAX: usize = 200;
 /// Notes are aligned up to this column of the variables.
 const WORDS_COLUMNS_MAX: usize = 48;
 /// A slower request says how long it took, since others may have overtaken it.
-const SLOW_MICROS: u64 = 100_000;
+pub(super) const SLOW_MICROS: u64 = 100_000;
 const COMMITTED_AGAIN: &str = "committed again";
 
 /// The story of a failure.
@@ -37,7 +37,7 @@ pub struct Story {
     pub began: u64,
     /// The decimal places of its times.
     pub digits: usize,
-    /// The number of steps and faults before the failure that have no line.
+    /// The number of steps, events and faults before the failure that have no line.
     pub omitted: usize,
     /// What happened, in order.
     pub lines: Vec<Line>,
@@ -45,7 +45,7 @@ pub struct Story {
     pub answer: Option<String>,
 }
 
-/// A request or a fault.
+/// A request, an event or a fault.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Line {
     /// When it began.
@@ -62,32 +62,42 @@ pub struct Line {
     pub finding: String,
     /// The indexes of its step and of the attempt.
     pub attempt: Option<(usize, usize)>,
+    /// The index of its event.
+    pub event: Option<usize>,
+    /// The commit that it tells.
+    pub version: Option<u64>,
 }
 
 impl Story {
     /// Tells why a run ended with this violation.
     pub fn new(violation: &Violation, record: &Record, faults: &[FaultSpan]) -> Story {
         let finding = finding_of(violation, record);
-        let stepless = verdict_of(violation, record).and_then(|verdict| stepless_line(verdict, &violation.class));
+        let broken = verdict_of(violation, record);
+        let stepless = broken.filter(|_| finding.is_none_or(|finding| record.event_of(finding).is_none()));
+        let stepless = stepless.and_then(|verdict| stepless_line(verdict, &violation.class));
         let until = finding.and_then(|finding| record.moment_of(finding));
-        let until = until.or(stepless.as_ref().map(|line| line.micros)).unwrap_or(u64::MAX);
+        let until = until.max(broken.map(|verdict| verdict.micros)).unwrap_or(u64::MAX);
         let (steps, omitted) = choose_steps(record, finding, until);
         let mut lines: Vec<Line> = steps.iter().flat_map(|step| step_lines(record, *step)).collect();
         lines.extend(finding.and_then(|finding| message_line(record, finding)));
-        let is_explained = annotate(&mut lines, record, finding);
+        let (events, omitted_events) = event_lines::choose(record, finding, &steps, until);
+        lines.extend(events);
+        event_lines::add_commits(&mut lines, record);
+        lines.sort_by_key(|line| line.micros);
+        let is_explained = annotate(&mut lines, record, finding, broken.map(|verdict| verdict.version));
         let faults: Vec<&FaultSpan> = faults.iter().filter(|fault| fault.from <= until).collect();
         let omitted_faults = faults.len().saturating_sub(FAULTS_MAX);
         lines.extend(faults.into_iter().skip(omitted_faults).map(fault_line));
         lines.extend(migration_line(record, finding).filter(|line| line.micros <= until));
         lines.extend(stepless);
         lines.sort_by_key(|line| line.micros);
-        let verdict = verdict_of(violation, record).filter(|_| !is_explained);
+        let verdict = broken.filter(|_| !is_explained);
         Story {
             headline: printable(&headline(violation, finding)),
             of_vivarium: Blame::of(&violation.checker) == Blame::Vivarium,
             began: record.began_micros,
             digits: if lines.windows(2).any(|pair| pair[1].micros - pair[0].micros < 1000) { 4 } else { 3 },
-            omitted: omitted + omitted_faults,
+            omitted: omitted + omitted_events + omitted_faults,
             lines,
             answer: verdict.map(|verdict| cut(&format!("to {}: {}", verdict.caller, value(&verdict.after)))),
         }
@@ -203,6 +213,7 @@ fn step_lines(record: &Record, index: usize) -> Vec<Line> {
         },
         note: cut(&note(step, nth)),
         attempt: Some((index, nth)),
+        version: attempt.committed,
         ..first.clone()
     };
     step.attempts.iter().enumerate().filter(is_told).map(line).collect()
@@ -232,8 +243,8 @@ fn note(step: &StepRecord, nth: usize) -> String {
     }
 }
 
-/// Writes each finding at its step. Returns true if another finding is at the step of the verdict.
-fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>) -> bool {
+/// Writes each finding at its step, and a broken invariant at the commit `broken`. Returns true if another finding is at the step of the verdict.
+fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>, broken: Option<u64>) -> bool {
     let verdict = verdict.filter(|verdict| !record.is_at_migration(verdict));
     // The story has a line only for the message of its verdict.
     let at_steps = || record.findings.iter().filter(|one| !record.is_at_migration(one) && one.attempt.is_none());
@@ -248,7 +259,8 @@ fn annotate(lines: &mut [Line], record: &Record, verdict: Option<&Finding>) -> b
             checker => format!("{}: {}", checker.replace('-', " "), finding.message),
         };
         let is_its = |line: &&mut Line| line.attempt.is_some_and(|(step, _)| Some(step) == finding.step);
-        if let Some(line) = lines.iter_mut().rfind(is_its) {
+        let is_breaking = |line: &Line| finding.checker == "invariant" && broken.is_some() && line.version == broken;
+        if let Some(line) = lines.iter_mut().filter(is_its).max_by_key(|line| is_breaking(line)) {
             if finding.checker == "duplicate" && Some(finding) != verdict && line.note == COMMITTED_AGAIN {
                 line.note.clear();
             }
@@ -309,7 +321,7 @@ fn pairs(values: &Map<String, Value>) -> String {
 }
 
 /// A value as GraphQL writes it, with long strings shortened.
-fn value(json: &Value) -> String {
+pub(super) fn value(json: &Value) -> String {
     match json {
         Value::String(text) if text.chars().count() > VALUE_CHARS_MAX => {
             let chars: Vec<char> = text.chars().collect();
@@ -325,11 +337,11 @@ fn value(json: &Value) -> String {
     }
 }
 
-fn joined(parts: [String; 2], separator: &str) -> String {
+pub(super) fn joined(parts: [String; 2], separator: &str) -> String {
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(separator)
 }
 
-fn cut(text: &str) -> String {
+pub(super) fn cut(text: &str) -> String {
     printable(&describe::cut(text, TEXT_CHARS_MAX))
 }
 

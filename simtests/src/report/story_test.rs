@@ -1,6 +1,7 @@
 //! Tests of stories: records in, text out.
 
 use super::*;
+use crate::application::event::{Event, EventKind, JobRun, Queued, RequestAttempt};
 use crate::application::record::InvariantRecord;
 use serde_json::json;
 
@@ -104,4 +105,66 @@ fn a_break_that_no_step_caused_has_its_own_line() {
     };
     assert_eq!(told(Cause::Expiry(vec!["Hold".into()])), ["10000 Take : ", "2010000 expiry Hold: breaks Held"]);
     assert_eq!(told(Cause::Migration)[1], "2010000 migration takes effect: breaks Held");
+}
+
+fn event(ms: u64, kind: EventKind, step: usize, version: Option<u64>) -> Event {
+    Event { version, ..Event::new(ms * 1000, kind, [step]) }
+}
+
+#[test]
+fn a_double_charge_shows_its_job_and_the_fates_of_its_requests() {
+    let request = |ms: u64, attempt: RequestAttempt| {
+        let attempt = RequestAttempt {
+            destination: "pay".into(),
+            target: "POST /charges".into(),
+            body: r#"{"n":5}"#.into(),
+            sent_micros: ms * 1000,
+            ended_micros: Some(ms * 1000),
+            ..attempt
+        };
+        event(ms, EventKind::Request(attempt), 0, None)
+    };
+    let chase = JobRun { name: "chase".into(), queues: vec![Queued::Request(2)], ..JobRun::default() };
+    let accepted = RequestAttempt { number: 1, status: Some(200), ..RequestAttempt::default() };
+    let again = request(9000, RequestAttempt { earlier: 1, equals: Some(2), ..accepted.clone() });
+    let events = vec![
+        event(10, EventKind::Commit(vec![Queued::Request(1), Queued::Job("chase".into())]), 0, Some(10)),
+        request(20, RequestAttempt { status: Some(503), ..accepted.clone() }),
+        event(1000, EventKind::Job(chase.clone()), 0, Some(1000)),
+        request(1010, RequestAttempt { number: 2, is_answer_lost: true, ..accepted }),
+        Event { findings: vec!["duplicate:pay".into()], ..again },
+        event(9500, EventKind::Job(chase), 0, Some(9500)),
+    ];
+    let findings = vec![Finding { step: None, related: vec![0], ..finding("duplicate", "pay", "twice", 0) }];
+    let record =
+        Record { steps: vec![step(0, "Order", json!({}), &[done(10)])], events, findings, ..Record::default() };
+    let wanted = "\
+FAIL duplicate:pay (w.graphql:3): twice. Seed 1
+  0.010 s  client 1  Order                                      queues request 1, chase
+  0.020 s  pay       request 1  POST /charges { n: 5 }          answers 503
+  1.000 s  job       chase                                      queues request 2
+  1.010 s  pay       request 2  POST /charges { n: 5 }          answers 200, but the answer was lost
+  9.000 s  pay       request 1  sent again under the same key   answers 200; equals request 2; fails duplicate";
+    assert_eq!(Story::new(&record.findings[0].violation(), &record, &[]).text("Seed 1"), wanted);
+}
+
+#[test]
+fn a_commit_that_was_overtaken_has_its_own_line() {
+    let mut slow = step(0, "Sell", json!({}), &[(10, Outcome::Succeeded { version: 900 }, Some(900))]);
+    (slow.ended_micros, slow.attempts[0].ended_micros) = (910_000, 910_000);
+    let commit = |ms, step| event(ms, EventKind::Commit(Vec::new()), step, Some(ms));
+    let expiry = event(400, EventKind::Expiry { collection: "Hold".into(), records: 1 }, 0, Some(400));
+    let record = Record {
+        steps: vec![slow, step(1, "Sell", json!({}), &[done(500)])],
+        events: vec![commit(500, 1), commit(900, 0), expiry],
+        findings: vec![finding("invariant", "Once", "2 is not 1", 0)],
+        ..Record::default()
+    };
+    let wanted = "\
+FAIL Once (w.graphql:3): 2 is not 1. Seed 1
+  0.010 s  client 1  Sell                       took 900 ms
+  0.400 s  cluster   expiry  Hold               written by Sell of client 1
+  0.500 s  client 2  Sell
+  0.900 s  client 1  Sell    commits only now   breaks Once";
+    assert_eq!(Story::new(&record.findings[0].violation(), &record, &[]).text("Seed 1"), wanted);
 }

@@ -300,7 +300,7 @@ impl JobInfo {
         }
     }
 
-    fn of(place: &Place, Job { work, created_micros, attempts, error, .. }: Job) -> JobInfo {
+    pub(super) fn of(place: &Place, Job { work, created_micros, attempts, error, .. }: Job) -> JobInfo {
         let (kind, name, detail) = match work {
             Work::Call { run, argument } => (JobKind::Call, run, argument),
             Work::Schedule(schedule) => (JobKind::Schedule, schedule.run, String::new()),

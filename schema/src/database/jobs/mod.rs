@@ -7,6 +7,8 @@ mod admin;
 mod attempt;
 mod control;
 mod delivery;
+#[cfg(madsim)]
+mod journal;
 mod lane;
 mod lineage;
 mod parked;
@@ -33,6 +35,8 @@ pub(super) use control::Control;
 pub use control::Pause;
 pub(super) use delivery::Outbox;
 pub use delivery::{DELIVERY_TIMEOUT, Delivery, Reply};
+#[cfg(madsim)]
+pub use journal::{QueueRow, QueueWrites, begin_queue_journal};
 pub(super) use lineage::Lineage;
 pub use row::JobState;
 pub(super) use row::Work;

@@ -74,6 +74,8 @@ impl<'f> Attempt<'f> {
             if has_quota && commit.idempotency.is_some() {
                 transaction.check_room_for_answer(commit.answer.len()).await.map_err(full_disk_as_refusal)?;
             }
+            #[cfg(madsim)]
+            database.note_queue_writes(&mut transaction)?;
             let mut commit = database.seal_answer(&transaction, commit)?;
             quoted.append(database.id(), &mut commit.answer);
             Ok(retry.submit(transaction, commit).await?)

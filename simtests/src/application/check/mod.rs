@@ -7,11 +7,13 @@ mod cause;
 mod coverage;
 mod duplicate;
 mod entries;
+mod events;
 mod invariant;
 mod lost_update;
 mod migration;
 mod past;
 mod replay;
+mod requests;
 mod snapshot;
 mod stale_read;
 
@@ -42,5 +44,6 @@ pub(super) async fn all(database: &Database, mut log: Log, dir: &Path) -> Result
     findings.extend(migration::check(&past, &log).await?);
     log.findings.extend(findings);
     coverage::note(&past, &mut log).await?;
+    events::note(&past, &mut log).await?;
     Ok(log)
 }

@@ -1,13 +1,19 @@
 //! The definitions of all files, sorted into the schema, operations and fragments.
 
+use super::destination::Route;
+use super::directive::{self, Use};
 use super::source::{Error, Errors, Excerpt, Position, Source, range};
 use super::{BYTES_MAX, GENERATED, OPERATIONS_MAX};
 use apollo_compiler::Node;
-use apollo_compiler::ast::{Definition, Document, FragmentDefinition, OperationDefinition};
+use apollo_compiler::ast::{
+    Definition, Directive, DirectiveLocation, Document, FragmentDefinition, OperationDefinition,
+};
 use apollo_compiler::diagnostic::ToCliReport;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use vivarium_schema::{Catalog, plan, sdl};
 
+const DESTINATION: &str = "destination";
 /// The deepest nesting of a file, as of a request. It guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 /// The parser's names for tokens, and the reader's.
@@ -29,6 +35,10 @@ pub(crate) struct Definitions<'a> {
     pub(crate) fragments: BTreeMap<String, Located<'a, FragmentDefinition>>,
     /// The position of errors that concern no definition.
     pub(crate) start: Position,
+    /// Each `@destination`, with the name of its type.
+    destinations: Vec<(Located<'a, Directive>, Option<String>)>,
+    /// The object types by name. Those that record requests have their SDL, since a next schema needs them too.
+    pub(super) types: BTreeMap<String, Option<String>>,
 }
 
 /// A definition with its file.
@@ -43,7 +53,8 @@ impl<'a> Definitions<'a> {
     pub(crate) fn parse(sources: &'a [Source]) -> Result<Definitions<'a>, Errors> {
         let file = sources.first().map(|source| source.name.clone()).unwrap_or_default();
         let start = Position { file, line: 1, column: 1 };
-        let mut found = Self { schema: Excerpt::default(), operations: Vec::new(), fragments: BTreeMap::new(), start };
+        let (schema, operations, fragments, destinations, types) = Default::default();
+        let mut found = Self { schema, operations, fragments, start, destinations, types };
         let mut errors = Vec::new();
         let mut bytes = 0;
         for (at, source) in sources.iter().enumerate() {
@@ -89,9 +100,19 @@ impl<'a> Definitions<'a> {
     }
 
     fn add(&mut self, source: &'a Source, document: Document, errors: &mut Vec<Error>) {
-        let executable = document.definitions.iter().filter(|definition| definition.is_executable_definition());
-        let cuts: Vec<_> = executable.map(|definition| range(definition.location())).collect();
-        if cuts.len() < document.definitions.len() {
+        let is_of_workload = |definition: &&Definition| match definition {
+            Definition::SchemaExtension(it) => {
+                it.root_operations.is_empty() && it.directives.iter().all(|each| each.name == DESTINATION)
+            }
+            _ => definition.is_executable_definition(),
+        };
+        let mut cuts =
+            Vec::from_iter(document.definitions.iter().filter(is_of_workload).map(|it| range(it.location())));
+        let has_schema = cuts.len() < document.definitions.len();
+        for definition in &document.definitions {
+            cuts.extend(self.add_destinations(source, definition, errors));
+        }
+        if has_schema {
             self.schema.push(source, source.content(), cuts);
         }
         for definition in document.definitions {
@@ -107,6 +128,36 @@ impl<'a> Definitions<'a> {
                 _ => {}
             }
         }
+    }
+
+    /// Returns their places, since the server must not see them.
+    fn add_destinations(&mut self, source: &'a Source, at: &Definition, errors: &mut Vec<Error>) -> Vec<Range<usize>> {
+        let (owner, location) = match at {
+            Definition::ObjectTypeDefinition(object) => (Some(object.name.to_string()), DirectiveLocation::Object),
+            Definition::SchemaExtension(_) => (None, DirectiveLocation::Schema),
+            _ => return Vec::new(),
+        };
+        errors.extend(directive::check(source, at.directives(), location));
+        let mut cuts = Vec::new();
+        for node in at.directives().get_all(DESTINATION) {
+            cuts.push(range(node.location()));
+            self.destinations.push((Located { source, node: node.clone() }, owner.clone()));
+        }
+        if let Some(owner) = owner {
+            let mut sdl = Excerpt::default();
+            sdl.push(source, range(at.location()), cuts.clone());
+            self.types.insert(owner, (!cuts.is_empty()).then_some(sdl.text));
+        }
+        cuts
+    }
+
+    /// # Errors
+    /// The first mistake in a `@destination`.
+    pub(super) fn routes(&self, catalog: &Catalog) -> Result<Vec<Route>, Error> {
+        let route = |(Located { source, node }, owner): &(Located<'_, Directive>, Option<String>)| {
+            Route::compile(Use { source, node }, owner.as_deref(), catalog)
+        };
+        self.destinations.iter().map(route).collect()
     }
 }
 

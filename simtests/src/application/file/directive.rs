@@ -1,4 +1,4 @@
-//! The five directives. Their uses are checked against `directives.graphql`, which also has their defaults.
+//! The simulator's directives. Their uses are checked against `directives.graphql`, which also has their defaults.
 
 use super::DIRECTIVES;
 use super::source::{Error, Source};
@@ -20,7 +20,7 @@ pub(super) struct Use<'a> {
     pub(super) node: &'a Node<Directive>,
 }
 
-/// Whether a directive is one of the five.
+/// Whether a directive is one of them.
 pub(super) fn is_ours(directive: &Directive) -> bool {
     DEFINED.directive_definitions.contains_key(&directive.name)
 }
@@ -36,7 +36,7 @@ pub(super) fn check(source: &Source, list: &DirectiveList, location: DirectiveLo
             let words = |location: &DirectiveLocation| location.name().to_lowercase().replace('_', " ");
             let allowed = definition.locations.iter().map(words).collect::<Vec<_>>().join(" or a ");
             refuse(directive.location(), format!("@{name} belongs on a {allowed}, not on this {}.", words(&location)));
-        } else if let Some(first) = list[..at].iter().find(|other| is_ours(other)) {
+        } else if let Some(first) = list[..at].iter().find(|other| is_ours(other) && !definition.repeatable) {
             refuse(directive.location(), format!("@{name} cannot follow @{}: give only one of them.", first.name));
         }
         let known = || definition.arguments.iter().map(|argument| argument.name.as_str());

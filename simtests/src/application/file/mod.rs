@@ -6,6 +6,7 @@
 mod answer;
 mod caller;
 mod definitions;
+mod destination;
 mod directive;
 mod expression;
 mod flow;
@@ -15,6 +16,7 @@ mod variable;
 
 pub use answer::Export;
 pub use caller::Caller;
+pub use destination::{Answer, Route};
 pub use expression::Expression;
 pub use flow::{ExportAt, Flow, Invariant, Retry, Setup, Step};
 pub use operation::Operation;
@@ -30,7 +32,7 @@ pub(super) use variable::{Draw, to_json};
 use super::init;
 use flow::Compiler;
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
@@ -39,7 +41,7 @@ use vivarium_schema::catalog::Collection;
 pub const BYTES_MAX: usize = 1 << 20;
 /// The most operations: with more, a run would meet few of them twice.
 pub const OPERATIONS_MAX: usize = 200;
-/// The definitions of the five directives, as SDL.
+/// The definitions of the simulator's directives, as SDL.
 pub const DIRECTIVES: &str = include_str!("directives.graphql");
 /// The variable that holds the id of the caller's user.
 pub const ME: &str = "me";
@@ -69,6 +71,10 @@ pub struct Application {
     pub flows: Vec<Flow>,
     /// In file order.
     pub invariants: Vec<Invariant>,
+    /// In file order. A request takes the first that matches.
+    pub routes: Vec<Route>,
+    /// As [`Definitions::types`].
+    types: BTreeMap<String, Option<String>>,
 }
 
 /// How an admin finds and creates the users of a caller.
@@ -103,7 +109,7 @@ impl Application {
     /// # Errors
     /// It is invalid, or the file has operations.
     pub fn migration(&self, next: &Source) -> Result<String, Errors> {
-        let definitions = Definitions::parse(std::slice::from_ref(next))?;
+        let definitions = self.next_definitions(next)?;
         if let Some(operation) = definitions.operations.first() {
             let message = "The file of a migration holds only the next schema: move this operation to the workload.";
             return Err(operation.error(message).into());
@@ -114,7 +120,7 @@ impl Application {
 
     /// The catalog after a migration, if that is valid.
     pub fn next_catalog(&self, next: &Source) -> Option<Catalog> {
-        Definitions::parse(std::slice::from_ref(next)).ok()?.catalog(Some(&self.catalog)).ok()
+        self.next_definitions(next).ok()?.catalog(Some(&self.catalog)).ok()
     }
 
     /// The collections with a `@ttl`, before a migration and after it, each with its lifetime in microseconds.
@@ -129,7 +135,18 @@ impl Application {
         self.flows.iter().flat_map(|flow| &flow.steps)
     }
 
+    /// Those of the next schema, which keeps the collections of destinations.
+    fn next_definitions<'a>(&self, next: &'a Source) -> Result<Definitions<'a>, Errors> {
+        let mut definitions = Definitions::parse(std::slice::from_ref(next))?;
+        let lacking = self.types.iter().filter(|(name, _)| !definitions.types.contains_key(*name));
+        for sdl in lacking.filter_map(|(_, sdl)| sdl.as_deref()) {
+            definitions.schema.text.extend(["\n", sdl]);
+        }
+        Ok(definitions)
+    }
+
     fn compile(sources: &[Source], definitions: &Definitions<'_>, catalog: Arc<Catalog>) -> Result<Self, Errors> {
+        let routes = definitions.routes(&catalog)?;
         let mut compiler = Compiler::new(&catalog);
         let workload = compiler.workload(definitions)?;
         let api = compiler.api(&Caller::Admin);
@@ -154,6 +171,8 @@ impl Application {
         Ok(Application {
             sources: sources.to_vec(),
             schema: definitions.schema.text.clone(),
+            routes,
+            types: definitions.types.clone(),
             catalog,
             setup: workload.setup,
             users,

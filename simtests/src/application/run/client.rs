@@ -5,6 +5,7 @@
 use super::network::Answer;
 use super::subscriber::Subscriber;
 use super::{LoggedStep, Run, Sender};
+use crate::application::event::{Event, EventKind};
 use crate::application::file::{Retry, Step, Variables};
 use crate::application::planner::flow_named;
 use crate::application::record::{Finding, Outcome, StepKind, StepRecord};
@@ -89,6 +90,14 @@ impl Client {
         };
         let mut pauses = Rng::stream(planned.stream, "pauses");
         for (nth, step) in declared.steps.iter().enumerate() {
+            if planned.leaves_before == Some(nth) {
+                flow.note(EventKind::Leave { client: self.number, before: step.operation.name.clone() });
+                break;
+            }
+            if let Some(wait) = planned.wait.filter(|wait| wait.before == nth) {
+                flow.note(EventKind::Wait { client: self.number, ms: wait.ms });
+                sleep(Duration::from_millis(wait.ms)).await;
+            }
             if nth > 0 {
                 let pause_micros = planned.pause_micros * pauses.below(1_000) / 1_000;
                 sleep(Duration::from_micros(pause_micros.max(PAUSE_MICROS_MIN))).await;
@@ -134,6 +143,13 @@ impl Flow<'_> {
             run.expect(logged, (operation.kind == OperationKind::Subscription).then_some(0), &body["data"], scope);
         }
         goes_on.then_some(())
+    }
+
+    /// Logs an event that follows the flow's last step.
+    fn note(&self, kind: EventKind) {
+        let mut log = self.client.run.log();
+        let last = log.steps.iter().rposition(|step| step.record.flow == self.index);
+        log.events.push(Event::new(trace::micros(), kind, last));
     }
 
     fn log_step(&self, step: &Step, place: (usize, usize)) -> usize {

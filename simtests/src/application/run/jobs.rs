@@ -41,6 +41,7 @@ impl Run {
             if let Some(left) = left.await.flatten() {
                 sometimes("an application's jobs are awaited");
                 self.log().unfinished_jobs = left.into_iter().collect();
+                self.await_requests().await;
                 return Ok(());
             }
             connection.move_on();

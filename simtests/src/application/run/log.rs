@@ -1,5 +1,7 @@
 //! All that the clients of an application sent and received, and what the checkers make of it.
 
+use super::SentRequest;
+use crate::application::event::Event;
 use crate::application::file::{self, Caller, ME, Operation, Step, Variables};
 use crate::application::module::Module;
 use crate::application::plan::ApplicationPlan;
@@ -32,6 +34,11 @@ pub struct Log {
     pub has_lost_commits: bool,
     pub changed_data: bool,
     pub unfinished_jobs: BTreeMap<String, String>,
+    /// In the order of their sending, until the checkers have run.
+    pub requests: Vec<SentRequest>,
+    /// The status and the body that a destination answers to each key.
+    pub decisions: BTreeMap<String, (u16, String)>,
+    pub events: Vec<Event>,
     pub invariants: Vec<InvariantRecord>,
     pub findings: Vec<Finding>,
 }
@@ -76,7 +83,7 @@ impl Log {
         };
         Log {
             invariants: workload.invariants.iter().map(invariant).collect(),
-            module: plan.functions.as_ref().map(|source| Arc::new(Module::new(source, &workload.catalog))),
+            module: plan.functions.as_ref().map(|source| Arc::new(Module::of(source, &workload))),
             plan,
             workload,
             setup: Vec::new(),
@@ -88,6 +95,9 @@ impl Log {
             has_lost_commits: false,
             changed_data: false,
             unfinished_jobs: BTreeMap::new(),
+            requests: Vec::new(),
+            decisions: BTreeMap::new(),
+            events: Vec::new(),
             findings: Vec::new(),
         }
     }
@@ -145,7 +155,7 @@ impl Log {
         let first = self.findings.iter().filter(|finding| seen.insert((&finding.checker, &finding.subject)));
         let mut findings: Vec<Finding> = first.cloned().collect();
         for finding in &mut findings {
-            let names = [finding.checker.clone(), format!("{}:{}", finding.checker, finding.subject)];
+            let names = [finding.checker.clone(), finding.name()];
             finding.is_allowed = Blame::of(&finding.checker) == Blame::Application
                 && self.plan.allow.iter().any(|allowed| names.contains(allowed));
         }
@@ -167,8 +177,19 @@ impl Log {
             changed_data: self.changed_data,
             migration: self.migration.clone(),
             unfinished_jobs: self.unfinished_jobs.clone(),
+            events: self.events.clone(),
+            routes: self.matched_routes(),
             findings: self.ranked_findings(),
         }
+    }
+
+    fn matched_routes(&self) -> BTreeMap<String, u64> {
+        let mut routes = BTreeMap::new();
+        for (index, route) in self.workload.routes.iter().enumerate() {
+            let matched = self.requests.iter().filter(|sent| sent.route == Some(index));
+            *routes.entry(route.location()).or_default() += matched.count() as u64;
+        }
+        routes
     }
 
     fn counts(&self, place: (usize, usize)) -> OperationCounts {

@@ -3,6 +3,7 @@
 //! Every mutation is sent under an idempotency key and with a witness, so that its commit can be found afterwards.
 
 mod client;
+mod destination;
 mod jobs;
 mod log;
 mod migration;
@@ -10,6 +11,7 @@ mod network;
 mod setup;
 mod subscriber;
 
+pub(super) use destination::SentRequest;
 pub(super) use log::{Call, Log, LoggedStep, Sender, location};
 pub(super) use network::{data_of, outcome_of};
 pub(super) use setup::input;
@@ -29,7 +31,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use vivarium_schema::database::MAIN_NAME;
+use vivarium_schema::database::{MAIN_NAME, begin_queue_journal};
 
 /// A record that is due has expired this much later, even by a clock that is off.
 const EXPIRY_LAG_MICROS: u64 = 3_000_000;
@@ -64,7 +66,12 @@ impl Run {
         if let Some(module) = &log.module {
             destinations::begin(seed, MAIN_NAME, module.endpoints.clone());
         }
-        Ok(Run { plan, workload, next_schema, values, log: Arc::new(Mutex::new(log)), seed })
+        let run = Run { plan, workload, next_schema, values, log: Arc::new(Mutex::new(log)), seed };
+        if run.plan.functions.is_some() && run.plan.destination_faults.is_some() {
+            begin_queue_journal();
+            destinations::leave_to(run.clone());
+        }
+        Ok(run)
     }
 
     /// Starts the clients of `machines` machines, and the migration.
@@ -114,8 +121,11 @@ impl Run {
     }
 
     /// Lets the records of the last step expire. Otherwise the invariants would see that only in a run that a fault
-    /// has prolonged, and the fault would be blamed.
+    /// has prolonged, and the fault would be blamed. A run whose flows wait has spent its idle time on that.
     pub async fn await_expiry(&self) {
+        if self.plan.flows.iter().any(|flow| flow.wait.is_some()) {
+            return;
+        }
         let lives = self.workload.expiring(self.plan.next_schema()).into_iter().map(|(_, micros)| micros);
         let longest = lives.filter(|micros| *micros <= AWAITED_TTL_S_MAX * 1_000_000).max();
         let Some(life) = longest.filter(|_| !self.workload.invariants.is_empty()) else { return };

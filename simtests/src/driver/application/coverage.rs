@@ -1,5 +1,6 @@
 //! What all seeds together exercised. A step that never succeeded, or an invariant that saw no data, proves nothing.
 
+use super::event_counts::EventCounts;
 use crate::application::AWAITED_TTL_S_MAX;
 use crate::application::file::{Application, Source};
 use crate::application::record::{InvariantRecord, OperationCounts, Record};
@@ -21,6 +22,8 @@ pub struct Coverage {
     migrated: u64,
     /// For each function or destination, the number of seeds that left a job of it, and the first reason.
     unfinished_jobs: BTreeMap<String, (u64, String)>,
+    /// Requests, jobs, expiries and waits.
+    pub events: EventCounts,
 }
 
 impl Coverage {
@@ -35,12 +38,14 @@ impl Coverage {
             changed_data: false,
             migrated: 0,
             unfinished_jobs: BTreeMap::new(),
+            events: EventCounts::default(),
         }
     }
 
     /// Adds one seed.
     pub fn add(&mut self, record: &Record) {
         self.changed_data |= record.changed_data;
+        self.events.add(record);
         let migration = record.migration.as_ref();
         self.migrated += u64::from(migration.is_some_and(|it| it.ended_micros.is_some() && it.refusal.is_none()));
         for (sum, step) in self.steps.iter_mut().zip(&record.operations) {
@@ -103,6 +108,7 @@ impl Coverage {
         let checked =
             |one: &InvariantRecord| format!("  {} was checked after {}", one.name, count(one.commits, "commit"));
         rows.extend(self.invariants.iter().map(checked));
+        rows.extend(self.events.rows());
         for step in &self.steps {
             rows.extend(exhaustion(step).map(|words| format!("  {}: {words}, which ended its flow", step.name)));
         }

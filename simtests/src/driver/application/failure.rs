@@ -2,6 +2,7 @@
 
 use super::output::Output;
 use super::{Exit, Stop};
+use crate::application::DestinationFault;
 use crate::application::record::{Blame, Record};
 use crate::check::Violation;
 use crate::driver::process::Outputs;
@@ -147,6 +148,8 @@ pub(super) fn contents(plan: &Plan) -> String {
         ];
         kinds.extend(others.into_iter().filter(|(is_on, _)| *is_on).map(|(_, name)| name.to_owned()));
     }
+    let of_destinations = plan.application.iter().flat_map(|application| &application.destination_faults).flatten();
+    kinds.extend(of_destinations.map(DestinationFault::words));
     let faults = match kinds.len() {
         0 => "no fault".to_owned(),
         many @ 1..=KINDS_NAMED_MAX => {

@@ -3,6 +3,7 @@
 //! Their exit codes are those of [`Exit`], which docs/guide/simulation.md lists.
 
 mod coverage;
+mod event_counts;
 mod failure;
 mod migrated;
 mod options;

@@ -198,7 +198,9 @@ impl<'a> Search<'a> {
         gaps.extend(self.run.too_few(self.passed));
         self.output.say(&coverage.table());
         let all = [stopped, gaps.as_slice()].concat();
-        self.output.event(&json!({ "event": "coverage", "steps": coverage.json(), "gaps": all }));
+        self.output.event(&json!({
+            "event": "coverage", "steps": coverage.json(), "destinations": coverage.events.json(), "gaps": all,
+        }));
         stopped.iter().for_each(|step| self.output.say(&format!("FAIL {step}")));
         if all.is_empty() {
             let (seeds, took) = (count(self.passed, "seed"), self.began.elapsed().as_secs());

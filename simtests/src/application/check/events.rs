@@ -1,0 +1,157 @@
+//! The events of a run: its commits, jobs and expiries, each with the steps that led to it.
+//!
+//! It runs after the other checkers, and ties to its event each broken invariant that no step has caused.
+
+use super::past::{Past, epoch, unreadable};
+use super::requests::{self, Origin};
+use crate::application::event::{Event, EventKind, JobRun, Queued};
+use crate::application::run::Log;
+use crate::check::Violation;
+use crate::trace;
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_schema::database::{JobKind, QueueRow, QueueWrites};
+use vivarium_storage::engine::{Change, ChangeKind};
+use vivarium_storage::runtime::now;
+use vivarium_storage::{DocumentId, Version};
+
+/// For each version, the records that it wrote in each collection.
+type Writes = BTreeMap<u64, BTreeMap<String, Vec<Change>>>;
+
+/// Follows the commits in their order.
+#[derive(Default)]
+struct Chronicle {
+    events: Vec<Event>,
+    /// By the id of a job or a request.
+    origins: BTreeMap<String, Origin>,
+    requests: usize,
+}
+
+/// Adds the events to the log, and the findings about requests.
+pub(super) async fn note(past: &Past<'_>, log: &mut Log) -> Result<(), Violation> {
+    if log.plan.destination_faults.is_none() {
+        return Ok(());
+    }
+    let mut snapshot = past.begin(past.last_version).await?;
+    let journal = past.database.queue_journal(&mut snapshot).await.map_err(unreadable)?;
+    let journal = BTreeMap::from_iter(journal.into_iter().map(|(version, writes)| (version.0, writes)));
+    let steps = BTreeMap::from_iter(past.step_commits().map(|(commit, step)| (commit.version, (step, commit.micros))));
+    let writes = writes(past, log).await?;
+    let mut chronicle = Chronicle::default();
+    for version in BTreeSet::from_iter(journal.keys().chain(steps.keys()).copied()) {
+        match (steps.get(&version), journal.get(&version)) {
+            (Some((step, micros)), queue) => {
+                let queues = chronicle.queue(queue, version, Some((*step, version)));
+                let event = Event::new(*micros, EventKind::Commit(queues), [*step]);
+                chronicle.events.push(Event { version: Some(version), ..event });
+            }
+            (None, Some(queue)) => chronicle.job(queue, version, &writes),
+            (None, None) => {}
+        }
+    }
+    chronicle.expiries(log, &writes, &steps);
+    log.events.extend(chronicle.events);
+    requests::note(log, &chronicle.origins);
+    tie_invariants(log);
+    Ok(())
+}
+
+/// Only the commits of jobs and expiries need them.
+async fn writes(past: &Past<'_>, log: &Log) -> Result<Writes, Violation> {
+    let catalog = &log.workload.catalog;
+    let mut writes = Writes::new();
+    let expiring = log.workload.expiring(log.plan.next_schema());
+    let of_first_schema = catalog.collections.iter().filter(|each| log.has_jobs() || catalog.may_expire(each.id));
+    for collection in of_first_schema.chain(expiring.iter().map(|(collection, _)| collection)) {
+        let mut snapshot = past.begin(past.last_version).await?;
+        let page = snapshot.changes(past.database.id(), collection.id, Version(log.first_version), usize::MAX).await;
+        // A migration may have dropped the collection.
+        for commit in page.into_iter().flat_map(|page| page.commits) {
+            writes.entry(commit.version.0).or_default().insert(collection.name.clone(), commit.changes);
+        }
+    }
+    Ok(writes)
+}
+
+impl Chronicle {
+    /// Notes the origin of the rows that a commit has added.
+    fn queue(&mut self, writes: Option<&QueueWrites>, version: u64, commit: Option<(usize, u64)>) -> Vec<Queued> {
+        let mut queues = Vec::new();
+        for QueueRow { job, then } in writes.into_iter().flat_map(|writes| &writes.put) {
+            if job.kind == JobKind::Schedule || self.origins.contains_key(&job.id) {
+                continue;
+            }
+            let is_request = job.kind == JobKind::Delivery;
+            self.requests += usize::from(is_request);
+            queues.push(if is_request { Queued::Request(self.requests) } else { Queued::Job(job.name.clone()) });
+            let number = is_request.then_some(self.requests);
+            self.origins
+                .insert(job.id.clone(), Origin { commit, number, queued: version, done: None, then: then.clone() });
+        }
+        queues
+    }
+
+    /// A commit of the queue that is no step's. Most only move the row of a request.
+    fn job(&mut self, queue: &QueueWrites, version: u64, writes: &Writes) {
+        let origin = queue.taken.as_ref().and_then(|taken| self.origins.get(&taken.job.id));
+        let (commit, request) = origin.map_or((None, None), |origin| (origin.commit, origin.number));
+        let queues = self.queue(Some(queue), version, commit);
+        let Some(taken) = &queue.taken else { return };
+        let moved = queue.put.iter().map(|row| &row.job).find(|job| job.id == taken.job.id);
+        let (name, argument) = match (&taken.then, taken.job.kind) {
+            _ if moved.is_some_and(|job| job.kind == JobKind::Delivery) => return,
+            (Some(then), _) => then.clone(),
+            (None, JobKind::Delivery) => return,
+            (None, _) => (taken.job.name.clone(), taken.job.detail.clone()),
+        };
+        if let Some(origin) = self.origins.get_mut(&taken.job.id) {
+            origin.done.get_or_insert(version);
+        }
+        let writes = Vec::from_iter(writes.get(&version).into_iter().flat_map(|written| written.keys().cloned()));
+        let error = moved.and_then(|job| job.error.clone());
+        // A schedule with nothing to do, or a job that has only moved with the clock.
+        if moved.is_some() && error.is_none() && writes.is_empty() && queues.is_empty() {
+            return;
+        }
+        let micros = trace::micros().saturating_sub((now() - queue.submitted).as_micros() as u64);
+        let kind = EventKind::Job(JobRun { name, argument, request, writes, queues, error });
+        self.events.push(Event { version: Some(version), ..Event::new(micros, kind, commit.map(|(step, _)| step)) });
+    }
+
+    /// Each deletion that is neither a step's nor a job's, with the steps that last wrote its records.
+    fn expiries(&mut self, log: &Log, writes: &Writes, steps: &BTreeMap<u64, (usize, u64)>) {
+        let known = self.events.iter().filter_map(|event| Some((event.version?, event.steps.first().copied())));
+        let known = BTreeMap::from_iter(known);
+        let mut writers: BTreeMap<DocumentId, Option<usize>> = BTreeMap::new();
+        for (&version, written) in writes {
+            if let Some(step) = known.get(&version) {
+                writers.extend(written.values().flatten().map(|change| (change.id, *step)));
+                continue;
+            }
+            // The leader's clock may be off.
+            let earliest = steps.range(..version).next_back().map_or(log.began_micros, |(_, (_, micros))| *micros);
+            let latest = steps.range(version..).next().map_or(trace::micros(), |(_, (_, micros))| *micros);
+            let micros = version.saturating_sub(epoch()).min(latest.saturating_sub(1)).max(earliest);
+            for (collection, changes) in written {
+                let deleted = Vec::from_iter(changes.iter().filter(|change| change.kind == ChangeKind::Deleted));
+                let steps = BTreeSet::from_iter(deleted.iter().filter_map(|change| *writers.get(&change.id)?));
+                let kind = EventKind::Expiry { collection: collection.clone(), records: deleted.len() as u64 };
+                if !deleted.is_empty() {
+                    self.events.push(Event { version: Some(version), ..Event::new(micros, kind, steps) });
+                }
+            }
+        }
+    }
+}
+
+fn tie_invariants(Log { findings, invariants, events, .. }: &mut Log) {
+    for invariant in invariants {
+        let Some(verdict) = invariant.verdicts.first_mut() else { continue };
+        let finding = findings.iter_mut().find(|it| it.checker == "invariant" && it.subject == invariant.name);
+        let event = events.iter_mut().find(|event| event.version == Some(verdict.version));
+        if let Some((finding, event)) = finding.filter(|finding| finding.step.is_none()).zip(event) {
+            event.findings.push(finding.name());
+            finding.related.clone_from(&event.steps);
+            verdict.micros = event.micros;
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! What all seeds together sent to destinations, and how often their jobs ran, records expired and flows waited.
+
+use crate::application::Record;
+use crate::application::event::{EventKind, RequestAttempt};
+use crate::report::count;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// The sums over the seeds.
+#[derive(Default)]
+pub struct EventCounts {
+    destinations: BTreeMap<String, Requests>,
+    /// The requests that each `@destination` has matched, by its place.
+    routes: BTreeMap<String, u64>,
+    jobs: BTreeMap<String, u64>,
+    expiries: BTreeMap<String, u64>,
+    waits: u64,
+    abandoned: u64,
+}
+
+/// Those of one destination.
+#[derive(Default, Serialize)]
+struct Requests {
+    requests: u64,
+    attempts: u64,
+    /// Without the repeats of an answer.
+    answers: BTreeMap<u16, u64>,
+    /// Those that it accepted after an equal one.
+    equal: u64,
+}
+
+impl EventCounts {
+    /// Adds one seed.
+    pub fn add(&mut self, record: &Record) {
+        for (location, requests) in &record.routes {
+            *self.routes.entry(location.clone()).or_default() += requests;
+        }
+        for event in &record.events {
+            match &event.kind {
+                EventKind::Commit(_) => {}
+                EventKind::Job(job) => *self.jobs.entry(job.name.clone()).or_default() += 1,
+                EventKind::Request(sent) => self.destinations.entry(sent.destination.clone()).or_default().add(sent),
+                EventKind::Expiry { collection, records } => {
+                    *self.expiries.entry(collection.clone()).or_default() += records;
+                }
+                EventKind::Wait { .. } => self.waits += 1,
+                EventKind::Leave { .. } => self.abandoned += 1,
+            }
+        }
+    }
+
+    /// Its rows of the last table.
+    pub fn rows(&self) -> Vec<String> {
+        let mut rows = Vec::new();
+        for (name, Requests { requests, attempts, answers, equal }) in &self.destinations {
+            let answers = Vec::from_iter(answers.iter().map(|(status, times)| format!("{times} with HTTP {status}")));
+            let answers = if answers.is_empty() { "none".to_owned() } else { answers.join(", ") };
+            let requests = count(*requests, "request");
+            let attempts = count(*attempts, "attempt");
+            rows.push(format!("  {name} got {requests} in {attempts}, and answered {answers}"));
+            if *equal > 0 {
+                let equal = count(*equal, "request");
+                rows.push(format!(
+                    "  {name} accepted {equal} after an equal one; if that is wrong, write an invariant"
+                ));
+            }
+        }
+        let unmatched = self.routes.iter().filter(|(_, requests)| **requests == 0);
+        rows.extend(unmatched.map(|(location, _)| format!("  no request matched the @destination at {location}")));
+        rows.extend(self.jobs.iter().map(|(name, runs)| format!("  the job {name} ran {}", count(*runs, "time"))));
+        rows.extend(self.expiries.iter().map(|(name, n)| format!("  {} of {name} expired", count(*n, "record"))));
+        if self.waits + self.abandoned > 0 {
+            rows.push(format!("  {} waited, and {} left early", count(self.waits, "flow"), self.abandoned));
+        }
+        rows
+    }
+
+    /// The destinations, for `--json`.
+    pub fn json(&self) -> serde_json::Value {
+        serde_json::json!(self.destinations)
+    }
+}
+
+impl Requests {
+    fn add(&mut self, attempt: &RequestAttempt) {
+        self.requests += u64::from(attempt.earlier == 0);
+        self.attempts += 1;
+        self.equal += u64::from(attempt.equals.is_some());
+        if let Some(status) = attempt.status.filter(|_| !attempt.is_known) {
+            *self.answers.entry(status).or_default() += 1;
+        }
+    }
+}
