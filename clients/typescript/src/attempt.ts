@@ -23,6 +23,11 @@ export class Attempt {
     this.release = onAbort(signal, () => this.controller.abort(signal?.reason));
   }
 
+  /** Aborts when the attempt ends, for whatever reason. */
+  get ended(): AbortSignal {
+    return this.controller.signal;
+  }
+
   send(path: string, init: RequestInit): Promise<Response> {
     return this.sendTo(this.node + path, init);
   }

@@ -1,23 +1,46 @@
 // The public client: a `fetch` for GraphQL libraries, and typed calls for programs that use none.
 
+import { type Auth, authOf } from './auth.js';
 import { type Document, textOf } from './document.js';
 import { errorOf, parseResult } from './errors.js';
 import { retryingFetch } from './fetch.js';
-import { stringify } from './json.js';
-import { type Options, Session } from './session.js';
-import { type Message, type SubscribeOptions, subscribe } from './subscription.js';
+import { listStore, queryStore, type Stores, showChanges, storesOf } from './live-stores.js';
+import type {
+  ListResult,
+  ListVariables,
+  LiveListOptions,
+  LiveListState,
+  LiveOptions,
+  LiveState,
+  LiveStore,
+  NodeOf,
+  Optimistic,
+} from './live-types.js';
+import type { Message } from './message.js';
+import { type Observable, type Operation, observable } from './observable.js';
+import { post } from './post.js';
+import { type Options, Session, type SessionState } from './session.js';
+import { sessionStore } from './session-store.js';
+import type { Store } from './store.js';
+import { encodeSubscription, type SubscribeOptions, subscribe } from './subscription.js';
 
-export interface RequestOptions {
+type Documents = readonly Document[];
+
+export interface RequestOptions<Targets extends readonly unknown[] = Documents> {
   /** By default each call has a random key. Pass a stored one to retry a mutation safely after a restart. */
   idempotencyKey?: string | undefined;
   operationName?: string | undefined;
   headers?: HeadersInit | undefined;
   /** Stops waiting and retrying. A mutation that was sent may still commit. */
   signal?: AbortSignal | undefined;
+  /** Overrides the client's option. An unordered write, such as a heartbeat, waits for no other and holds up none. */
+  ordered?: boolean | undefined;
+  /** Changes that stores show at once, until their results include the write or it has failed. */
+  optimistic?: readonly [...{ [Index in keyof Targets]: Optimistic<Targets[Index]> }] | undefined;
 }
 
 /** Variables are optional if none is required. */
-type Arguments<Variables, CallOptions> =
+export type Arguments<Variables, CallOptions> =
   Record<string, never> extends Variables
     ? [variables?: Variables, options?: CallOptions]
     : [variables: Variables, options?: CallOptions];
@@ -30,58 +53,76 @@ export interface Client {
   readonly graphql: string;
   /** The newest commit version that this client has seen. */
   readonly version: string | undefined;
+  /** The number of ordered writes that have no outcome yet. They are lost if the page closes. */
+  readonly pendingWrites: number;
+  readonly auth: Auth;
+  /** The signed-in user, the status of the connection, and `pendingWrites`. */
+  readonly session: Store<SessionState>;
   /** Makes later reads see a version that another client has seen. */
   observe(version: string | undefined): void;
   /** `fetch` with the credential, retries, idempotency keys and `Prefer-Version`, for URLs under `url`. */
   fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response>;
   /** Runs a query or a mutation and returns its `data`. Any error in the response is thrown as a `VivariumError`. */
-  request<Data = unknown, Variables = Record<string, unknown>>(
+  request<Data = unknown, Variables = Record<string, unknown>, Targets extends readonly unknown[] = Documents>(
     document: Document<Data, Variables>,
-    ...rest: Arguments<NoInfer<Variables>, RequestOptions>
+    ...rest: Arguments<NoInfer<Variables>, RequestOptions<Targets>>
   ): Promise<Data>;
   /** Yields the messages of a live query or a change stream. It connects when iteration starts. */
   subscribe<Data = unknown, Variables = Record<string, unknown>>(
     document: Document<Data, Variables>,
     ...rest: Arguments<NoInfer<Variables>, SubscribeOptions>
   ): AsyncGenerator<Message<Data>, void>;
+  /** A subscription for urql's `forwardSubscription`, or for a link of Apollo Client. */
+  observable(operation: Operation): Observable;
+  /** A store with the newest result of a live query. Equal calls share one subscription, which runs while any listens. */
+  live<Data = unknown, Variables = Record<string, unknown>>(
+    document: Document<Data, Variables>,
+    ...rest: Arguments<NoInfer<Variables>, LiveOptions<NoInfer<Data>>>
+  ): LiveStore<LiveState<Data>, Data>;
+  /** The same for a list with pages. The connection takes `$first`, `$after` and `$before`, which the store sets. */
+  liveList<Data = unknown, Variables = Record<string, unknown>>(
+    document: Document<Data, Variables>,
+    ...rest: Arguments<ListVariables<NoInfer<Variables>>, LiveListOptions<NodeOf<NoInfer<Data>>>>
+  ): LiveStore<LiveListState<NodeOf<Data>>, ListResult<NodeOf<Data>>>;
 }
 
-/** Creates a client for one database and one caller. It sends no request, and does not need to be closed. */
+/** Creates a client for one database. It sends no request, and does not need to be closed. */
 export function connect(options: Options): Client {
   const session = new Session(options);
+  const stores = storesOf(session);
   const [url] = session.nodes;
   return {
     url,
     graphql: `${url}/graphql`,
+    auth: authOf(session),
+    session: sessionStore(session),
     get version() {
       return session.version?.toString();
     },
+    get pendingWrites() {
+      return session.state.value.pendingWrites;
+    },
     observe: version => session.observe(version),
     fetch: (input, init) => retryingFetch(session, input, init),
-    request: (document, ...[variables, options = {}]) => request(session, textOf(document), variables, options),
-    subscribe(document, ...[variables, options = {}]) {
-      const query = textOf(document);
-      // A reconnect would run a mutation again.
-      if (!/\bsubscription\b/.test(query)) throw new TypeError('The operation is not a subscription.');
-      return subscribe(session, encode(query, variables, options.operationName), options);
-    },
+    request: (document, ...[variables, options = {}]) =>
+      request(stores, textOf(document), variables, options as RequestOptions),
+    subscribe: (document, ...[variables, options = {}]) =>
+      subscribe(session, encodeSubscription(document, variables, options.operationName), options),
+    observable: operation => observable(session, operation),
+    live: (document, ...[variables, options = {}]) => queryStore(stores, document, variables, options),
+    liveList: (document, ...[variables, options = {}]) => listStore(stores, document, variables, options),
   };
 }
 
-async function request<Data>(session: Session, query: string, variables: unknown, options: RequestOptions) {
+async function request<Data>(stores: Stores, query: string, variables: unknown, options: RequestOptions) {
+  const { idempotencyKey, operationName, optimistic, ordered, signal } = options;
   const headers = new Headers(options.headers);
-  headers.set('content-type', 'application/json');
   headers.set('accept', 'application/graphql-response+json');
-  if (options.idempotencyKey !== undefined) headers.set('idempotency-key', options.idempotencyKey);
-  const body = encode(query, variables, options.operationName);
-  const init = { method: 'POST', headers, body, signal: options.signal ?? null };
-  const response = await retryingFetch(session, `${session.node}/graphql`, init);
-  const text = await response.text();
+  if (idempotencyKey !== undefined) headers.set('idempotency-key', idempotencyKey);
+  const follow = optimistic && (() => showChanges(stores, optimistic));
+  const body = { query, variables, operationName };
+  const [response, text] = await post(stores.session, '/graphql', body, { headers, signal, ordered, follow });
   const result = parseResult(text);
   if (!result || result.errors || !response.ok) throw errorOf(response, text);
   return result.data as Data;
-}
-
-function encode(query: string, variables: unknown, operationName: string | undefined): string {
-  return stringify({ query, variables, operationName });
 }

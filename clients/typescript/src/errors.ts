@@ -88,6 +88,15 @@ export class OutcomeUnknownError extends Error {
   }
 }
 
+/** An error that has no response, with the code that the server has for its cause. */
+export function localError(code: ErrorCode, message: string): VivariumError {
+  return new VivariumError([{ message, extensions: { code, retryable: code === 'UNAVAILABLE', requestId: '' } }]);
+}
+
+export function isUnauthenticated(error: unknown): boolean {
+  return error instanceof VivariumError && error.code === 'UNAUTHENTICATED';
+}
+
 /** A GraphQL response. */
 export interface Result {
   data?: unknown;

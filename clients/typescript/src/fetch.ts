@@ -5,15 +5,23 @@
 import { Attempt, askedDelayMs, isTransient } from './attempt.js';
 import { errorOf, NetworkError, OutcomeUnknownError, parseResult } from './errors.js';
 import { type Answer, judge, type Write } from './outcome.js';
-import { decodeUtf8, randomKey, resolveUrl, throwIfAborted } from './platform.js';
+import { type PendingWrite, pendingWrite } from './pending-write.js';
+import { decodeUtf8, isBrowser, onAbort, randomKey, resolveUrl, throwIfAborted, untilAborted } from './platform.js';
 import { sendFollowing } from './redirect.js';
-import type { Session } from './session.js';
+import { type Session, versionOf } from './session.js';
 
 /** The routes on which the server honours `Idempotency-Key`. */
 const IDEMPOTENT_ROUTE = /^\/(graphql(\?|$)|kv\/|rest\/)/;
 
-interface Call {
+interface Target {
+  request: Request;
   /** Relative to the database's base URL, with the query string. */
+  path: string;
+  isRead: boolean;
+  signal: AbortSignal | undefined;
+}
+
+interface Call {
   path: string;
   init: RequestInit & { headers: Headers };
   signal: AbortSignal | undefined;
@@ -21,13 +29,60 @@ interface Call {
   /** Whether it is a write that is sent again after a redirect. */
   followsRedirects: boolean;
   write: Write | undefined;
+  /** Of a write with an idempotency key. */
+  pending?: PendingWrite | undefined;
 }
 
 /** The credentials of the attempts that may have committed. */
 type Doubts = Set<string | null>;
 
-export async function retryingFetch(session: Session, input: RequestInfo | URL, init?: RequestInit): Promise<Response> {
-  const call = await prepare(session, input, init);
+/** Follows a write. No later ordered write is sent before `onEnd`. */
+export interface Progress {
+  onSend(): void;
+  /** `version` is that of the commit, or 0 if none is known. */
+  onEnd(version: bigint): void;
+}
+
+export interface CallOptions {
+  /** By default, reads and writes with an idempotency key are retried. */
+  isRepeatable?: boolean;
+  ordered?: boolean | undefined;
+  follow?: (() => Progress) | undefined;
+}
+
+export async function retryingFetch(
+  session: Session,
+  input: RequestInfo | URL,
+  init?: RequestInit,
+  { ordered = session.options.ordered ?? isBrowser(), follow, isRepeatable }: CallOptions = {},
+): Promise<Response> {
+  const target = targetOf(session, input, init);
+  // A body that is no string can be read only later, when the write would have lost its place.
+  const mayWrite = isWrite(target, typeof init?.body === 'string' ? init.body : null);
+  const pending = mayWrite && IDEMPOTENT_ROUTE.test(target.path) ? pendingWrite(session, { ordered }) : undefined;
+  const run = async () => {
+    let version = 0n;
+    let progress: Progress | undefined;
+    try {
+      progress = follow?.();
+      const call = await prepare(target, init);
+      call.isRepeatable = isRepeatable ?? call.isRepeatable;
+      if (call.write) call.pending = pending;
+      else pending?.end();
+      await call.pending?.begin(call.signal);
+      progress?.onSend();
+      const { response, errors } = await conclude(session, call);
+      if (response.ok && !errors) version = versionOf(response.headers.get('vivarium-version'));
+      return response;
+    } finally {
+      progress?.onEnd(version);
+      pending?.end();
+    }
+  };
+  return pending && ordered ? untilAborted(run(), target.signal) : run();
+}
+
+async function conclude(session: Session, call: Call): Promise<Answer> {
   const doubts: Doubts = new Set();
   let result: Answer;
   try {
@@ -37,21 +92,28 @@ export async function retryingFetch(session: Session, input: RequestInfo | URL, 
     if (!call.write || doubts.size === 0 || call.signal?.aborted) throw error;
     throw new OutcomeUnknownError(call.write.idempotencyKey, error);
   }
-  if (!call.write || doubts.size === 0) return result.response;
+  if (!call.write || doubts.size === 0) return result;
   throw new OutcomeUnknownError(call.write.idempotencyKey, errorOf(result.response, result.text));
 }
 
 /** Returns the last response, or throws if the last attempt has none. */
 async function attempts(session: Session, call: Call, doubts: Doubts): Promise<Answer> {
   const began = performance.now();
-  for (let retries = 0; ; retries++) {
+  const ordered = call.pending?.limit;
+  let error: Error | undefined;
+  for (let failures = 0, retries = 0; ; failures++) {
     throwIfAborted(call.signal);
-    const headers = session.headers(call.init.headers, await session.token());
-    const attempt = new Attempt(session, call.signal);
+    const token = await session.token();
+    call.pending?.check(token, error);
+    const headers = session.headers(call.init.headers, token);
+    // An attempt that was cut off could commit after the next write.
+    const attempt = new Attempt(session, ordered ? undefined : call.signal);
     const firstCredential = headers.get('authorization');
     const outcome = await exchange(attempt, call, headers);
     if (attempt.wasRedirected) doubts.add(firstCredential);
     const answer = outcome instanceof NetworkError ? undefined : outcome;
+    const isOffline = !answer || (answer.response.status >= 500 && !answer.text.includes('"retryable"'));
+    session.setStatus(isOffline ? 'offline' : 'online');
     if (answer && refusesVersion(answer) && headers.has('prefer-version') && !call.init.headers.has('prefer-version')) {
       // The database was restored to an earlier state, so the version would be refused until the next write.
       session.version = undefined;
@@ -64,45 +126,60 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
     if (verdict === 'committed') doubts.clear();
     // An idempotency key is scoped to its caller, so a lookup with another credential proves nothing.
     if (verdict === 'absent') doubts.delete(credential);
+    if (answer && refusesToken(call, answer) && credential === `Bearer ${token}`) {
+      session.account.replace(token);
+      // Another tab has replaced the token since it was sent.
+      if (session.account.value) continue;
+    }
 
     if (!answer || answer.response.status >= 500 || verdict === 'unknown') session.avoid(attempt.node);
     else if (answer.response.headers.has('vivarium-avoid')) session.spare(attempt.node);
-    if (answer && (verdict === 'committed' || !isTransient(answer.response.status, answer.errors))) return answer;
-    const error = outcome instanceof NetworkError ? outcome : errorOf(outcome.response, outcome.text);
-    const delayMs = session.delayMs(retries, askedDelayMs(answer?.response.headers, answer?.errors));
-    if (!call.isRepeatable || !session.mayRetry(retries, performance.now() + delayMs - began)) {
+    const waits = ordered && isOffline;
+    const isFinal = answer && !waits && !isTransient(answer.response.status, answer.errors);
+    if (answer && (verdict === 'committed' || isFinal)) return answer;
+    error = outcome instanceof NetworkError ? outcome : errorOf(outcome.response, outcome.text);
+    const delayMs = session.delayMs(failures, askedDelayMs(answer?.response.headers, answer?.errors));
+    const elapsedMs = (ordered?.ageMs() ?? performance.now() - began) + delayMs;
+    if (!call.isRepeatable || !session.mayRetry(retries, elapsedMs, ordered?.windowMs)) {
       if (answer) return answer;
       throw error;
     }
-    await session.pause(error, delayMs, call.signal);
+    if (!waits) retries++;
+    await session.pause(delayMs, call.signal, error);
   }
 }
 
-async function prepare(session: Session, input: RequestInfo | URL, init: RequestInit | undefined): Promise<Call> {
+function targetOf(session: Session, input: RequestInfo | URL, init: RequestInit | undefined): Target {
   const given = input instanceof Request ? input : undefined;
   const request = new Request(given ?? resolveUrl(String(input)), { ...init, signal: null });
   const node = session.nodes.find(node => request.url.startsWith(`${node}/`));
   // Any other server would get the credential.
   if (node === undefined) throw new TypeError(`${request.url} is not under ${session.nodes.join(' or ')}.`);
+  const isRead = ['GET', 'HEAD', 'OPTIONS'].includes(request.method);
+  // `request` has no signal: it would follow the caller's only until it is garbage collected.
+  return { request, path: request.url.slice(node.length), isRead, signal: init?.signal ?? given?.signal ?? undefined };
+}
 
-  const path = request.url.slice(node.length);
+async function prepare(target: Target, init: RequestInit | undefined): Promise<Call> {
+  const { request, path, isRead, signal } = target;
   const { method, credentials } = request;
   const headers = new Headers(request.headers);
-  const isRead = ['GET', 'HEAD', 'OPTIONS'].includes(method);
   const body = isRead ? null : await bodyOf(request, init);
   const isRepeatable = isRead || IDEMPOTENT_ROUTE.test(path);
   let write: Write | undefined;
-  if (!isRead && (!/^(\/admin)?\/graphql/.test(path) || mayMutate(body))) {
+  if (isWrite(target, body)) {
     write = { path, idempotencyKey: isRepeatable ? (headers.get('idempotency-key') ?? randomKey()) : '' };
     if (isRepeatable) headers.set('idempotency-key', write.idempotencyKey);
   }
   // A redirect can turn a write into a GET, whose response says nothing about the write.
   const redirect = write ? 'manual' : request.redirect;
   const followsRedirects = Boolean(write) && isRepeatable && request.redirect === 'follow';
-  // `request` has no signal: it would follow the caller's only until it is garbage collected.
-  const signal = init?.signal ?? given?.signal ?? undefined;
   const sent = { ...init, method, credentials, redirect, headers, body };
   return { path, init: sent, signal, isRepeatable, followsRedirects, write };
+}
+
+function isWrite({ path, isRead }: Target, body: string | ArrayBuffer | null): boolean {
+  return !isRead && (!/^(\/admin)?\/graphql/.test(path) || mayMutate(body));
 }
 
 /** A body that can be sent several times. React Native cannot always convert a request to an `ArrayBuffer`. */
@@ -145,9 +222,15 @@ async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise
   } finally {
     // The caller's signal must still abort a body that the caller reads.
     if (!isStreaming) attempt.release();
+    else if (call.pending) onAbort(call.signal, () => attempt.close());
   }
 }
 
 function refusesVersion({ errors }: Answer): boolean {
   return errors?.[0]?.extensions.code === 'BAD_USER_INPUT' && errors[0].message.startsWith('Prefer-Version');
+}
+
+/** On other routes, 401 also stands for a wrong password or signature. */
+function refusesToken({ path }: Call, { response, text }: Answer): boolean {
+  return response.status === 401 && IDEMPOTENT_ROUTE.test(path) && text.includes('"UNAUTHENTICATED"');
 }

@@ -1,5 +1,20 @@
+export type { SessionStorage, SignedIn, User } from './account.js';
+export type { Auth, Credentials } from './auth.js';
 export { type Client, connect, type RequestOptions } from './client.js';
 export type { Document, ResultOf, VariablesOf } from './document.js';
 export { type ErrorCode, NetworkError, OutcomeUnknownError, type ResponseError, VivariumError } from './errors.js';
-export type { Options } from './session.js';
-export type { Message, SubscribeOptions } from './subscription.js';
+export type {
+  ListResult,
+  LiveListOptions,
+  LiveListState,
+  LiveOptions,
+  LiveState,
+  LiveStore,
+  NodeOf,
+  Optimistic,
+} from './live-types.js';
+export type { Message } from './message.js';
+export type { Observable, Observer, Operation, OperationResult } from './observable.js';
+export type { Options, SessionState } from './session.js';
+export type { Store } from './store.js';
+export type { SubscribeOptions } from './subscription.js';

@@ -23,11 +23,11 @@ export function parse(text: string): unknown {
 }
 
 /** A `bigint` becomes a string, which is the form of the scalar `BigInt`. */
-export function stringify(value: unknown): string {
+export function stringify(value: unknown, arrange = (member: unknown) => member): string {
   const marker = newMarker();
   let isMarked = false;
   const text = JSON.stringify(value, function (this: object, name, member) {
-    if (typeof member !== 'number') return typeof member === 'bigint' ? String(member) : member;
+    if (typeof member !== 'number') return typeof member === 'bigint' ? String(member) : arrange(member);
     // JSON would turn it into null, which clears a field.
     if (!Number.isFinite(member)) throw new TypeError(`"${name}" is ${member}.`);
     const read = digits.get(this)?.get(name);
@@ -36,6 +36,15 @@ export function stringify(value: unknown): string {
     return marker + read;
   });
   return isMarked ? text.replace(new RegExp(`"${marker}([^"]+)"`, 'g'), '$1') : text;
+}
+
+/** One text for equal values, in whatever order their members were written. */
+export function canonical(value: unknown): string {
+  return stringify(value, member => {
+    if (!member || typeof member !== 'object' || Array.isArray(member)) return member;
+    const sorted = Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)));
+    return digits.has(member) ? member : sorted;
+  });
 }
 
 /** Random, so that no string in the data starts with it. */

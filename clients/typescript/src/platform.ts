@@ -25,6 +25,33 @@ export function throwIfAborted(signal: AbortSignal | undefined): void {
   throw Object.assign(new Error('The operation was aborted.'), { name: 'AbortError' });
 }
 
+/** A promise and the function that resolves it, as `Promise.withResolvers` gives them. */
+export function deferred<T = void>(): [Promise<T>, (value: T) => void] {
+  let resolve!: (value: T) => void;
+  const promise = new Promise<T>(given => {
+    resolve = given;
+  });
+  return [promise, resolve];
+}
+
+/** Throws as soon as the signal aborts. The work of the promise goes on. */
+export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  const [aborted, abort] = deferred();
+  const value = await Promise.race([promise, aborted]).finally(onAbort(signal, abort));
+  throwIfAborted(signal);
+  return value as T;
+}
+
+/** Listens to an event of a page or a worker, if this is one. Returns a function that ends this. */
+export function listen(type: 'online' | 'offline' | 'storage', listener: () => void): () => void {
+  globalThis.addEventListener?.(type, listener);
+  return () => globalThis.removeEventListener?.(type, listener);
+}
+
+export function isBrowser(): boolean {
+  return typeof location !== 'undefined' && Boolean(location);
+}
+
 /** A key must be unique, but need not be secret. `crypto.randomUUID` is missing in pages served over plain HTTP. */
 export function randomKey(): string {
   const hex = (numbers: Iterable<number>) => Array.from(numbers, byte => byte.toString(16).padStart(2, '0')).join('');
@@ -49,7 +76,7 @@ export function decodeUtf8(chunks: Uint8Array[]): string {
 
 /** Resolves a URL against the page, if there is one. React Native's `URL` would append a slash. */
 export function resolveUrl(url: string): string {
-  return typeof location === 'undefined' || !location ? url : new URL(url, location.href).href;
+  return isBrowser() ? new URL(url, location.href).href : url;
 }
 
 /** Normalizes a URL as `fetch` does. */

@@ -27,7 +27,8 @@ export async function sendFollowing(
     await response.body?.cancel();
     const next = new URL(location, url);
     if (next.origin !== new URL(url).origin) {
-      for (const name of ['authorization', 'cookie', 'proxy-authorization']) init.headers.delete(name);
+      for (const name of ['authorization', 'cookie', 'proxy-authorization', 'vivarium-forwarded'])
+        init.headers.delete(name);
     }
     url = next.href;
   }

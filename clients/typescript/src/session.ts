@@ -1,6 +1,9 @@
 // State shared by the requests of one client: the nodes, the credential, the retry limits and the newest version seen.
 
-import { hasStreamingFetch, normalizeUrl, onAbort, resolveUrl } from './platform.js';
+import { Account, type SessionStorage, type User } from './account.js';
+import { VivariumError } from './errors.js';
+import { deferred, listen, normalizeUrl, onAbort, resolveUrl } from './platform.js';
+import { Cell } from './store.js';
 
 export interface Options {
   /** The server, as in `https://db.example.com`, or several nodes of one cluster. In a page it may be relative. */
@@ -9,9 +12,15 @@ export interface Options {
   database?: string | undefined;
   /** An API key, a session or a JWT. A function is called before every attempt. */
   token?: string | (() => Token | Promise<Token>) | undefined;
+  /** Where `auth` keeps the session, such as `localStorage`. By default it is kept in memory. */
+  session?: SessionStorage | undefined;
+  /** Whether writes commit in the order of their calls, and wait while offline. Default: true in a browser. */
+  ordered?: boolean | undefined;
+  /** On an app's server: a key of the role `@forward`, and the user's address, which rate limits then count. */
+  forward?: { key: string; address: string } | undefined;
   /** The maximum number of retries of a request. Default: 8. */
   retries?: number | undefined;
-  /** The time after the first attempt within which a retry may begin. Default: 60,000. */
+  /** The time after the first attempt within which a retry may begin. Default: 60,000; 23 hours for an ordered write. */
   retryWindowMs?: number | undefined;
   /** How long an attempt waits for its response, and a subscription for any data. Default: 35,000. */
   timeoutMs?: number | undefined;
@@ -19,11 +28,24 @@ export interface Options {
   readYourWrites?: boolean | undefined;
   /** Called before each wait for a retry or a reconnect. */
   onRetry?: ((error: Error, delayMs: number) => void) | undefined;
-  /** Replaces the global `fetch`. */
+  /** Replaces the global `fetch`. Subscriptions then use it too, unless `WebSocket` is given. */
   fetch?: typeof fetch | undefined;
+  /** Replaces the global `WebSocket`. With null, each subscription is an HTTP response. */
+  WebSocket?: (new (url: string, protocol: string) => object) | null | undefined;
 }
 
-type Token = string | null | undefined;
+export interface SessionState {
+  /** Who has signed in with `auth`, in this tab or another. */
+  user: User | null;
+  /** Whether the server was reached last time. */
+  status: 'connecting' | 'online' | 'offline';
+  /** The number of ordered writes that have no outcome yet. */
+  pendingWrites: number;
+}
+
+export const NO_SESSION: SessionState = { user: null, status: 'connecting', pendingWrites: 0 };
+
+export type Token = string | null | undefined;
 
 /** Captures the origin and the path. */
 const BASE_URL = /^(https?:\/\/[^/?#@]+)(\/[^?#]*)?\??(?:#.*)?$/i;
@@ -45,30 +67,63 @@ export class Session {
   /** The node that gets the next attempt. */
   node: string;
   version: bigint | undefined;
+  /** Absent if subscriptions use HTTP. */
+  readonly WebSocket: Options['WebSocket'];
+  readonly account: Account;
+  readonly state = new Cell(NO_SESSION);
+  /** Resolves when all ordered writes so far have ended. */
+  lastWrite = Promise.resolve();
+  /** Is set when a socket opens, which ends the waits for the network. */
+  readonly reconnected = new Cell(undefined);
+  /** The sockets that are open or opening, by node and token. */
+  readonly sockets = new Map<string, Promise<unknown>>();
+  /** Until then no socket is tried. */
+  socketsBlockedUntil = 0;
   private staysUntil = 0;
 
-  constructor(private readonly options: Options) {
-    const [first, ...others] = [options.url].flat().map(url => baseUrl(url, options.database));
-    if (first === undefined) throw new TypeError('`url` must contain at least one server.');
+  constructor(readonly options: Options) {
+    const { forward, session, token } = options;
+    if (session && token !== undefined) throw new TypeError('Pass either `token` or `session`.');
+    // An address is often copied from a header, where its sender could add parameters.
+    if (forward && ![forward.key, forward.address].every(part => /^[\w.:%[\]-]+$/.test(part ?? ''))) {
+      throw new TypeError('`forward` must have a key and one IP address.');
+    }
+    const [first, ...others] = [options.url ?? []].flat().map(url => baseUrl(url, options.database));
+    if (first === undefined) throw new TypeError('`url` is missing or empty.');
     this.nodes = [first, ...new Set(others.filter(url => url !== first))];
     this.node = first;
     this.timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX);
+    // A socket would bypass the app's `fetch`, and has no header for `forward`.
+    const { WebSocket = options.fetch ? null : globalThis.WebSocket } = options;
+    this.WebSocket = forward ? null : WebSocket;
+    this.account = new Account(session, `vivarium:${first}`);
+    const showUser = () => {
+      const user = this.account.value?.user ?? null;
+      if (user?.id !== this.state.value.user?.id) this.update({ user });
+    };
+    showUser();
+    this.account.watch(showUser);
   }
 
-  /** False if `fetch` is known to wait for the end of a body. */
-  get mayStream(): boolean {
-    return this.options.fetch !== undefined || hasStreamingFetch();
+  update(changed: Partial<SessionState>): void {
+    this.state.set({ ...this.state.value, ...changed });
+  }
+
+  setStatus(status: SessionState['status']): void {
+    if (status !== this.state.value.status) this.update({ status });
   }
 
   async token(): Promise<Token> {
     const { token } = this.options;
-    return typeof token === 'function' ? token() : token;
+    return typeof token === 'function' ? token() : (token ?? this.account.read());
   }
 
   /** The caller's headers, with the session's as defaults. */
   headers(given: HeadersInit | undefined, token: Token): Headers {
     const headers = new Headers(given);
     if (token && !headers.has('authorization')) headers.set('authorization', `Bearer ${token}`);
+    const { forward } = this.options;
+    if (forward) headers.set('vivarium-forwarded', `key=${forward.key}; for=${forward.address}`);
     if (this.version !== undefined && this.options.readYourWrites !== false && !headers.has('prefer-version')) {
       headers.set('prefer-version', String(this.version));
     }
@@ -78,11 +133,12 @@ export class Session {
   send(url: string, init: RequestInit): Promise<Response> {
     // Browsers refuse a call of `fetch` as a method of another object.
     const send = this.options.fetch ?? fetch;
-    return send(url, init);
+    // `fetch` would take the key of `forward` along to another origin.
+    return send(url, this.options.forward ? { ...init, redirect: 'manual' } : init);
   }
 
   observe(version: string | null | undefined): void {
-    if (version && /^\d+$/.test(version) && BigInt(version) > (this.version ?? -1n)) this.version = BigInt(version);
+    if (versionOf(version) > (this.version ?? 0n)) this.version = versionOf(version);
   }
 
   /** Switches to the next node after a failure, unless a concurrent request has already done so. */
@@ -102,30 +158,33 @@ export class Session {
   }
 
   /** Exponential backoff with jitter, added to the delay that the server requested. */
-  delayMs(failures: number, askedMs: number): number {
+  delayMs(failures: number, askedMs = 0): number {
     const ceiling = Math.min(BACKOFF_MS_MIN * 2 ** failures, BACKOFF_MS_MAX);
     return Math.min(askedMs + (ceiling * (1 + Math.random())) / 2, TIMER_MS_MAX);
   }
 
   /** Whether the limits allow another retry. */
-  mayRetry(retries: number, elapsedMs: number): boolean {
-    return retries < (this.options.retries ?? RETRIES) && elapsedMs <= (this.options.retryWindowMs ?? RETRY_WINDOW_MS);
+  mayRetry(retries: number, elapsedMs: number, windowMs = this.options.retryWindowMs ?? RETRY_WINDOW_MS): boolean {
+    return retries < (this.options.retries ?? RETRIES) && elapsedMs <= windowMs;
   }
 
-  /** Waits before a retry. An abort ends the wait early, and the caller checks for it. */
-  async pause(error: Error, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
-    this.options.onRetry?.(error, delayMs);
-    if (signal?.aborted) return;
-    await new Promise<void>(resolve => {
-      const end = () => {
-        clearTimeout(timer);
-        release();
-        resolve();
-      };
-      const timer = setTimeout(end, delayMs);
-      const release = onAbort(signal, end);
-    });
+  /** Waits before a retry. An abort, another session or the network's return ends the wait early. */
+  async pause(delayMs: number, signal?: AbortSignal, error?: Error): Promise<void> {
+    if (error) this.options.onRetry?.(error, delayMs);
+    const [ended, end] = deferred();
+    const timer = setTimeout(end, delayMs);
+    const releases = [onAbort(signal, end), this.account.watch(end)];
+    // A server that has asked for a delay gets it.
+    if (!(error instanceof VivariumError)) releases.push(listen('online', end), this.reconnected.watch(end));
+    await ended;
+    clearTimeout(timer);
+    for (const release of releases) release();
   }
+}
+
+/** 0 for a text that is no version. */
+export function versionOf(text: string | null | undefined): bigint {
+  return text && /^\d+$/.test(text) ? BigInt(text) : 0n;
 }
 
 function baseUrl(url: string, database: string | undefined): string {

@@ -10,6 +10,9 @@ export const Create: Document<{ createNote: { note: { id: string } } }, { text: 
 export const Count: Document<{ notes: { totalCount: number } }, { text: string }> =
   'query ($text: String!) { notes(where: { text: { eq: $text } }) { totalCount } }';
 
+// Node has one from version 22 on. A test of sockets passes its own.
+Reflect.deleteProperty(globalThis, 'WebSocket');
+
 let started = 0;
 
 export async function startServer(context?: TestContext, schema = 'test/schema.graphql'): Promise<Server> {

@@ -5,11 +5,13 @@ import { vivarium } from '../../../../server/tests/clients/src/server.js';
 import { startServer } from '../notes.js';
 import type { Setting } from './law.js';
 import { live } from './live.js';
+import { liveList } from './live-list.js';
 import { outcome } from './outcome.js';
 import { ScriptedProxy } from './scripted-proxy.js';
 import { writeBack } from './write-back.js';
+import { writeCaller, writeOrder } from './write-order.js';
 
-export const LAWS = [outcome, writeBack, live];
+export const LAWS = [outcome, writeBack, live, liveList, writeOrder, writeCaller];
 
 /** Starts a server and a proxy, which stop after the tests of the calling file. */
 export async function startSetting(): Promise<Setting> {

@@ -1,0 +1,104 @@
+// A list with pages, of which each is a live query, as the source of a store.
+// Invariant: a page begins before its predecessor ends, so no position lies between them. The last has no end.
+// The list is shown only while every page has a result, and none but the last is cut off by `first`.
+
+import { liveQuery, type Source } from './live-query.js';
+import type { ListResult } from './live-types.js';
+import type { Session } from './session.js';
+
+interface Edge {
+  cursor: string;
+  node: { id: unknown };
+}
+
+/** Both cursors are exclusive. */
+type Page = [after: string | undefined, before: string | undefined, query: Source];
+
+export const PAGED_FORM = 'A live list needs `$first`, `$after`, `$before` and `edges { cursor node { id } }`.';
+
+export function isPaged(query: string): boolean {
+  return ['first', 'after', 'before'].every(name => new RegExp(`\\$${name}\\b`).test(query));
+}
+
+/** `bodyOf` makes the request of a page from its variables. */
+export function liveList(session: Session, bodyOf: (page: object) => string, pageSize: number, onChange: () => void) {
+  /** The `first` of a page that has an end. */
+  const capacity = Math.max(2 * pageSize, 4);
+  // The last page has one more record than it shows, which tells whether there are more.
+  const open = (after?: string, before?: string): Page => {
+    const body = bodyOf({ first: before ? capacity : pageSize + 1, after, before });
+    return [after, before, liveQuery(session, body, update)];
+  };
+  const replace = (index: number, count: number, ...replacements: Page[]) => {
+    for (const [, , query] of pages.splice(index, count, ...replacements)) query.stop();
+  };
+  // Both halves get what is later written between the two records at the cut.
+  const split = (index: number, edges: Edge[], cut: number) =>
+    replace(index, 1, open(pages[index]?.[0], edges[cut]?.cursor), open(edges[cut - 1]?.cursor, pages[index]?.[1]));
+
+  // Splits a page that is full, or joins two that have become small. Returns whether it did.
+  const rearrange = (all: Edge[][], last: number) =>
+    all.some((edges, index) => {
+      if (index === last) {
+        const earlier = new Set(all.slice(0, last).flatMap(edges => edges.map(edge => edge.node.id)));
+        // If earlier pages have grown past all of this one, it cannot tell whether there are more.
+        if (!edges[pageSize] || !edges.every(edge => earlier.has(edge.node.id))) return false;
+        split(index, edges, pageSize);
+      } else if (edges.length >= capacity) split(index, edges, capacity / 2);
+      else if (index + 1 < last && edges.length + (all[index + 1] as Edge[]).length < pageSize) {
+        replace(index, 2, open(pages[index]?.[0], pages[index + 1]?.[1]));
+      } else return false;
+      return true;
+    });
+
+  const update = () => {
+    const snapshots = pages.map(([, , query]) => query.snapshot);
+    const all = snapshots.map(snapshot => edgesOf(snapshot.value));
+    const error = snapshots.find(snapshot => snapshot.error)?.error;
+    list.snapshot = { ...list.snapshot, error };
+    if (!all.every(areEdges)) {
+      if (snapshots.every(snapshot => snapshot.value)) list.snapshot.error ??= new TypeError(PAGED_FORM);
+    } else if (!rearrange(all, all.length - 1)) {
+      // A page that a commit did not change keeps its older version.
+      const version = snapshots.reduce((newest, { version = 0n }) => (version > newest ? version : newest), 0n);
+      const hasMore = (all[all.length - 1] as Edge[]).length > pageSize;
+      const shown = all.flat().slice(0, hasMore ? -1 : undefined);
+      // A map keeps the first position of a record that two pages have.
+      const nodes = [...new Map(shown.map(({ node }) => [node.id, node])).values()];
+      list.snapshot = { value: { nodes, hasMore }, version, error };
+    }
+    onChange();
+  };
+
+  const pages = [open()];
+  const list: Source<ListResult<unknown>> = {
+    snapshot: {},
+    restart() {
+      for (const [, , query] of pages) query.restart();
+    },
+    stop: () => replace(0, pages.length),
+    loadMore() {
+      const last = pages.length - 1;
+      const edges = edgesOf(pages[last]?.[2].snapshot.value);
+      if (!edges?.[pageSize] || list.snapshot.loadingMore) return;
+      list.snapshot = { ...list.snapshot, loadingMore: true };
+      split(last, edges, pageSize);
+      update();
+    },
+  };
+  return list;
+}
+
+function areEdges(edges: Edge[] | undefined): edges is Edge[] {
+  return edges?.every(edge => edge?.cursor && edge.node?.id) ?? false;
+}
+
+/** The edges of the first connection outside of lists. It has none if a record above it is null. */
+function edgesOf(value: unknown): Edge[] | undefined {
+  if (value === null) return [];
+  if (typeof value !== 'object' || Array.isArray(value)) return undefined;
+  const { edges } = value as { edges?: unknown };
+  if (Array.isArray(edges)) return edges;
+  const found = Object.values(value).map(edgesOf);
+  return found.find(edges => edges?.length) ?? found.find(edges => edges);
+}

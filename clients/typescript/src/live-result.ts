@@ -1,0 +1,82 @@
+// The result that all equal stores share: that of their source, under the changes of optimistic writes.
+// Invariant: a change is applied only to results that cannot include its write, so nothing shows twice.
+
+import type { Snapshot, Source } from './live-query.js';
+import type { Session } from './session.js';
+import { Cell, isolate } from './store.js';
+
+/** The server sends no result that a commit has left unchanged. After this time it is asked for one. */
+const CONFIRMATION_MS = 1_000;
+
+/** What an optimistic write does to the results of one document with one set of variables. */
+export interface Change {
+  target: string;
+  apply(value: unknown): unknown;
+  isInFlight?: boolean;
+  /** Set when the write has ended: the version of its commit, or 0 if it has failed. */
+  version?: bigint;
+}
+
+export type Start = (onChange: () => void) => Source;
+
+export interface LiveResult {
+  cell: Cell<Snapshot>;
+  source: Source;
+  /** Starts over for another user. */
+  reset(): void;
+  /** Takes up those of these changes that are meant for it, or their ends. */
+  take(changes: Iterable<Change>): void;
+  stop(): void;
+}
+
+export function liveResult(session: Session, target: string, start: Start): LiveResult {
+  const cell = new Cell<Snapshot>({});
+  const changes = new Set<Change>();
+  let shown: Snapshot = {};
+  /** The newest version known at the last restart, which the next result includes. */
+  let requested = 0n;
+
+  const publish = () => {
+    const { snapshot } = result.source;
+    // While a write is in flight, nothing tells whether a result includes it.
+    if (![...changes].some(change => change.isInFlight)) shown = snapshot;
+    let { value, version = 0n } = shown;
+    for (const change of changes) {
+      if (change.version !== undefined && change.version <= version) changes.delete(change);
+      else if (value) {
+        isolate(() => {
+          value = change.apply(value);
+        });
+      }
+    }
+    cell.set({ ...shown, value, error: snapshot.error });
+  };
+  const confirm = (change: Change, version: bigint) => {
+    if (!changes.has(change) || version <= requested) return;
+    requested = session.version ?? version;
+    result.source.restart();
+  };
+  const result: LiveResult = {
+    cell,
+    source: start(publish),
+    stop() {
+      result.source.stop();
+      changes.clear();
+    },
+    reset() {
+      result.stop();
+      result.source = start(publish);
+      publish();
+    },
+    take(offered) {
+      const own = [...offered].filter(change => change.target === target);
+      for (const change of own) {
+        const { version } = change;
+        changes.add(change);
+        if (version) setTimeout(() => confirm(change, version), CONFIRMATION_MS);
+      }
+      if (own.length > 0) publish();
+    },
+  };
+  return result;
+}

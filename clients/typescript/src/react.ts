@@ -1,0 +1,62 @@
+// React hooks over the stores of a client.
+
+'use client';
+
+import { useMemo, useState, useSyncExternalStore } from 'react';
+import type { Arguments, Client } from './client.js';
+import type { Document } from './document.js';
+import { keyOf } from './live-stores.js';
+import type {
+  ListVariables,
+  LiveListOptions,
+  LiveListState,
+  LiveOptions,
+  LiveState,
+  LiveStore,
+  NodeOf,
+} from './live-types.js';
+import { NO_SESSION, type SessionState } from './session.js';
+
+/** The signed-in user, the status of the connection, and the number of pending writes. A server renders no user. */
+export function useSession(db: Client): SessionState {
+  return useSyncExternalStore(db.session.subscribe, db.session.get, () => NO_SESSION);
+}
+
+/** The newest result of a live query. */
+export function useLive<Data = unknown, Variables = Record<string, unknown>>(
+  db: Client,
+  document: Document<Data, Variables>,
+  ...[variables, options]: Arguments<NoInfer<Variables>, LiveOptions<NoInfer<Data>>>
+): LiveState<Data> {
+  return useStore(db.live as Open<LiveState<Data>>, document, variables, options);
+}
+
+/** A live list with pages. The connection takes `$first`, `$after` and `$before`, which the hook sets. */
+export function useLiveList<Data = unknown, Variables = Record<string, unknown>>(
+  db: Client,
+  document: Document<Data, Variables>,
+  ...[variables, options]: Arguments<ListVariables<NoInfer<Variables>>, LiveListOptions<NodeOf<NoInfer<Data>>>>
+): LiveListState<NodeOf<Data>> {
+  return useStore(db.liveList as Open<LiveListState<NodeOf<Data>>>, document, variables, options);
+}
+
+type Settings = LiveOptions<unknown> & { pageSize?: number | undefined };
+type Open<State> = (document: unknown, variables: unknown, options: Settings) => LiveStore<State, unknown>;
+
+function useStore<State>(
+  open: Open<State>,
+  document: Document<unknown, never>,
+  variables: unknown,
+  options?: Settings,
+) {
+  const { initial, skip, pageSize } = options ?? {};
+  const key = keyOf(document, variables);
+  const [mounted] = useState({ open, key, initial });
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the key stands for objects that each render makes anew.
+  const store = useMemo(() => {
+    // A page that was rendered for one client and some variables must not show that result for others.
+    const isOutdated = (open !== mounted.open || key !== mounted.key) && initial === mounted.initial;
+    return open(document, variables, { initial: isOutdated ? undefined : initial, skip, pageSize });
+  }, [open, key, skip, pageSize]);
+  return useSyncExternalStore(store.subscribe, store.get, () => store.initial);
+}

@@ -1,0 +1,38 @@
+// Values that change, in the form that React, Svelte, Vue and Solid can all read.
+
+/** Its functions do not use `this`, so they can be passed on. */
+export interface Store<State> {
+  /** The same object, until the state changes. */
+  get(): State;
+  /** Calls `listener` now and after each change. Returns a function that ends this. */
+  subscribe(listener: (state: State) => void): () => void;
+}
+
+export class Cell<Value> {
+  readonly listeners = new Set<() => void>();
+
+  constructor(public value: Value) {}
+
+  set(value: Value): void {
+    this.value = value;
+    for (const listener of [...this.listeners]) if (this.listeners.has(listener)) listener();
+  }
+
+  /** Calls `listener` after each change. Returns a function that ends this. */
+  watch(listener: () => void): () => void {
+    const guarded = () => isolate(listener);
+    this.listeners.add(guarded);
+    return () => void this.listeners.delete(guarded);
+  }
+}
+
+/** Reports an app's exception as uncaught, so that it does not fail the write or the connection that led to the call. */
+export function isolate(callback: () => void): void {
+  try {
+    callback();
+  } catch (error) {
+    setTimeout(() => {
+      throw error;
+    });
+  }
+}

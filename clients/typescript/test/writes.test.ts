@@ -1,0 +1,142 @@
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { type Options, OutcomeUnknownError } from '@vivarium-db/client';
+import { until } from '../../../server/tests/clients/src/server.js';
+import { NO_BACKOFF, patchedPackage } from './patched.js';
+import { dispatch, Network, record, Send, startChat } from './posts.js';
+
+const { server, open, stored } = await startChat();
+after(() => server.stop());
+
+// As in a page, where writes are ordered by default.
+const browser = await patchedPackage([NO_BACKOFF], `const location = { href: '${server.origin}/app' };`);
+
+function offline(options: Partial<Options> = {}) {
+  const network = new Network();
+  network.isOnline = false;
+  return { network, db: browser.connect({ url: '/', fetch: network.fetch, ...options }) };
+}
+
+test('in a browser, autosaves wait out a time offline and commit in order', async t => {
+  const { network, db } = offline();
+  const texts = ['v1', 'v2', 'refused', 'v4', 'v5'];
+  const writes = Promise.allSettled(texts.map(text => db.request(Send, { room: 'autosave', text })));
+  assert.equal(db.pendingWrites, 5);
+  await until('many more attempts than retries', () => network.failures > 30);
+  assert.deepEqual(db.session.get(), { user: null, status: 'offline', pendingWrites: 5 });
+  const { reaches } = record(t, db.session);
+  network.isOnline = true;
+  assert.deepEqual(
+    (await writes).map(({ status }) => status === 'rejected'),
+    [false, false, true, false, false],
+  );
+  assert.deepEqual(await stored('autosave'), ['v1', 'v2', 'v4', 'v5']);
+  await reaches(state => state.status === 'online' && state.pendingWrites === 0);
+});
+
+test('in a page, an empty URL is that of the page', () => {
+  assert.equal(browser.connect({ url: '' }).url, `${server.origin}/app`);
+});
+
+test('the wait ends as soon as the browser is online', async t => {
+  const network = new Network();
+  network.isOnline = false;
+  const db = open({ fetch: network.fetch, ordered: true });
+  // No wait ends by itself.
+  const { setTimeout } = globalThis;
+  const timers = t.mock.method(globalThis, 'setTimeout', (callback: () => void) => setTimeout(callback, 1e9).unref());
+  const write = db.request(Send, { room: 'online', text: 'a' });
+  await until('the first failure', () => db.session.get().status === 'offline');
+  timers.mock.restore();
+  network.isOnline = true;
+  dispatch('online');
+  await write;
+});
+
+test('reads and unordered writes pass a write that waits', async () => {
+  const network = new Network();
+  const db = open({ fetch: network.fetch, ordered: true });
+  const release = network.hold();
+  const held = db.request(Send, { room: 'passing', text: 'held' });
+  await until('the write', () => network.passed.length === 1);
+  const beat = db.request(Send, { room: 'passing', text: 'beat' }, { ordered: false });
+  assert.equal(db.pendingWrites, 1);
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"query":"{__typename}"}' };
+  await Promise.all([beat, db.request('{ __typename }'), db.fetch(new Request(db.graphql, init))]);
+  release();
+  await held;
+});
+
+test('an aborted write leaves the queue, but one in flight keeps its place until its response', async () => {
+  const network = new Network();
+  const db = open({ fetch: network.fetch, ordered: true });
+  const controller = new AbortController();
+  const release = network.hold();
+  const aborted = ['sent', 'waiting'].map(text => db.request(Send, { room: 'abort', text }, controller));
+  const last = db.request(Send, { room: 'abort', text: 'last' });
+  await until('the first write', () => network.passed.length === 1);
+  controller.abort();
+  await Promise.all(aborted.map(write => assert.rejects(write, { name: 'AbortError' })));
+  assert.deepEqual(await until('its commit', async () => (await stored('abort')).join()), 'sent');
+  assert.deepEqual([network.passed.length, db.pendingWrites], [1, 2]);
+  release();
+  await last;
+  assert.deepEqual(await stored('abort'), ['sent', 'last']);
+});
+
+for (const [limit, options, sleptMs] of [
+  ['the retry window of the app', { retryWindowMs: 3_600_000 }, 3_600_001],
+  ['the life of an idempotency key', { retryWindowMs: Infinity }, 24 * 3_600_000],
+] as const) {
+  test(`after a sleep beyond ${limit}, no waiting write is sent`, async t => {
+    const { network, db } = offline(options);
+    const [first, second] = ['a', 'b'].map(text => db.request(Send, { room: 'slept', text }).catch(error => error));
+    await until('an attempt', () => network.failures > 0);
+    const now = Date.now();
+    t.mock.method(Date, 'now', () => now + sleptMs);
+    network.isOnline = true;
+    assert.deepEqual([(await first).name, (await second).name], ['OutcomeUnknownError', 'NetworkError']);
+    assert.deepEqual(network.passed, []);
+    await db.request(Send, { room: 'awake', text: 'a' });
+  });
+}
+
+test("the server's own refusals use up the retries, and retries: 0 waits for nothing", async () => {
+  const errors = [{ message: 'No leader.', extensions: { code: 'UNAVAILABLE', retryable: true } }];
+  const { db } = offline({ fetch: async () => Response.json({ errors }, { status: 503 }) });
+  await assert.rejects(db.request(Send, { room: 'none', text: 'a' }), { code: 'UNAVAILABLE' });
+  const impatient = offline({ retries: 0 });
+  await assert.rejects(impatient.db.request(Send, { room: 'none', text: 'a' }), { name: OutcomeUnknownError.name });
+  assert.equal(impatient.network.failures, 1);
+});
+
+test('at most 1,000 writes wait', async () => {
+  const { db } = offline();
+  const controller = new AbortController();
+  const send = () => db.request(Send, { room: 'full', text: 'a' }, controller);
+  const writes = Promise.allSettled(Array.from({ length: 1000 }, send));
+  await assert.rejects(send(), { name: 'NetworkError', message: /1000 writes are waiting/ });
+  controller.abort();
+  await writes;
+  await until('an empty queue', () => db.pendingWrites === 0);
+});
+
+test('a write outlives a JWT of its subject, and no other change of the token', async () => {
+  const jwt = (claims: object) => `e30.${Buffer.from(JSON.stringify(claims)).toString('base64url')}.x`;
+  const sentAs = async (first: string, second: string) => {
+    let token = first;
+    const sent: unknown[] = [];
+    const fetch: typeof globalThis.fetch = async (_, init) => {
+      sent.push(new Headers(init?.headers).get('authorization'));
+      return Response.json({ data: {} }, { headers: { 'vivarium-version': '1' } });
+    };
+    const write = offline({ token: () => token, fetch }).db.request(Send, { room: '', text: '' });
+    token = second;
+    return write.then(() => sent).catch(error => [error.code, ...sent]);
+  };
+  const renewed = jwt({ sub: 'ä?>', exp: 2 });
+  assert.deepEqual(await sentAs(jwt({ sub: 'ä?>', exp: 1 }), renewed), [`Bearer ${renewed}`]);
+  assert.deepEqual(await sentAs(jwt({ sub: 'bob' }), renewed), ['UNAUTHENTICATED']);
+  assert.deepEqual(await sentAs(jwt({ sub: 'ä?>', iss: 'other' }), renewed), ['UNAUTHENTICATED']);
+  assert.deepEqual(await sentAs('vivs_a', 'vivs_b'), ['UNAUTHENTICATED']);
+});
