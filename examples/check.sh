@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks the types of the blog, the tracker and the shop, and tests each on a real server with a client that cheats.
+# Checks the types of the blog, the tracker and the checkout, and tests each on a real server with a client that cheats.
+# It also checks the types of the demo's shop.
 # Needs Node 20 and npm. Usage: examples/check.sh BINARY
 set -euo pipefail
 VIVARIUM_BINARY=$(realpath "${1:?usage: examples/check.sh BINARY}")
@@ -15,6 +16,10 @@ for app in blog tracker checkout; do
     cp $app/app.js "$work/$app"
     "$VIVARIUM_BINARY" schema types $app/schema.graphql --functions $app/app.js > "$work/$app/app.d.ts"
 done
+mkdir "$work/shop"
+cp shop/app.js "$work/shop"
+cat shop/schema.graphql shop/functions.graphql > "$work/shop/schema.graphql"
+"$VIVARIUM_BINARY" schema types "$work/shop/schema.graphql" --functions shop/app.js > "$work/shop/app.d.ts"
 (cd "$work" && "$tsc" --noEmit --allowJs --strict --noUnusedLocals --lib es2023 --target es2023 --module preserve ./*/app.js)
 
 node --test --test-reporter spec test/*.test.mjs

@@ -36,6 +36,11 @@ impl ModuleFile {
         }
     }
 
+    /// A module that is part of the binary.
+    pub fn built_in(name: &str, text: &str) -> ModuleFile {
+        ModuleFile { path: name.to_owned(), name: name.to_owned(), text: text.to_owned() }
+    }
+
     fn decode(path: &Path, bytes: &[u8]) -> Result<ModuleFile, CliError> {
         let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
         if is_malformed {

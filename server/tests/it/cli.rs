@@ -1,5 +1,6 @@
 //! Every command against a real server: its output streams and its exit code.
 
+use crate::harness::cluster::until;
 use crate::harness::{NOTES, Server, TestDir, fail, run, succeed, vivarium};
 use serde_json::{Value, json};
 use std::io::Write;
@@ -295,6 +296,38 @@ fn the_demo_fills_its_shop_once() {
     assert!(server.stop().0.success());
     let server = Server::try_start("demo", &arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
     assert_eq!(server.data(count, json!({}))["reviews"]["totalCount"], 63, "what the user deleted stays deleted");
+}
+
+#[test]
+fn the_demo_places_an_order_and_restocks_it_when_it_is_not_paid() {
+    let test_dir = TestDir::new();
+    let server = Server::try_start("demo", &["--data", &test_dir.text("demo")]).unwrap();
+    server.await_log("To start afresh");
+    assert!(server.get("/schema.graphql", None).text().len() < 95_000);
+    let place = |quantity: u32, time: &str| {
+        let mutation = "mutation ($quantity: Int!, $time: Duration!) {
+            placeOrder(email: \"annika.behrens@example.com\", sku: \"SNK-12\", quantity: $quantity, timeToPay: $time) {
+                id total } }";
+        server.ask(mutation, json!({ "quantity": quantity, "time": time }))
+    };
+    let stock = || server.data("{ product(by: { sku: \"SNK-12\" }) { stock } }", json!({}))["product"]["stock"].clone();
+
+    assert_eq!(place(28, "PT1H")["errors"][0]["extensions"]["reason"], "SOLD_OUT");
+    let order = place(3, "PT1H")["data"]["placeOrder"].clone();
+    assert_eq!((order["total"].as_str(), stock()), (Some("50.70"), json!(24)));
+    for (status, left) in [("CANCELLED", 27), ("PAID", 24), ("SHIPPED", 24)] {
+        let mutation = "mutation ($id: ID!, $status: OrderStatus!) {
+            updateOrder(by: { id: $id }, data: { status: $status }) { order { id } } }";
+        server.data(mutation, json!({ "id": order["id"], "status": status }));
+        assert_eq!(stock(), left, "{status}");
+    }
+
+    let unpaid = json!({ "id": place(2, "PT0S")["data"]["placeOrder"]["id"] });
+    until("the job cancels the order", || {
+        let found = server.data("query ($id: ID!) { order(by: { id: $id }) { status } }", unpaid.clone());
+        (found["order"]["status"] == "CANCELLED").then_some(())
+    });
+    assert_eq!(stock(), 24);
 }
 
 fn review(server: &Server) -> String {

@@ -507,6 +507,12 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
         let data = &reply.json()["data"];
         (data["products"]["totalCount"] == 62 && data["customers"]["totalCount"] == 1).then_some(())
     });
+    let order = "mutation { placeOrder(email: \"annika.behrens@example.com\", sku: \"ZZ-14\") { total } }";
+    until("the others run the shop's function", || {
+        let query = json!({ "query": order });
+        let reply = post(&Endpoint::new(&nodes[2].0, None), "/graphql", &[], &query, Duration::from_secs(3)).ok()?;
+        (reply.json()["data"]["placeOrder"]["total"] == "19.50").then_some(())
+    });
     signal("-INT", &demo.id().to_string());
     assert!(demo.wait().unwrap().success());
     let words = words.join().unwrap();

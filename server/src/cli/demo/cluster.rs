@@ -1,7 +1,7 @@
 //! The demo cluster: one local process per node, which the user can kill and restart.
 
 use super::process::{Event, NodeSpec, Process};
-use super::{SCHEMA, apply_first_schema, fill, next_steps};
+use super::{apply_first_schema, fill, next_steps, shop_schema};
 use crate::client::Client;
 use crate::shutdown::ShutdownSignal;
 use crate::terminal::{CliError, Exit, output};
@@ -130,7 +130,8 @@ fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, CliError> {
 /// Sets up the shop and the to-do database, unless they exist.
 fn load_cluster(spec: &NodeSpec) -> Result<(), CliError> {
     let client = Client::new(&spec.url())?;
-    apply_first_schema(&client, SCHEMA)?;
+    let schema = shop_schema();
+    apply_first_schema(&client, &schema.sdl, schema.module.as_ref())?;
     fill(&client)
 }
 

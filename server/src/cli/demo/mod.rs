@@ -6,6 +6,7 @@ mod process;
 
 use crate::client::Client;
 use crate::import::{Destination, ImportOptions, ImportSource, Job, SourceContent, SourceIdentity, import};
+use crate::module_file::ModuleFile;
 use crate::schema_file::{OPTIONS_ADVICE, SchemaFile};
 use crate::serve;
 use crate::terminal::{CliError, Exit, output};
@@ -21,7 +22,11 @@ const DATA_DEFAULT: &str = "./vivarium-demo";
 /// Several nodes have a folder each in this one.
 const CLUSTER_DATA_DEFAULT: &str = "./vivarium-demo-cluster";
 
-const SCHEMA: &str = include_str!("../../../demo/shop/schema.graphql");
+/// The shop's collections, which need no module.
+const COLLECTIONS: &str = include_str!("../../../demo/shop/schema.graphql");
+/// Its function and its trigger.
+const FUNCTIONS: &str = include_str!("../../../demo/shop/functions.graphql");
+const MODULE: &str = include_str!("../../../demo/shop/app.js");
 /// The database of the app in `examples/todos`.
 const TODOS: &str = "todos";
 const TODOS_SCHEMA: &str = include_str!("../../../demo/todos.graphql");
@@ -77,14 +82,7 @@ impl Demo {
             return cluster::run(&settings, self.nodes);
         }
         let mut settings = Settings::resolve(ServeFlags { is_keyed_demo: self.with_key, ..self.flags }, DATA_DEFAULT)?;
-        let schema = SchemaFile {
-            name: "the shop's schema".to_owned(),
-            sdl: SCHEMA.to_owned(),
-            module: None,
-            only_first: true,
-            accept: Vec::new(),
-            advice: OPTIONS_ADVICE,
-        };
+        let schema = shop_schema();
         if self.with_key {
             return keyed::run(settings, schema);
         }
@@ -96,6 +94,17 @@ impl Demo {
             Ok(())
         };
         serve::run(settings, Some(schema), Some(Box::new(after_start)))
+    }
+}
+
+fn shop_schema() -> SchemaFile {
+    SchemaFile {
+        name: "the shop's schema".to_owned(),
+        sdl: format!("{COLLECTIONS}\n{FUNCTIONS}"),
+        module: Some(ModuleFile::built_in("app.js", MODULE)),
+        only_first: true,
+        accept: Vec::new(),
+        advice: OPTIONS_ADVICE,
     }
 }
 
@@ -123,16 +132,18 @@ fn create_todos(client: Client) -> Result<(), CliError> {
         let create = "mutation ($name: String!) { createDatabase(name: $name) { name } }";
         client.admin::<Value>(create, &json!({ "name": TODOS }))?;
     }
-    apply_first_schema(&client.with_database(Some(TODOS)), TODOS_SCHEMA)
+    apply_first_schema(&client.with_database(Some(TODOS)), TODOS_SCHEMA, None)
 }
 
-/// Applies `sdl` to a database without a schema. Later changes are the user's.
-fn apply_first_schema(client: &Client, sdl: &str) -> Result<(), CliError> {
+/// Applies `sdl` and its module to a database without a schema. Later changes are the user's.
+fn apply_first_schema(client: &Client, sdl: &str, module: Option<&ModuleFile>) -> Result<(), CliError> {
     if client.admin_field::<Value>("{ schema { version } }", &json!({}))?["version"] != 0 {
         return Ok(());
     }
-    let apply = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename ... on RefusedChange { reason } } }";
-    let result: Value = client.admin_field(apply, &json!({ "sdl": sdl }))?;
+    let apply = "mutation ($sdl: String!, $functions: ModuleInput) {
+        applySchema(sdl: $sdl, functions: $functions) { __typename ... on RefusedChange { reason } } }";
+    let functions = module.map(ModuleFile::module).map(|module| json!({ "name": module.name, "text": module.text }));
+    let result: Value = client.admin_field(apply, &json!({ "sdl": sdl, "functions": functions }))?;
     if result["__typename"] != "AppliedSchema" {
         return Err(CliError::new(Exit::Refused, format!("The demo's schema was not applied: {result}")));
     }
@@ -142,7 +153,7 @@ fn apply_first_schema(client: &Client, sdl: &str) -> Result<(), CliError> {
 /// Imports the shop's records if they are missing. Imports are idempotent, so the next start completes an interrupted
 /// one.
 fn load_shop(client: Client) -> Result<(), CliError> {
-    let catalog = sdl::declare(SCHEMA, None).expect("the shop's schema is tested");
+    let catalog = sdl::declare(COLLECTIONS, None).expect("the shop's schema is tested");
     let Some((last, _)) = RECORDS.last() else { return Ok(()) };
     let last = catalog.collection_named(last).expect("the shop's files are named after its collections");
     if count(&client, &last.plural)? != 0 {
