@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `make dist`: builds the profile dist with counters, runs a load on it, and builds it again for the code that was hot.
-# The arguments select among the stages `instrument`, `train` and `optimise`.
+# The arguments select among the stages `instrument`, `train`, `optimise` and `static`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source .ci/packages.sh
@@ -14,6 +14,7 @@ profdata=${LLVM_PROFDATA:-llvm-profdata-$llvm}
 # Only our crates get the flag, so that both builds share the dependencies. Cargo does not see it change.
 build() { # build FLAG
     cargo clean --quiet --profile dist --workspace
+    rm -f "$target/dist/vivarium-static"
     PGO_FLAG=$1 RUSTC_WORKSPACE_WRAPPER=$PWD/deploy/dist-rustc.sh cargo build --locked --profile dist
 }
 
@@ -33,17 +34,24 @@ optimise() {
     build "-Cprofile-use=$work/merged"
 }
 
+# For npm. With the same wrapper, it reuses the optimised crates.
+static() {
+    PGO_FLAG="-Cprofile-use=$work/merged" RUSTC_WORKSPACE_WRAPPER=$PWD/deploy/dist-rustc.sh \
+        deploy/npm/link-static.sh "$target/dist/vivarium-static" --profile dist
+}
+
 need "$profdata" "llvm-$llvm"
 need python3 python3
 need wrk wrk
 need "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/pgbench" postgresql-15
 mkdir -p "$work"
-[ $# -gt 0 ] || set -- instrument train optimise
+[ $# -gt 0 ] || set -- instrument train optimise static
 for stage; do
     case $stage in
         instrument) instrument ;;
         train) train ;;
         optimise) optimise ;;
-        *) echo "usage: $0 [instrument] [train] [optimise]" >&2 && exit 2 ;;
+        static) static ;;
+        *) echo "usage: $0 [instrument] [train] [optimise] [static]" >&2 && exit 2 ;;
     esac
 done

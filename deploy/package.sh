@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes the .deb and the archive of the server and the simulator, which must run on this machine,
 # and prints their paths. Needs dpkg-dev, binutils and xz.
+# If BINARY-static is there, as after `make dist`, it also makes the tarballs for npm, which needs npm and git.
 # The licence notices are those of this checkout, so the binary must be built from it. They need cargo and python3.
 # With SOURCE_DATE_EPOCH set, the same binary gives the same bytes.
 set -euo pipefail
@@ -42,7 +43,8 @@ install -Dm644 "$deploy/systemd/vivarium.default" "$prefix/share/doc/vivarium/vi
 install -m644 "$deploy"/systemd/vivarium-backup.{service,timer} "$prefix/lib/systemd/system"
 install -m644 "$deploy/systemd/vivarium-backup.default" "$prefix/share/doc/vivarium"
 install -m644 "$deploy/../LICENSE" "$prefix/share/doc/vivarium/copyright"
-"$deploy/notices.py" "$prefix/share/doc/vivarium"
+"$deploy/notices.py" "$work/notices"
+install -m644 "$work"/notices/* "$prefix/share/doc/vivarium"
 tar --create --xz --file "$out/$name.tar.xz" --directory "$work" \
     --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" "$name"
 
@@ -78,3 +80,9 @@ END
 package="$out/vivarium_${version}_$architecture.deb"
 dpkg-deb --root-owner-group -Zxz --build "$root" "$package" > /dev/null
 printf '%s\n' "$out/$name.tar.xz" "$package"
+
+if [ -e "$binary-static" ]; then
+    "$deploy/npm/pack.py" "$binary-static" "$work/notices" "$out"
+else
+    echo "warning: there is no $binary-static, so no tarballs for npm were made: see deploy/npm/link-static.sh" >&2
+fi

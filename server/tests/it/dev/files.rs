@@ -8,7 +8,7 @@ const WITH_RULES: &str = r#"
 type Note @collection @access(to: [READ], role: "user") { id: ID! text: String! @unique price: Decimal }
 type Secret @collection { id: ID! }
 "#;
-const WITH_FUNCTION: &str = "type Note @collection { id: ID! text: String! }\ntype Query { answer: Int! @function(role: \"public\") }\n";
+const WITH_FUNCTION: &str = "type Note @collection { id: ID! text: String! @unique }\ntype Query { answer: Int! @function(role: \"public\") }\n";
 
 #[test]
 fn saved_files_are_applied_and_the_types_follow() {

@@ -1,0 +1,124 @@
+// From the tarballs to a typed, signed-in, live page. Each test builds on those before it.
+
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { chromium } from 'playwright-core';
+import { answers, freePort, HERE, Machine, until, WAIT_MS_MAX } from './machine.js';
+
+const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('run check.sh');
+const PACK = join(HERE, 'pack.py');
+const LAUNCHER = 'node_modules/.bin/vivarium';
+
+const machine = new Machine();
+/** @param {string} path */
+const inApp = path => join(machine.home, 'chat', path);
+/** @param {string} path */
+const read = path => readFileSync(inApp(path), 'utf8');
+const notices = join(machine.home, 'notices');
+
+before(async () => {
+  // The real notices need cargo, and have their own test.
+  mkdirSync(notices);
+  writeFileSync(join(notices, 'third-party-notices.txt'), 'notices');
+  const packed = execFileSync(PACK, ['--for-test', BINARY, notices, join(machine.home, 'tarballs')], {
+    encoding: 'utf8',
+  });
+  await machine.startRegistry();
+  for (const tarball of packed.trim().split('\n')) await machine.run(0, '.', 'npm', 'publish', tarball);
+});
+after(() => machine.close());
+
+test('a binary that needs the C library of this machine is refused', () => {
+  const source = '#include <stdio.h>\nint main(void) { puts("vivarium 0.1.0"); }';
+  const binary = join(machine.home, 'dynamic');
+  execFileSync('cc', ['-x', 'c', '-o', binary, '-'], { input: source });
+  const { status, stderr } = spawnSync(PACK, [binary, notices, join(machine.home, 'refused')], { encoding: 'utf8' });
+  assert.equal(status, 1);
+  assert.match(stderr, /needs this machine's C library/);
+});
+
+test('an empty folder becomes a live page', async t => {
+  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM });
+  t.after(() => browser.close());
+  const page = await browser.newPage({ viewport: { width: 900, height: 560 } });
+  page.setDefaultTimeout(WAIT_MS_MAX);
+  const port = String(await freePort());
+
+  const began = Date.now();
+  await machine.run(0, '.', 'npm', 'create', '@vivarium-db@latest', 'chat');
+  const installed = Date.now();
+  const dev = machine.start('chat', 'npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', port);
+  await until('Vite answers', () => dev.assertRuns() && answers(`http://127.0.0.1:${port}`));
+  await page.goto(`http://127.0.0.1:${port}`);
+  await page.getByRole('button', { name: 'Create an account' }).click();
+  await page.getByLabel('Name').fill('Ada');
+  await page.getByLabel('Email').fill('ada@example.com');
+  await page.getByLabel('Password').fill('correct horse');
+  await page.getByRole('button', { name: 'Sign up', exact: true }).click();
+  await page.getByRole('textbox', { name: 'Message' }).waitFor();
+  const data = '{ channel: { connect: { name: "general" } }, text: "From the command line" }';
+  const send = `mutation { createMessage(data: ${data}) { message { id } } }`;
+  await machine.run(0, 'chat', LAUNCHER, 'query', '--as', 'user=ada@example.com', send);
+  await page.getByText('From the command line').waitFor();
+  t.diagnostic(`from the creator's command to the live page: ${(Date.now() - began) / 1000} s`);
+  t.diagnostic(`of which creating and installing: ${(installed - began) / 1000} s`);
+  if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, 'npm-chat.png') });
+  assert.equal((await fetch(`http://127.0.0.1:${port}/vivarium/.dev/admin-key`)).status, 403);
+
+  await machine.run(0, 'chat', 'npm', 'run', 'check');
+  await dev.stop('SIGTERM');
+});
+
+test('a removed field makes tsc fail where it is used', async () => {
+  const types = read('vivarium/graphql.ts');
+  const dev = machine.start('chat', LAUNCHER, 'dev', '--accept', 'Message.text');
+  await until('it serves', () => dev.assertRuns() && dev.printed.includes('listening on'));
+  writeFileSync(inApp('vivarium/schema.graphql'), read('vivarium/schema.graphql').replace(/^ {2}text: .*\n/m, ''));
+  await until('the types change', () => dev.assertRuns() && read('vivarium/graphql.ts') !== types);
+  const line =
+    read('src/Messages.tsx')
+      .split('\n')
+      .findIndex(each => each.includes('<p>{text}</p>')) + 1;
+  assert.match(await machine.run(1, 'chat', 'npm', 'run', 'check'), new RegExp(`^src/Messages\\.tsx\\(${line},`, 'm'));
+  // This waits for the server too.
+  await dev.stop('SIGKILL');
+});
+
+test('the types cover scalars, enums, unions, interfaces and inputs', async () => {
+  cpSync(join(HERE, 'test/types'), inApp('types'), { recursive: true });
+  await machine.run(0, 'chat/types', inApp(LAUNCHER), 'dev', '--', inApp('node_modules/.bin/tsc'));
+});
+
+test('the app has the template without its tests, and the manual', () => {
+  const manifest = JSON.parse(read('package.json'));
+  assert.equal(manifest.name, 'chat');
+  assert.doesNotMatch(read('package.json'), /file:/);
+  assert.match(read('.gitignore'), /node_modules/);
+  assert.deepEqual(['AGENTS.md', 'test', 'check.sh'].map(inApp).map(existsSync), [true, false, false]);
+  assert.match(read('node_modules/@vivarium-db/cli/docs/llms.txt'), /\]\(guide\/schema\.md\): /);
+  assert.match(read('node_modules/@vivarium-db/cli/docs/guide/schema.md'), /@collection/);
+  assert.equal(read('node_modules/@vivarium-db/cli-linux-x64/third-party-notices.txt'), 'notices');
+  assert.match(read('node_modules/@vivarium-db/cli-linux-x64/c-library-notices.txt'), /LESSER GENERAL PUBLIC/);
+});
+
+test('the creator takes any name, and only an empty folder', async () => {
+  const create = ['create', '@vivarium-db@latest', "Ada's App", '--', '--no-install'];
+  assert.match(await machine.run(0, '.', 'npm', ...create), /cd 'Ada'\\''s App'\n +npm install/);
+  assert.equal(JSON.parse(read("../Ada's App/package.json")).name, 'ada-s-app');
+  rmSync(inApp("../Ada's App/src"), { recursive: true });
+  assert.match(await machine.run(2, '.', 'npm', ...create), /is not empty/);
+  assert.ok(!readdirSync(inApp("../Ada's App")).includes('src'));
+});
+
+test('the command passes on exit codes, and explains a missing binary', async () => {
+  await machine.run(8, 'chat', LAUNCHER, 'schema', 'types', 'missing.graphql');
+  const onMac = "data:text/javascript,Object.defineProperty(process, 'platform', { value: 'darwin' })";
+  const unsupported = await machine.run(2, 'chat', 'node', '--import', onMac, LAUNCHER, 'dev');
+  assert.match(unsupported, /no binary for darwin-\w+, only for linux-x64/);
+  assert.ok(existsSync(unsupported.trim().split('\n').at(-1) ?? ''), unsupported);
+  rmSync(inApp('node_modules/@vivarium-db/cli-linux-x64'), { recursive: true });
+  assert.match(await machine.run(2, 'chat', LAUNCHER, 'dev'), /npm install --include=optional/);
+});
