@@ -42,7 +42,7 @@ export async function freeAddress(): Promise<string> {
 
 export class Server {
   readonly data: string;
-  /** Changes with every start. */
+  /** Changes with every start that is given no address. */
   origin = '';
   private child?: ChildProcess;
 
@@ -57,8 +57,8 @@ export class Server {
     return this.origin !== '';
   }
 
-  async start(): Promise<void> {
-    const child = spawn(binary, ['serve', '--data', this.data, '--listen', '127.0.0.1:0', ...this.options]);
+  async start(address = '127.0.0.1:0'): Promise<void> {
+    const child = spawn(binary, ['serve', '--data', this.data, '--listen', address, ...this.options]);
     const printed = { stdout: '', stderr: '' };
     for (const stream of ['stdout', 'stderr'] as const) {
       child[stream].on('data', chunk => {
