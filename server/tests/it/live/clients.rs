@@ -40,7 +40,7 @@ impl Socket {
     }
 
     pub fn acknowledged(mut self) -> Socket {
-        assert_eq!(self.receive(), Ok(json!({ "type": "connection_ack" })));
+        self.expect("connection_ack");
         self
     }
 

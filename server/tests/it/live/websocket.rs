@@ -3,9 +3,10 @@
 use super::clients::*;
 use super::fixture::*;
 use crate::harness::TestDir;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 use vivarium_schema::auth::TokenKind;
+use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 const CREATE: &str = r#"mutation { createNote(data: { text: "a" }) { note { text } } }"#;
 
@@ -32,6 +33,44 @@ fn one_socket_carries_every_kind_of_operation() {
     socket.0.close(None).unwrap();
     assert!(socket.0.read().unwrap().is_close());
     app.await_metric("change_streams", 0);
+}
+
+#[test]
+fn a_change_stream_resumes_after_the_token_in_its_extensions() {
+    let app = start("http.socket_operations_max = 7");
+    let mut socket = Socket::connect(&app).init(json!({}));
+    assert_eq!(socket.expect("connection_ack"), json!({ "after": true, "operationsMax": 7 }));
+    let resume = |query: &str, after: Value| {
+        let mut socket = Socket::open(&app, None);
+        let payload = json!({ "query": query, "extensions": { "after": after } });
+        socket.send(json!({ "type": "subscribe", "id": "1", "payload": payload }));
+        socket
+    };
+    let position = socket.subscribe("1", CHANGES).expect("next")["extensions"].take();
+    app.add_note("missed");
+    let overridden = r#"subscription { noteChanges(after: "9000000000000000") { note { text } } }"#;
+    for (query, member) in [(CHANGES, "token"), (CHANGES, "version"), (overridden, "token")] {
+        let result = resume(query, position[member].clone()).expect("next");
+        assert_eq!(texts(&result), ["missed"]);
+        let over_http = Stream::open(&app, query, &[("last-event-id", position[member].as_str().unwrap())]).result();
+        assert_eq!(result["data"], over_http["data"]);
+        assert!(result["extensions"]["token"].is_string(), "{result}");
+    }
+    assert_eq!(resume(LIVE, position["token"].clone()).expect("next")["data"]["notes"]["totalCount"], 1);
+    for absent in [json!(null), json!("")] {
+        assert!(texts(&resume(CHANGES, absent).expect("next")).is_empty());
+    }
+    assert_eq!(resume(CHANGES, json!("9000000000000000")).error_code(), "INVALID_CURSOR");
+    for malformed in [json!("yesterday"), json!(1), json!({})] {
+        let mut socket = resume(CHANGES, malformed);
+        assert_eq!(socket.error_code(), "BAD_USER_INPUT");
+        socket.subscribe("1", LIVE).expect("next");
+    }
+}
+
+#[test]
+fn the_planted_bug_of_resuming_is_found() {
+    assert_killed("socket-ignores-after", "live::websocket::a_change_stream_resumes_after_the_token_in_its_extensions");
 }
 
 #[test]
@@ -127,8 +166,11 @@ fn a_socket_belongs_to_one_database() {
     let init = || Socket::upgrade(&app, "/db/other/graphql", &[PROTOCOL]).unwrap().init(json!({}));
     assert_eq!(init().acknowledged().subscribe("1", LIVE).expect("next")["data"]["notes"]["totalCount"], 0);
     let open = init().acknowledged();
+    let mut subscribed = init().acknowledged();
+    subscribed.subscribe("1", LIVE).expect("next");
     app.administer("", r#"mutation { dropDatabase(name: "other") { name } }"#);
-    assert_eq!([open, init()].map(Socket::close_code), [4403; 2]);
+    assert_eq!(subscribed.error_code(), "NOT_FOUND");
+    assert_eq!([open, subscribed, init()].map(Socket::close_code), [4403; 3]);
 }
 
 #[test]

@@ -9,10 +9,10 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use vivarium_schema::{Code, EndReason};
+use vivarium_schema::{Code, EndReason, Request, ResumeToken};
+use vivarium_storage::runtime::mutant;
 
 pub const SUBPROTOCOL: &str = "graphql-transport-ws";
-pub const ACK: &str = r#"{"type":"connection_ack"}"#;
 pub const PONG: &str = r#"{"type":"pong"}"#;
 
 /// An id is kept for the life of its operation, and repeated in every message.
@@ -27,10 +27,10 @@ pub type Id = Arc<str>;
 pub enum ClientMessage {
     /// Carries the payload's credentials, converted to headers.
     Init(HeaderMap),
-    /// The operation is an error if it is well-formed but unsupported.
+    /// The request is an error if it is well-formed but unsupported.
     Subscribe {
         id: Id,
-        operation: Result<Operation, HttpError>,
+        request: Result<Box<Request>, HttpError>,
     },
     Complete(Id),
     Ping,
@@ -90,7 +90,10 @@ impl ClientMessage {
             "connection_init" => ClientMessage::Init(credentials(payload)?),
             "subscribe" => match Operation::from_body(payload.as_bytes()).and_then(Operation::without_hash) {
                 Err(refusal) if refusal.code == Code::BadUserInput => return Err(invalid(refusal.message)),
-                operation => ClientMessage::Subscribe { id: id()?, operation },
+                operation => {
+                    let request = operation.and_then(|operation| resumed(operation, payload));
+                    ClientMessage::Subscribe { id: id()?, request }
+                }
             },
             "complete" => ClientMessage::Complete(id()?),
             "ping" => ClientMessage::Ping,
@@ -128,6 +131,11 @@ impl Close {
     }
 }
 
+/// Accepts a socket. Earlier releases send no payload, by which a client knows that they ignore `extensions.after`.
+pub fn ack(operations_max: usize) -> String {
+    format!(r#"{{"type":"connection_ack","payload":{{"after":true,"operationsMax":{operations_max}}}}}"#)
+}
+
 /// A result of an operation.
 pub fn next(id: &str, response: &[u8]) -> Vec<u8> {
     with_payload("next", id, response)
@@ -147,6 +155,25 @@ pub fn complete(id: &str) -> Vec<u8> {
 fn with_payload(kind: &str, id: &str, payload: &[u8]) -> Vec<u8> {
     let head = format!(r#"{{"type":"{kind}","id":{},"payload":"#, Value::from(id));
     [head.as_bytes(), payload, b"}"].concat()
+}
+
+/// Adds `extensions.after` of a `subscribe` payload, which acts as `Last-Event-ID` does over HTTP.
+fn resumed(operation: Operation, payload: &str) -> Result<Box<Request>, HttpError> {
+    #[derive(Deserialize)]
+    struct Payload {
+        extensions: Option<Extensions>,
+    }
+    #[derive(Deserialize)]
+    struct Extensions {
+        after: Option<String>,
+    }
+    let malformed =
+        || HttpError::bad_request("extensions.after must be the token or the version of the last message received.");
+    let Payload { extensions } = serde_json::from_str(payload).map_err(|_| malformed())?;
+    let after = extensions.and_then(|extensions| extensions.after);
+    let after = after.filter(|after| !after.is_empty() && !mutant("socket-ignores-after"));
+    let resume_after = after.map(|after| ResumeToken::parse(&after).ok_or_else(malformed)).transpose()?;
+    Ok(Box::new(Request { resume_after, ..Request::from(operation) }))
 }
 
 /// Clients put credentials at the top of the payload or under `headers`, in any letter case.

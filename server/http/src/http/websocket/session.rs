@@ -17,7 +17,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
-use vivarium_schema::{Code, Database, EndReason, Request};
+use vivarium_schema::{Code, Database, EndReason, Request, SubscriptionEnd};
 
 /// While this many messages wait for the client to read, its own messages are not read either.
 const QUEUED_MAX: usize = 256;
@@ -67,7 +67,7 @@ impl<'a> SocketSession<'a> {
     pub async fn run(&mut self, transport: &mut Transport) -> Close {
         let mut stopping = pin!(self.context.service.stopping());
         let mut session_ended = pin!(self.database.session_ended(&self.caller.session));
-        self.enqueue(None, protocol::ACK);
+        self.enqueue(None, protocol::ack(self.context.service.options().http.socket_operations_max));
         loop {
             if transport.is_idle() {
                 self.send_next(transport);
@@ -90,9 +90,7 @@ impl<'a> SocketSession<'a> {
                     }
                 }
                 () = &mut stopping, if self.closing.is_none() => self.begin_close(Close::stopping()),
-                end = &mut session_ended, if self.closing.is_none() => {
-                    self.begin_close(Close::ended(end.reason, &end.response.body));
-                }
+                end = &mut session_ended, if self.closing.is_none() => self.on_session_end(&end),
             }
         }
     }
@@ -118,8 +116,8 @@ impl<'a> SocketSession<'a> {
             ClientMessage::Subscribe { id, .. } if self.operations.contains_key(&id) => {
                 return Err(Close::new(CloseCode::SubscriberExists, format!("Subscriber for {id} already exists")));
             }
-            ClientMessage::Subscribe { id, operation } => {
-                if let Err(refusal) = operation.and_then(|operation| self.start(id.clone(), operation.into())) {
+            ClientMessage::Subscribe { id, request } => {
+                if let Err(refusal) = request.and_then(|request| self.start(id.clone(), *request)) {
                     self.on_step(id, Step::Error(record_refusal(self.context, &refusal)));
                 }
             }
@@ -187,10 +185,23 @@ impl<'a> SocketSession<'a> {
     /// Ends the subscriptions now. Mutations must be answered first, or the client would repeat them on its next socket.
     fn begin_close(&mut self, close: Close) {
         self.closing.get_or_insert(close);
-        let subscriptions = self.operations.iter().filter(|(_, (kind, _))| *kind == Kind::Subscription);
-        for id in subscriptions.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+        for id in self.subscriptions() {
             self.cancel(&id);
         }
+    }
+
+    /// A dropped database has the close code of an ended credential, so its subscriptions get the error first.
+    fn on_session_end(&mut self, end: &SubscriptionEnd) {
+        let failed = if end.reason == EndReason::Failed { self.subscriptions() } else { Vec::new() };
+        self.begin_close(Close::ended(end.reason, &end.response.body));
+        for id in failed {
+            self.enqueue(Some(&id), protocol::error(&id, &end.response.body));
+        }
+    }
+
+    fn subscriptions(&self) -> Vec<Id> {
+        let subscriptions = self.operations.iter().filter(|(_, (kind, _))| *kind == Kind::Subscription);
+        subscriptions.map(|(id, _)| id.clone()).collect()
     }
 }
 
