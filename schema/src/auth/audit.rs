@@ -7,7 +7,7 @@ use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Space};
+use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
 /// Maximum entries per read.
 const PAGE_MAX: usize = 1_000;
@@ -101,6 +101,27 @@ pub(crate) async fn page(
 ) -> Result<Vec<AuditEntry>> {
     let range = KeyRange { start: key(owner, 1), end: key(owner, before.unwrap_or(u64::MAX).max(1)) };
     meta::scan(transaction, Scan { range, reverse: true, limit: limit.clamp(1, PAGE_MAX) }).await
+}
+
+/// The newest commit after `since` that has logged an action.
+pub(crate) async fn last_commit(
+    transaction: &mut Transaction,
+    owner: DatabaseId,
+    action: &str,
+    since: Version,
+) -> Result<Option<Version>> {
+    let range = KeyRange { start: key(owner, 1), end: key(owner, u64::MAX) };
+    let mut scan = Scan { range, reverse: true, limit: PAGE_MAX };
+    loop {
+        let rows = transaction.scan_rows(Space::Meta, &scan).await?;
+        for (_, cell) in rows.iter().filter(|(_, cell)| cell.version > since) {
+            if meta::decode::<AuditEntry>(&cell.value)?.action == action {
+                return Ok(Some(cell.version));
+            }
+        }
+        let Some((oldest, _)) = rows.last().filter(|(_, cell)| cell.version > since) else { return Ok(None) };
+        scan.range.end = Key::from(&**oldest);
+    }
 }
 
 pub(crate) async fn verify(transaction: &mut Transaction, owner: DatabaseId) -> Result<AuditReport> {

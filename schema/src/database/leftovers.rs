@@ -3,20 +3,22 @@
 //! A record keeps a removed field until an admin purges it, since a rewrite gives it a version that clients notice.
 
 use super::Database;
-use crate::auth::Scope;
+use crate::auth::{Scope, audit};
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
 use crate::migrate::declared_fields;
-use crate::{ApiError, Code, Session, TransactionError, erasure, meta};
+use crate::{ApiError, Code, Session, TransactionError, commit, erasure, meta};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Consistency, HISTORY};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{CollectionId, Document, Key, KeyRange, MetaKind, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, Document, Key, KeyRange, MetaKind, Space, Version, key};
 
 /// The records that one commit of a purge reads, and the bytes after which it ends: few enough not to delay others.
 const BATCH_RECORDS: usize = 200;
 const BATCH_BYTES: usize = 1 << 20;
+/// The audit log's action for the end of a purge. Its commit tells until when history has what was purged.
+const PURGE_ENDED: &str = "schema.purge.end";
 
 /// What a purge has done in one collection.
 #[derive(Debug)]
@@ -38,6 +40,15 @@ pub struct ClearHistory {
     pub until_micros: u64,
 }
 
+/// A collection that still has values of removed fields.
+#[derive(Debug)]
+pub struct RemovedValues {
+    /// Its name.
+    pub collection: String,
+    /// When they leave history at the latest, in microseconds; `None` while records have them, until a purge.
+    pub until_micros: Option<u64>,
+}
+
 impl Database {
     /// Rewrites the records that still hold values of removed or converted fields, in many commits. It is safe to repeat.
     ///
@@ -55,20 +66,55 @@ impl Database {
                     Ok(attempt.catalog.clone())
                 })
             });
-            let (catalog, mut purged) = (begun.await?, Vec::new());
-            for collection in
-                catalog.collections.iter().filter(|it| has_lost_fields(&catalog, &it.fields, it.next_field))
-            {
+            let (catalog, mut rewritten) = (begun.await?, Vec::new());
+            for collection in with_lost_fields(&catalog) {
                 let (mut range, mut records) = (key::documents(self.id(), collection.id), 0);
                 while !range.is_empty() {
-                    let (rewritten, next) = self.purge_batch(collection.id, &range).await?;
-                    (records, range.start) = (records + rewritten, next);
+                    let (count, next) = self.purge_batch(collection.id, &range).await?;
+                    (records, range.start) = (records + count, next);
                     tokio::task::yield_now().await;
                 }
-                let history_until_micros = history_end(collection, self.node().store()?.snapshot().version());
-                purged.push(PurgedCollection { collection: collection.name.clone(), records, history_until_micros });
+                rewritten.push((collection, records));
             }
-            Ok(purged)
+            let detail = &format!("version {}", catalog.version);
+            let ended = self.transact(self.control_options().without_quota(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    attempt.audit(PURGE_ENDED, detail)
+                })
+            });
+            ended.await?;
+            let version = self.node().store()?.snapshot().version();
+            let describe = |(collection, records): (&Collection, u64)| PurgedCollection {
+                collection: collection.name.clone(),
+                records,
+                history_until_micros: history_end(collection, version),
+            };
+            Ok(rewritten.into_iter().map(describe).collect())
+        })
+    }
+
+    /// The collections whose records have values of removed fields, or whose history is older than the last purge. It
+    /// reads the records of those that have ever lost a field.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn removed_values(&self) -> BoxFuture<'_, Result<Vec<RemovedValues>, TransactionError>> {
+        Box::pin(async move {
+            let (mut transaction, schema) = self.begin_with_schema(Consistency::Stale, self.default_deadline()).await?;
+            transaction.read_only();
+            let oldest = transaction.oldest_database_version(self.id());
+            let purged_at = audit::last_commit(&mut transaction, self.id(), PURGE_ENDED, oldest).await?;
+            let mut found = Vec::new();
+            for collection in with_lost_fields(&schema.catalog) {
+                let kept = purged_at.filter(|version| transaction.oldest_version(self.id(), collection.id) < *version);
+                let needs_purge = self.needs_purge(&schema.catalog, collection).await?;
+                if needs_purge || kept.is_some() {
+                    let until_micros = kept.filter(|_| !needs_purge).map(|version| history_end(collection, version));
+                    found.push(RemovedValues { collection: collection.name.clone(), until_micros });
+                }
+            }
+            Ok(found)
         })
     }
 
@@ -95,6 +141,23 @@ impl Database {
         })
     }
 
+    async fn needs_purge(&self, catalog: &Catalog, collection: &Collection) -> Result<bool, TransactionError> {
+        let mut scan = Scan { range: key::documents(self.id(), collection.id), reverse: false, limit: BATCH_RECORDS };
+        loop {
+            let mut snapshot = commit::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
+            snapshot.read_only();
+            let rows = snapshot.scan_rows(Space::Document, &scan).await?;
+            for (_, cell) in &rows {
+                if purged(catalog, collection, cell)?.is_some() {
+                    return Ok(true);
+                }
+            }
+            let Some((last, _)) = rows.last() else { return Ok(false) };
+            scan.range.start = key::successor(last);
+            tokio::task::yield_now().await;
+        }
+    }
+
     /// Returns how many of the first records of a range it has rewritten, and where the rest begins.
     async fn purge_batch(&self, collection: CollectionId, range: &KeyRange) -> Result<(u64, Key), TransactionError> {
         let options = TransactOptions::until(self.default_deadline()).on_unknown_outcome(OnUnknownOutcome::Retry);
@@ -115,10 +178,7 @@ impl Database {
                     if bytes >= BATCH_BYTES {
                         return Ok((rewritten, Key::from(&**key)));
                     }
-                    let old = Document::trusted(&cell.value);
-                    let created = old.created().unwrap_or(cell.version);
-                    let new = declared_fields(catalog, collection, old).finish(old.schema(), Some(created))?;
-                    if new.len() < cell.value.len() {
+                    if let Some(new) = purged(catalog, collection, cell)? {
                         (rewritten, bytes) = (rewritten + 1, bytes + new.len());
                         transaction.put(Space::Document, Key::from(&**key), new);
                     }
@@ -129,6 +189,18 @@ impl Database {
         });
         batch.await
     }
+}
+
+fn with_lost_fields(catalog: &Catalog) -> Vec<&Collection> {
+    catalog.collections.iter().filter(|each| has_lost_fields(catalog, &each.fields, each.next_field)).collect()
+}
+
+/// A record's document without the values of removed fields, if it has any.
+fn purged(catalog: &Catalog, collection: &Collection, cell: &Cell) -> Result<Option<Vec<u8>>, TransactionError> {
+    let old = Document::trusted(&cell.value);
+    let created = old.created().unwrap_or(cell.version);
+    let new = declared_fields(catalog, collection, old).finish(old.schema(), Some(created))?;
+    Ok((new.len() < cell.value.len()).then_some(new))
 }
 
 /// When the versions of a collection that ended at `version` leave its history, in microseconds.

@@ -65,7 +65,7 @@ pub use index_usage::IndexUse;
 pub use jobs::{DELIVERY_TIMEOUT, Delivery, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply};
 #[cfg(madsim)]
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
-pub use leftovers::{ClearHistory, PurgedCollection};
+pub use leftovers::{ClearHistory, PurgedCollection, RemovedValues};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};

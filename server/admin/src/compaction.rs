@@ -2,7 +2,7 @@
 
 use super::big_int::BigInt;
 use super::error::unexpected_of_node;
-use super::leftovers::{ClearHistory, clear_history};
+use super::leftovers::{ClearHistory, clear_history, removed_values};
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_consensus::NodeCompaction;
 use vivarium_http::AppState;
@@ -43,11 +43,16 @@ impl CompactionMutation {
         let state = context.data::<AppState>()?;
         // First, so that history which ends meanwhile is still reported.
         let clear_history = all_clear_history(state.databases()).await;
+        let removed = if scrub { all_removed_values(state.databases()).await } else { Ok(Vec::new()) };
         let compacted = if scrub { state.node().scrub() } else { state.node().compact() }.await;
         let NodeCompaction { store, log_bytes_before, log_bytes_after, remnants } =
             compacted.map_err(|error| unexpected_of_node(&error))?;
         tracing::info!(bytes_before = store.bytes_before, bytes_after = store.bytes_after, "compacted the store");
         let mut remnants = Vec::from_iter(remnants.iter().map(ToString::to_string));
+        match removed {
+            Ok(reasons) => remnants.extend(reasons),
+            Err(error) => remnants.push(format!("its records could not be examined ({})", error.into_failure().message)),
+        }
         let clear_history = clear_history.unwrap_or_else(|error| {
             remnants.push(format!("its history could not be examined ({})", error.into_failure().message));
             Vec::new()
@@ -70,6 +75,16 @@ async fn all_clear_history(databases: &Databases) -> Result<Vec<ClearHistory>, T
     for info in databases.list_local()?.iter().filter(|info| info.is_live() && node.has_keyring(info.id)) {
         if let Some(database) = databases.get(&info.name).await? {
             all.extend(clear_history(&info.name, &database).await?);
+        }
+    }
+    Ok(all)
+}
+
+async fn all_removed_values(databases: &Databases) -> Result<Vec<String>, TransactionError> {
+    let mut all = Vec::new();
+    for info in databases.list_local()?.iter().filter(|info| info.is_live()) {
+        if let Some(database) = databases.get(&info.name).await? {
+            all.extend(removed_values(&info.name, &database).await?);
         }
     }
     Ok(all)

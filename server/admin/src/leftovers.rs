@@ -3,6 +3,7 @@
 use super::big_int::BigInt;
 use super::context::{database_of, session_of};
 use super::error::refused;
+use super::jobs::time;
 use async_graphql::{Context, Object, Result, SimpleObject};
 use vivarium_schema::{Database, TransactionError, database};
 
@@ -53,4 +54,16 @@ pub async fn clear_history(name: &str, database: &Database) -> Result<Vec<ClearH
         until: clear.until_micros.into(),
     };
     Ok(database.clear_history().await?.into_iter().map(convert).collect())
+}
+
+/// A reason for each collection of the database `name` that keeps values of removed fields.
+pub async fn removed_values(name: &str, database: &Database) -> Result<Vec<String>, TransactionError> {
+    let reason = |database::RemovedValues { collection, until_micros }| {
+        let place = format!("{collection} in the database {name}");
+        match until_micros {
+            Some(until) => format!("the history of {place} keeps purged values until {}", time(until.cast_signed())),
+            None => format!("records of {place} keep the values of removed fields until `vivarium schema purge`"),
+        }
+    };
+    Ok(database.removed_values().await?.into_iter().map(reason).collect())
 }

@@ -47,6 +47,19 @@ async fn a_purge_takes_only_the_removed_values_out_of_the_records() {
 }
 
 #[tokio::test]
+async fn removed_values_are_reported_for_as_long_as_they_are_kept() {
+    let Host { main: db, .. } = &people_without_two_fields().await;
+    let kept = async || Vec::from_iter(db.removed_values().await.unwrap().into_iter().map(|each| each.until_micros));
+    age_history(db).await;
+    assert_eq!(kept().await, [None]);
+    let promised = db.purge_removed_fields(&Session::admin()).await.unwrap()[0].history_until_micros;
+    let until = kept().await[0].unwrap();
+    assert!(is_exported(db, "canary") && (db.node().runtime().now_micros()..=promised).contains(&until));
+    age_history(db).await;
+    assert!(!is_exported(db, "canary") && kept().await.is_empty());
+}
+
+#[tokio::test]
 async fn a_purged_field_can_be_undropped_while_its_history_lasts() {
     let Host { main: db, .. } = &people_without_two_fields().await;
     purge(db).await;
