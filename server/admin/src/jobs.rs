@@ -1,7 +1,7 @@
 //! The queue of jobs and deliveries: its state, its rows, and the commands that pause it, retry and drop.
 
 use super::context::{PAGE_MAX, database_of, session_of};
-use super::error::{coded, refused};
+use super::error::{coded, refused, unexpected_of_node};
 use super::page::page;
 use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
 use vivarium_schema::Code;
@@ -10,8 +10,10 @@ use vivarium_schema::database::{self, JobInfo, JobSelection, JobSet, JobState};
 /// The state of a database's jobs and deliveries.
 #[derive(SimpleObject)]
 pub struct JobStatus {
-    /// Why none runs; null while they do.
+    /// Why they are paused; null if they are not.
     paused: Option<JobPause>,
+    /// Whether they wait until a majority of the voters agrees on the time.
+    clocks_disagree: bool,
     /// How many are queued, due or not. The count stops at 100,000.
     waiting: u32,
     /// How many were given up. The count stops at 100,000.
@@ -72,7 +74,16 @@ pub struct JobQuery;
 impl JobQuery {
     /// The state of this database's jobs and deliveries, as this node has it.
     async fn job_status(&self, context: &Context<'_>) -> Result<JobStatus> {
-        database_of(context)?.job_status().await.map(JobStatus::from).map_err(refused)
+        let database = database_of(context)?;
+        let status = database.job_status().await.map_err(refused)?;
+        let agreed_time = database.node().agreed_time().await.map_err(|error| unexpected_of_node(&error))?;
+        Ok(JobStatus {
+            paused: status.pause.map(JobPause::from),
+            clocks_disagree: agreed_time.is_none(),
+            waiting: count(status.waiting),
+            failed: count(status.failed),
+            lag_seconds: count(status.lag.as_secs()),
+        })
     }
 
     /// The jobs and deliveries that wait, by due time, or those that were given up last; at most 500.
@@ -131,17 +142,12 @@ impl JobMutation {
     }
 }
 
-impl From<database::JobStatus> for JobStatus {
-    fn from(status: database::JobStatus) -> JobStatus {
-        JobStatus {
-            paused: status.pause.map(|pause| match pause {
-                database::Pause::ByAdmin => JobPause::ByAdmin,
-                database::Pause::Restored => JobPause::Restored,
-                database::Pause::ClockJump => JobPause::ClockJump,
-            }),
-            waiting: count(status.waiting),
-            failed: count(status.failed),
-            lag_seconds: count(status.lag.as_secs()),
+impl From<database::Pause> for JobPause {
+    fn from(pause: database::Pause) -> JobPause {
+        match pause {
+            database::Pause::ByAdmin => JobPause::ByAdmin,
+            database::Pause::Restored => JobPause::Restored,
+            database::Pause::ClockJump => JobPause::ClockJump,
         }
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use vivarium_schema::counted;
 
-const STATUS: &str = "{ jobStatus { paused waiting failed lagSeconds } }";
+const STATUS: &str = "{ jobStatus { paused clocksDisagree waiting failed lagSeconds } }";
 const LIST: &str = "query ($failed: Boolean!, $first: Int!) { jobs(failed: $failed, first: $first) { \
                     id kind name detail attempts createdAt dueAt error } }";
 const LOG: &str = "query ($first: Int!) { functionLog(first: $first) { time function level text stack requestId } }";
@@ -101,6 +101,8 @@ struct Selection {
 #[serde(rename_all = "camelCase")]
 struct Status {
     paused: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    clocks_disagree: bool,
     waiting: u32,
     failed: u32,
     lag_seconds: u32,
@@ -208,17 +210,21 @@ impl Selection {
 
 impl Status {
     fn fetch(server: &ServerArgs) -> Result<Status, CliError> {
-        server.client()?.admin_field(STATUS, &json!({}))
+        server.client()?.admin_query(STATUS, "clocksDisagree")
     }
 
     fn mention_pause(self) {
-        if self.paused.is_some() {
+        if self.paused.is_some() || self.clocks_disagree {
             output::print_info(self.state());
         }
     }
 
     fn state(&self) -> &'static str {
         match self.paused.as_deref() {
+            None if self.clocks_disagree => {
+                "Jobs and deliveries wait, because no majority of the voters agrees on the time.\nCorrect their clocks, \
+                 and start those that are down: see `vivarium cluster status`."
+            }
             None => "Jobs and deliveries are running.",
             Some("RESTORED") => {
                 "Jobs and deliveries are paused, because this database was restored from a backup.\nIf it replaces the \

@@ -65,7 +65,7 @@ fn a_node_whose_clock_is_outvoted_says_so_and_stores_the_time_of_the_others() {
 
 #[test]
 #[ignore = "make long"]
-fn long_expiry_status_says_that_the_clocks_disagree() {
+fn long_expiry_and_jobs_say_that_the_clocks_disagree() {
     let cluster = Cluster::start(2);
     let status = || succeed(&["expiry", "status", "--url", &cluster.url(2)]);
     until("the clocks agree", || status().starts_with("Deletion is up to date.").then_some(()));
@@ -74,5 +74,7 @@ fn long_expiry_status_says_that_the_clocks_disagree() {
     cluster.ready(2);
     let words = status();
     assert!(words.starts_with("Nothing expires: the clocks of the voters differ"), "{words}");
+    let words = succeed(&["jobs", "--url", &cluster.url(2)]);
+    assert!(words.starts_with("Jobs and deliveries wait, because no majority"), "{words}");
     assert!(cluster.with(2, |server| server.get("/metrics", None).text().contains("vivarium_node_clocks_disagree 1")));
 }
