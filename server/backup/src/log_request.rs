@@ -95,11 +95,20 @@ fn mark_clock_steps(
     if header.end.version.0 > now_micros.saturating_add(CLOCK_TOLERANCE_MICROS) {
         header.through = Version(now_micros);
     }
-    for (period, recorded) in snapshot.ambiguous_times()? {
-        if after < recorded && recorded <= header.end.version {
+    let periods = snapshot.ambiguous_times()?;
+    for (period, recorded) in &periods {
+        if after < *recorded && *recorded <= header.end.version {
             // The next frame then tells the present time.
             header.has_more = true;
             header.through = header.through.min(period.from);
+        }
+    }
+    // A restore takes an adjoining period that such a frame leaves out for withdrawn.
+    if header.has_more && header.is_ahead_of_clock() && !mutant("backup-withdraws-recorded-times") {
+        for (period, _) in periods.iter().rev() {
+            if period.until.0.saturating_add(2 * CLOCK_TOLERANCE_MICROS) >= header.through.0 {
+                header.through = header.through.min(period.from);
+            }
         }
     }
     Ok(())
@@ -123,6 +132,7 @@ mod tests {
     use crate::Plain;
     use crate::archive::{Generation, LogWriter, Manifest};
     use crate::clock_steps::{check_time, warnings};
+    use std::path::Path;
     use vivarium_consensus::{CommitOptions, Consistency, NodeOptions};
     use vivarium_storage::runtime::Runtime;
     use vivarium_storage::{Space, StoreOptions, WalOptions};
@@ -164,33 +174,40 @@ mod tests {
         node.close().await.unwrap();
     }
 
+    /// Commits once under each clock, and fetches the log after those that `is_fetched` accepts. Returns the true time
+    /// and the version of each commit.
+    async fn follow(dir: &Path, hours_ahead: &[i64], is_fetched: impl Fn(i64) -> bool) -> Vec<(Version, Version)> {
+        let (store, wal) = (StoreOptions::default(), WalOptions::default());
+        let options = NodeOptions { dir: dir.join("data"), store, wal, runtime: Runtime::seeded(1), cluster: None };
+        let (node, generation) = (Node::open(options).await.unwrap(), Generation::next(dir).unwrap());
+        let manifest = Manifest { cluster: node.status().cluster, ..Manifest::default() };
+        let start = snapshot(&node).await.unwrap().position();
+        let mut log = LogWriter::create(&generation.log(), manifest, start).unwrap();
+        std::fs::write(generation.snapshot(), "").unwrap();
+        let mut moments = Vec::new();
+        for hours in hours_ahead {
+            node.runtime().skew(hours * 3_600_000_000);
+            let deadline = runtime::now() + Duration::from_secs(20);
+            let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
+            transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+            let version = transaction.commit(CommitOptions::default(), deadline).await.unwrap().version;
+            let mut is_due = is_fetched(*hours);
+            while is_due {
+                log.append(log.request().answer(&node, None).await.unwrap().0, &Plain).unwrap();
+                is_due = log.last().has_more;
+            }
+            moments.push((Version(Runtime::seeded(0).now_micros()), version));
+        }
+        node.close().await.unwrap();
+        moments
+    }
+
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_time_after_a_clock_was_ahead_is_refused_with_the_nearest_versions() {
         // A backup that was stopped may come back only when the clock has caught up.
         for is_following in [true, false] {
             let dir = tempfile::TempDir::new().unwrap();
-            let (store, wal) = (StoreOptions::default(), WalOptions::default());
-            let options =
-                NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(1), cluster: None };
-            let (node, generation) = (Node::open(options).await.unwrap(), Generation::next(dir.path()).unwrap());
-            let manifest = Manifest { cluster: node.status().cluster, ..Manifest::default() };
-            let start = snapshot(&node).await.unwrap().position();
-            let mut log = LogWriter::create(&generation.log(), manifest, start).unwrap();
-            std::fs::write(generation.snapshot(), "").unwrap();
-            let mut moments = Vec::new();
-            for hours_ahead in [0, 0, 24, 0, 0, 48] {
-                node.runtime().skew(hours_ahead * 3_600_000_000);
-                let deadline = runtime::now() + Duration::from_secs(20);
-                let mut transaction = node.begin(Consistency::Strong, deadline).await.unwrap();
-                transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
-                let version = transaction.commit(CommitOptions::default(), deadline).await.unwrap().version;
-                let mut is_due = is_following || hours_ahead == 48;
-                while is_due {
-                    log.append(log.request().answer(&node, None).await.unwrap().0, &Plain).unwrap();
-                    is_due = log.last().has_more;
-                }
-                moments.push((Version(Runtime::seeded(0).now_micros()), version));
-            }
+            let moments = follow(dir.path(), &[0, 0, 24, 0, 0, 48], |hours| is_following || hours == 48).await;
             check_time(dir.path(), moments[0].0).unwrap();
             for (time, _) in &moments[2..5] {
                 assert!(check_time(dir.path(), *time).unwrap_err().message.contains("clock was set back"));
@@ -198,9 +215,21 @@ mod tests {
             let refusal = check_time(dir.path(), moments[3].0).unwrap_err().message;
             let names = |(_, version): &(Version, Version)| refusal.contains(&format!("`--at {}` restores", version.0));
             assert_eq!(moments[3..5].iter().all(names), is_following, "{refusal}");
-            assert_eq!(warnings(&[generation]).len(), 1);
-            node.close().await.unwrap();
+            assert_eq!(warnings(&Generation::list(dir.path()).unwrap()).len(), 1);
         }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_time_before_a_clock_was_behind_is_right_once_the_clock_has_returned() {
+        let dir = tempfile::TempDir::new().unwrap();
+        let moments = follow(dir.path(), &[0, 0, -24, -24, 0, 0], |_| true).await;
+        let accepted = [0, 2, 3, 4].map(|nth| check_time(dir.path(), moments[nth].0).is_ok());
+        assert_eq!(accepted, [true, false, false, true]);
+
+        let dir = tempfile::TempDir::new().unwrap();
+        let (time, _) = follow(dir.path(), &[0, 0, -24], |_| true).await[0];
+        let refusal = check_time(dir.path(), time).unwrap_err().message;
+        assert!(refusal.contains(&format!("`--at {}` restores the state when the clock first", time.0)), "{refusal}");
     }
 
     #[test]
@@ -208,5 +237,6 @@ mod tests {
     fn the_planted_bug_of_an_ignored_clock_step_is_detected() {
         let test = "log_request::tests::a_time_after_a_clock_was_ahead_is_refused_with_the_nearest_versions";
         runtime::mutation_testing::assert_killed("backup-ignores-clock-step", test);
+        runtime::mutation_testing::assert_killed("backup-withdraws-recorded-times", test);
     }
 }
