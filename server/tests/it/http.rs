@@ -39,6 +39,7 @@ fn operations_are_answered_with_the_status_that_the_media_type_wants() {
         ("[]", 400, 400, "BAD_USER_INPUT"),
         (r#"{"query":7}"#, 400, 400, "BAD_USER_INPUT"),
         (r#"{"query":"{ __typename }","variables":[]}"#, 400, 400, "BAD_USER_INPUT"),
+        (r#"{"query":"{ __typename }","extensions":{"ifPreview":null}}"#, 400, 400, "BAD_USER_INPUT"),
         (r#"{"extensions":{"persistedQuery":{"version":1,"sha256Hash":"0"}}}"#, 200, 200, "PERSISTED_QUERY_NOT_FOUND"),
         (
             r#"{"extensions":{"persistedQuery":{"version":2,"sha256Hash":"0"}}}"#,

@@ -53,6 +53,7 @@ struct Parameters {
 struct Extensions {
     persisted_query: Option<PersistedQuery>,
     version: Option<bool>,
+    #[serde(deserialize_with = "preview_token")]
     if_preview: Option<String>,
 }
 
@@ -178,6 +179,12 @@ fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>, Op
         Some(_) => return Err(persisted_query_not_supported()),
     };
     Ok((extensions.version.unwrap_or(false), hash, extensions.if_preview))
+}
+
+/// A null is a token that the client has lost, so it must not lift the condition.
+fn preview_token<'de, D: serde::Deserializer<'de>>(token: D) -> Result<Option<String>, D::Error> {
+    let message = "to commit without a check leave ifPreview out, or else send the token of a preview in place of null";
+    Option::<String>::deserialize(token)?.map(Some).ok_or_else(|| serde::de::Error::custom(message))
 }
 
 /// Apollo clients match this exact message, and then send full queries.
