@@ -189,7 +189,7 @@ impl GroupBinder<'_> {
 impl AggregateSlot {
     /// Its name in warnings.
     pub(super) fn noun(&self) -> &'static str {
-        if self.groups.is_some() { "groups" } else { "aggregate" }
+        if self.groups.is_some() { "grouping" } else { "aggregate" }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
+use vivarium_schema::plan::Limits;
 
 const SCHEMA: &str = "
 type Shop @collection { id: ID! name: String! @unique sales: [Sale!]! @relation(inverse: \"shop\") tags: [Tag!]! @relation(inverse: \"shops\") }
@@ -151,6 +152,16 @@ fn groups_are_counted_and_a_default_page_that_is_not_the_last_is_a_warning() {
     };
     assert!(warnings("").contains(r#"\"days\" ends after 100 groups"#), "{}", warnings(""));
     assert_eq!([warnings("offset: 1"), warnings("first: 100")], ["null", "null"]);
+}
+
+#[test]
+fn groups_that_scan_are_named_in_the_refusal() {
+    run(async {
+        let server = Server::with(SCHEMA, Limits { refuse_scans: true, ..Limits::default() }).await;
+        let refusal = server.error("{ sales { groups(by: { note: true }) { key { note } } } }", json!({})).await;
+        let message = refusal["message"].as_str().unwrap();
+        assert!(message.starts_with(r#"The grouping of "sales.groups" reads all sales."#), "{message}");
+    });
 }
 
 #[test]

@@ -181,8 +181,7 @@ fn only_the_foreign_keys_of_rows_that_are_written_must_hold() {
 #[test]
 fn checks_of_bytes_and_of_references_are_constraints() {
     let server = SqlServer::start();
-    let sdl =
-        "type Team @collection { id: ID! }
+    let sdl = "type Team @collection { id: ID! }
         type Fan @collection @check(expr: { team: { isNull: false } }) { id: ID! team: Team }";
     let apply = query(&format!("mutation {{ applySchema(sdl: {sdl:?}) {{ __typename }} }}"));
     crate::app::data(&server.post("/admin/graphql", None, &apply));
