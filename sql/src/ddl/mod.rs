@@ -118,6 +118,7 @@ impl Draft {
         let mut schema = self.schema.clone();
         let tag = apply(&mut schema, statement).map_err(namespace::readable)?;
         schema.check_protections(&self.schema).map_err(namespace::readable)?;
+        schema.note_fields_of_triggers(&self.schema);
         let notices = schema.notices.drain(..).map(|notice| names::readable(&notice)).collect();
         let restart = schema.restart.take();
         self.schema = schema;

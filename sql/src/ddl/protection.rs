@@ -1,8 +1,10 @@
 //! `@history`, `@hidden` and `@readOnly`, which SQL can neither see nor declare. A table or a column that has one can
 //! be dropped, with a notice, but not replaced by one of its name. Every schema change guards rules and encryption.
+//! A column that a trigger may read can be dropped with a notice too.
 
 use super::Draft;
 use super::schema::{Entry, Schema};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_schema::sdl::outline::Item;
 use vivarium_sql_engine::{Error, Result, SqlState};
@@ -62,6 +64,19 @@ impl Schema {
             }
         }
         Ok(())
+    }
+
+    /// Gives a notice for each field that the statement since `before` has taken from the records of a trigger.
+    pub(super) fn note_fields_of_triggers(&mut self, before: &Schema) {
+        let Some(module) = &before.module else { return };
+        for entry in before.tables.values().filter(|entry| entry.links.is_none()) {
+            let item = self.definition(&entry.type_name).filter(|item| item.directive("trigger").is_some());
+            let Some(item) = item else { continue };
+            let fields = BTreeSet::from_iter(entry.columns.iter().filter_map(|slot| slot.path.first()));
+            let lost = fields.into_iter().filter(|field| item.members.iter().all(|member| member.name != **field));
+            let notices = Vec::from_iter(lost.filter_map(|field| module.warn_of_lost_field(field)));
+            self.notices.extend(notices);
+        }
     }
 
     /// Whether the table or column that has the name now has the directive too; `None` if the name is free.

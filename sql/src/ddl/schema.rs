@@ -7,7 +7,7 @@ use super::{Emptiness, Protections, invalid_schema};
 use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use vivarium_schema::catalog::RootFunction;
+use vivarium_schema::catalog::{Module, RootFunction};
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState};
@@ -42,6 +42,8 @@ pub(super) struct Schema {
     pub(super) must_be_empty: Vec<Emptiness>,
     /// See [`super::SchemaChangeStep::unconvertible`].
     pub(super) unconvertible: Option<Error>,
+    /// The code of its triggers.
+    pub(super) module: Option<Module>,
     /// The notices of the current statement.
     pub(super) notices: Vec<String>,
     /// What the current statement restarts.
@@ -128,6 +130,7 @@ impl Schema {
             tables: tables.iter().map(|it| (names::key(&it.schema, &it.name), Entry::of(catalog, it))).collect(),
             enums: enums.iter().filter_map(enum_name).collect(),
             functions: catalog.logic.functions.as_slice().into(),
+            module: catalog.logic.module.clone(),
             ..Schema::default()
         })
     }

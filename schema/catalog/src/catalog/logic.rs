@@ -166,6 +166,19 @@ impl Module {
         let at = self.text.match_indices(text).map(|(at, _)| at).find(is_quoted)?;
         Some(self.text[..at].matches('\n').count() + 1)
     }
+
+    /// A warning for a field that a trigger no longer gets, if the module has that word. No check can tell what its code
+    /// reads.
+    pub fn warn_of_lost_field(&self, field: &str) -> Option<String> {
+        let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
+        let has_word = |line: &str| line.split(|letter| !is_of_name(letter)).any(|word| word == field);
+        let line = self.text.lines().position(has_word)? + 1;
+        Some(format!(
+            "{}:{line} names {field}. If a trigger reads it from before or after, it now gets undefined: change the \
+             module with `vivarium schema apply --functions`",
+            self.name
+        ))
+    }
 }
 
 impl RootFunction {

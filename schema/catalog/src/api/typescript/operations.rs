@@ -50,18 +50,35 @@ pub fn broken_operations(previous: &Catalog, next: &Catalog) -> Vec<SchemaError>
         let accepted = BTreeSet::from_iter(invalid(previous, old).into_iter().map(|(_, text)| text));
         broken.retain(|(_, text)| !accepted.contains(text));
     }
-    broken.into_iter().map(|(error, _)| error).collect()
+    broken.into_iter().map(|(error, _)| blame_removal(error, previous, next)).collect()
+}
+
+/// Names the removed collection whose generated names an operation misses.
+fn blame_removal(mut error: SchemaError, previous: &Catalog, next: &Catalog) -> SchemaError {
+    let missed = Vec::from_iter(error.message.split('`').skip(1).step_by(2).map(str::to_lowercase));
+    let is_missed = |name: &String| missed.iter().any(|missed| missed.contains(&name.to_lowercase()));
+    let mut removed = previous.collections.iter().filter(|known| next.collection(known.id).is_none());
+    if let Some(gone) = removed.find(|known| [&known.name, &known.singular, &known.plural].into_iter().any(is_missed)) {
+        error.message += &format!(" This change removes {}: take the operation out of the module.", gone.name);
+    }
+    error
 }
 
 fn validate(schema: &Valid<Schema>, literal: &Literal) -> Result<Valid<ExecutableDocument>, SchemaError> {
     ExecutableDocument::parse_and_validate(schema, &literal.value, "operation").map_err(|invalid| {
-        let first = invalid.errors.iter().next().expect("an invalid document has an error");
+        // An unknown field leaves its variables and fragments unused, and those may come first in the text.
+        let first = invalid.errors.iter().min_by_key(|each| is_unused(&each.error.to_string()));
+        let first = first.expect("an invalid document has an error");
         let within = first.line_column_range().map(|range| range.start);
         let (down, right) = within.map_or((0, 0), |place| (place.line as u32 - 1, place.column as u32 - 1));
         let (line, column) = (literal.place.0 + down, right + if down == 0 { literal.place.1 } else { 1 });
         let message = format!("This operation is not valid: {}.", first.error);
         SchemaError { message, line, column, rule: SchemaError::MODULE }
     })
+}
+
+fn is_unused(message: &str) -> bool {
+    message.starts_with("unused variable") || message.ends_with("must be used in an operation")
 }
 
 struct Types<'a> {

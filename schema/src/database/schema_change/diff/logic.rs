@@ -3,7 +3,7 @@
 use super::{Differ, Difference, Effect, Safety};
 use crate::access::USER_ID;
 use crate::api::{argument_type, broken_operations, result_type};
-use crate::catalog::{Argument, Catalog, RootFunction, Schedule, Trigger};
+use crate::catalog::{Argument, Catalog, Field, FieldKind, RootFunction, Schedule, Trigger};
 use crate::database::jobs;
 use crate::sdl::SchemaError;
 use crate::{counted, scalar};
@@ -39,6 +39,7 @@ impl Differ<'_> {
         for sentence in broken_module(self.previous, self.next) {
             self.add("functions", Safety::Breaking, sentence);
         }
+        self.fields_of_triggers();
         if self.previous.version != self.next.version
             && let Some(module) = &next.module
             && let Some(line) = module.line_of_literal(USER_ID)
@@ -49,6 +50,20 @@ impl Differ<'_> {
                 module.name
             );
             self.add("functions", Safety::Safe, warning);
+        }
+    }
+
+    /// Warns of the fields that leave the records of a trigger.
+    fn fields_of_triggers(&mut self) {
+        let (previous, next) = (self.previous, self.next);
+        let Some(module) = &next.logic.module else { return };
+        let has_trigger = |id| next.logic.triggers.iter().any(|trigger| trigger.collection == id);
+        for new in next.collections.iter().filter(|new| has_trigger(new.id)) {
+            let Some(known) = previous.collection(new.id) else { continue };
+            let lost = lost_names((previous, &known.fields), (next, &new.fields));
+            for warning in lost.into_iter().filter_map(|name| module.warn_of_lost_field(name)) {
+                self.add(&new.name, Safety::Safe, format!("Warning: {warning}."));
+            }
         }
     }
 
@@ -83,6 +98,24 @@ impl Differ<'_> {
             }
         }
     }
+}
+
+/// The names that records no longer have, also within embedded values.
+fn lost_names<'c>((previous, known): (&'c Catalog, &'c [Field]), (next, new): (&Catalog, &[Field])) -> Vec<&'c str> {
+    let is_shown = |field: &&Field| !field.hidden && !field.is_to_many();
+    let mut lost = Vec::new();
+    for old in known.iter().filter(is_shown) {
+        match (old.kind, new.iter().filter(is_shown).find(|field| field.name == old.name).map(|field| field.kind)) {
+            (_, None) => lost.push(old.name.as_str()),
+            (FieldKind::Embedded(before), Some(FieldKind::Embedded(after))) => {
+                if let Some((before, after)) = previous.embedded(before).zip(next.embedded(after)) {
+                    lost.extend(lost_names((previous, &before.fields), (next, &after.fields)));
+                }
+            }
+            _ => {}
+        }
+    }
+    lost
 }
 
 /// A sentence for each operation of the module that `next` makes invalid.
