@@ -3,6 +3,7 @@
 use super::encryption::{CLEAR_HISTORY, ClearHistory};
 use super::schema::instant;
 use super::server_args::ServerArgs;
+use crate::client::without_unknown_fields;
 use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
 use indicatif::HumanBytes;
@@ -53,19 +54,10 @@ impl Compact {
         let advice = "The compaction may still be running. It is safe to run the command again.";
         let client = self.server.client()?;
         let field = if self.scrub { "compact(scrub: true)" } else { "compact" };
-        let ask =
-            |more: &str| client.change(&format!("mutation {{ {field} {{ {SIZES} {more} }} }}"), &json!({}), advice);
-        // An older release that lacks a field has done nothing.
-        let lacks =
-            |answer: &Result<Answer, CliError>, name| answer.as_ref().is_err_and(|it| it.message.contains(name));
-        let mut answer = ask(&format!("{CLEAR_HISTORY} lastErasure remnants"));
-        if lacks(&answer, "clearHistory") {
-            answer = ask("lastErasure remnants");
-        }
-        if lacks(&answer, "lastErasure") {
-            answer = ask("");
-        }
-        let Answer { compact } = answer?;
+        let new_fields = [CLEAR_HISTORY, "lastErasure", "remnants"];
+        let mutation = format!("mutation {{ {field} {{ {SIZES} {} }} }}", new_fields.join(" "));
+        let Answer { compact } =
+            without_unknown_fields(&mutation, &new_fields, |mutation| client.change(mutation, &json!({}), advice))?;
         if self.json { output::json(&compact) } else { output::data(&compact.describe()) }?;
         compact.clear_history.iter().for_each(ClearHistory::warn);
         if !compact.remnants.is_empty() {

@@ -136,7 +136,7 @@ impl Database {
 impl List {
     fn run(self) -> Result<(), CliError> {
         let query = format!("{{ databases {{ {FIELDS} }} }}");
-        let databases: Vec<DatabaseInfo> = self.client()?.admin_query(&query, NEW_FIELD)?;
+        let databases: Vec<DatabaseInfo> = self.client()?.admin_query(&query, &[NEW_FIELD])?;
         if self.json { output::json(&databases) } else { output::data(&render(databases)) }
     }
 
@@ -170,7 +170,7 @@ impl Selection {
         let mutation =
             format!("mutation ($name: String! {variable}) {{ {field}(name: $name {argument}) {{ {FIELDS} }} }}");
         let variables = json!({ "name": self.name, "quotas": quotas });
-        let database: DatabaseInfo = self.options.client()?.admin_field_without(&mutation, &variables, NEW_FIELD)?;
+        let database: DatabaseInfo = self.options.client()?.admin_field_without(&mutation, &variables, &[NEW_FIELD])?;
         if self.options.json {
             return output::json(&database);
         }

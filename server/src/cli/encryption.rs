@@ -157,12 +157,7 @@ impl ClearHistory {
 
 impl Status {
     fn fetch(client: &Client) -> Result<Status, CliError> {
-        let ask = |more| client.admin_field(&format!("{{ encryption {{ {FIELDS} {more} }} }}"), &json!({}));
-        match ask(CLEAR_HISTORY) {
-            // An older release.
-            Err(error) if error.message.contains("clearHistory") => ask(""),
-            status => status,
-        }
+        client.admin_query(&format!("{{ encryption {{ {FIELDS} {CLEAR_HISTORY} }} }}"), &[CLEAR_HISTORY])
     }
 
     fn describe(&self) -> String {

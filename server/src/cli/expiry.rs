@@ -49,7 +49,7 @@ impl Expiry {
     pub fn run(self) -> Result<(), CliError> {
         match self {
             Expiry::Status { server, json } => {
-                let status: Status = server.client()?.admin_query(STATUS, "clocksDisagree")?;
+                let status: Status = server.client()?.admin_query(STATUS, &["clocksDisagree"])?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
             Expiry::ConfirmClock(server) => {

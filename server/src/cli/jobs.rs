@@ -210,7 +210,7 @@ impl Selection {
 
 impl Status {
     fn fetch(server: &ServerArgs) -> Result<Status, CliError> {
-        server.client()?.admin_query(STATUS, "clocksDisagree")
+        server.client()?.admin_query(STATUS, &["clocksDisagree"])
     }
 
     fn mention_pause(self) {

@@ -99,6 +99,30 @@ struct AdminError {
     extensions: serde_json::Value,
 }
 
+/// Sends an operation, and sends it again without each of its new fields that an earlier release does not know. Those
+/// are given as the operation has them, with their selections.
+///
+/// # Errors
+/// Any other error of `send`.
+pub fn without_unknown_fields<T>(
+    operation: &str,
+    new_fields: &[&str],
+    send: impl Fn(&str) -> Result<T, CliError>,
+) -> Result<T, CliError> {
+    let mut operation = operation.to_owned();
+    loop {
+        let error = match send(&operation) {
+            Err(error) => error,
+            answer => return answer,
+        };
+        let is_unknown = |field: &str| field.split(' ').next().is_some_and(|name| error.message.contains(name));
+        let Some(unknown) = new_fields.iter().find(|field| operation.contains(**field) && is_unknown(field)) else {
+            return Err(error);
+        };
+        operation = operation.replace(*unknown, "");
+    }
+}
+
 impl Client {
     /// Creates an anonymous client. A trailing `/graphql` in the URL is accepted.
     ///
@@ -194,12 +218,11 @@ impl Client {
         fields.into_values().next().ok_or_else(|| self.not_vivarium(200))
     }
 
-    /// As [`Client::admin_field`], for a query with new fields, separated by spaces. An earlier release is asked again
-    /// without them.
+    /// As [`Client::admin_field`], for a query with new fields: see [`without_unknown_fields`].
     ///
     /// # Errors
     /// As [`Client::admin`].
-    pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_fields: &str) -> Result<T, CliError> {
+    pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_fields: &[&str]) -> Result<T, CliError> {
         self.admin_field_without(query, &serde_json::Map::new(), new_fields)
     }
 
@@ -211,15 +234,9 @@ impl Client {
         &self,
         query: &str,
         variables: &impl Serialize,
-        new_fields: &str,
+        new_fields: &[&str],
     ) -> Result<T, CliError> {
-        match self.admin_field(query, variables) {
-            Err(error) if new_fields.split(' ').any(|field| error.message.contains(field)) => {
-                let query = new_fields.split(' ').fold(query.to_owned(), |query, field| query.replace(field, ""));
-                self.admin_field(&query, variables)
-            }
-            answer => answer,
-        }
+        without_unknown_fields(query, new_fields, |query| self.admin_field(query, variables))
     }
 
     /// As [`Client::admin`], without a timeout, and with advice for a connection that breaks before the response.

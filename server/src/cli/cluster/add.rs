@@ -74,7 +74,7 @@ impl Add {
     /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
     pub fn run(self) -> Result<(), CliError> {
         self.zone.as_deref().map_or(Ok(()), check_zone)?;
-        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, "votersMax")?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, &["votersMax"])?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
                 "The server does not listen for other nodes. Restart it with --cluster-listen HOST:PORT and try again.";

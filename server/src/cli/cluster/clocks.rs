@@ -1,20 +1,9 @@
 //! The clocks of a cluster's members, for the commands that list them.
 
-use crate::client::Client;
-use crate::terminal::CliError;
-use serde::de::DeserializeOwned;
 use vivarium_storage::runtime::CLOCK_TOLERANCE_MICROS;
 
-/// Sends a query of the cluster that names `clockOffsetSeconds`, `votersMax` and `diskAlarms`. A release that lacks only
-/// the first is still asked for the others.
-pub(super) fn query_members<T: DeserializeOwned>(client: &Client, query: &str) -> Result<T, CliError> {
-    match client.admin_query(query, "clockOffsetSeconds") {
-        Err(error) if ["votersMax", "diskAlarms"].iter().any(|field| error.message.contains(field)) => {
-            client.admin_query(query, "votersMax diskAlarms clockOffsetSeconds")
-        }
-        answer => answer,
-    }
-}
+/// The fields of the cluster and its members that earlier releases lack.
+pub(super) const NEW_FIELDS: &[&str] = &["votersMax", "diskAlarms", "clockOffsetSeconds"];
 
 /// A sentence about a node whose clock is far from the cluster's time.
 pub(super) fn wrong_clock(node: &str, offset_seconds: Option<f64>) -> Option<String> {

@@ -1,6 +1,6 @@
 //! `vivarium cluster status`.
 
-use super::clocks::{query_members, wrong_clock};
+use super::clocks::{NEW_FIELDS, wrong_clock};
 use crate::cli::server_args::ServerArgs;
 use crate::terminal::{self, CliError, output};
 use clap::Args;
@@ -55,7 +55,7 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let cluster: Cluster = query_members(&self.server.client()?, CLUSTER)?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, NEW_FIELDS)?;
         if self.json {
             return output::json(&cluster);
         }

@@ -42,7 +42,7 @@ impl Check {
             std::thread::sleep(POLL_INTERVAL);
             check.layout = Layout::fetch(client)?;
         }
-        let keys: Keys = client.admin_query("{ cluster { node nodesMissingKeys } }", "nodesMissingKeys")?;
+        let keys: Keys = client.admin_query("{ cluster { node nodesMissingKeys } }", &["nodesMissingKeys"])?;
         Ok(Check { nodes_missing_keys: keys.nodes_missing_keys, ..check })
     }
 

@@ -30,7 +30,7 @@ pub(super) struct Member {
 impl Membership {
     /// Fetches it from a server.
     pub fn fetch(client: &Client) -> Result<Membership, CliError> {
-        crate::cli::cluster::clocks::query_members(client, CLUSTER)
+        client.admin_query(CLUSTER, crate::cli::cluster::clocks::NEW_FIELDS)
     }
 
     /// Whether too few voters are reachable to elect a leader, or to remove a node.
