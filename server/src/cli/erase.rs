@@ -11,6 +11,7 @@ use vivarium_schema::catalog::{Collection, OnDelete, foreign_keys};
 use vivarium_schema::{Catalog, GlobalId, counted};
 
 const PREVIEW: &str = "query ($collection: String!, $ids: [String!]!) { erasurePreview(collection: $collection, ids: $ids) { collection records absent } }";
+const TOO_LARGE: &str = "AFFECTED_LIMIT_EXCEEDED";
 /// How many ids a warning lists.
 const NAMED_MAX: usize = 5;
 /// How many steps of a large erasure may wait for each other. Only a cycle of deleted records needs more.
@@ -71,7 +72,8 @@ impl Erase {
         let collection = catalog.collection_named(&self.collection).ok_or_else(unknown)?;
         let preview = client.admin_field(PREVIEW, &json!({ "collection": self.collection, "ids": self.ids }));
         let counts: Vec<Count> = match preview {
-            Err(error) if !self.dry_run && error.message.contains("`vivarium erase` does that") => Vec::new(),
+            // The erasure then goes in steps, or is refused in the same way.
+            Err(error) if !self.dry_run && error.code.as_deref() == Some(TOO_LARGE) => Vec::new(),
             counts => counts?,
         };
         warn_of_short_history(&catalog, collection);
@@ -111,7 +113,7 @@ fn erase_in_steps(client: &Client, catalog: &Catalog, wanted: (&Collection, Valu
         let response: Value = serde_json::from_slice(&answer.body).map_err(|_| client.not_vivarium(answer.status))?;
         let (error, extensions) = (&response["errors"][0], &response["errors"][0]["extensions"]);
         if let Some(message) = error["message"].as_str() {
-            let is_too_large = extensions["code"] == "AFFECTED_LIMIT_EXCEEDED" && waiting.len() < STEPS_WAITING_MAX;
+            let is_too_large = extensions["code"] == TOO_LARGE && waiting.len() < STEPS_WAITING_MAX;
             let first = extensions["collection"].as_str().and_then(|name| catalog.collection_named(name));
             let first = first.filter(|_| is_too_large).ok_or_else(|| refusal(message, &earlier))?;
             waiting.push((first, extensions["records"].clone()));

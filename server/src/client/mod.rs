@@ -389,12 +389,14 @@ impl Client {
     }
 
     fn refused(&self, AdminError { message, extensions }: &AdminError) -> CliError {
-        match extensions["code"].as_str().and_then(|code| self.advice(code)) {
+        let code = extensions["code"].as_str();
+        let error = match code.and_then(|code| self.advice(code)) {
             // The server's message tells users of apps to sign in, which does not apply to a key.
             Some(advice) if *message == invalid_token().message => CliError::new(Exit::Refused, advice),
             Some(advice) => CliError::new(Exit::Refused, format!("{message}\n{advice}")),
             None => CliError::new(Exit::Refused, message),
-        }
+        };
+        CliError { code: code.map(str::to_owned), ..error }
     }
 
     fn post(&self, path: &str, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, CliError> {

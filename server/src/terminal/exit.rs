@@ -41,12 +41,14 @@ pub struct CliError {
     pub exit: Exit,
     /// What is wrong, where, and how to fix it.
     pub message: String,
+    /// The error code, if the control plane has refused.
+    pub code: Option<String>,
 }
 
 impl CliError {
     /// A failure from its parts.
     pub fn new(exit: Exit, message: impl Into<String>) -> CliError {
-        CliError { exit, message: message.into() }
+        CliError { exit, message: message.into(), code: None }
     }
 
     /// The failure of a file operation.
