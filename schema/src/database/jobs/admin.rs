@@ -70,9 +70,12 @@ pub enum JobKind {
     Unreadable,
 }
 
-#[derive(Clone, Copy)]
-enum Action {
+/// What an admin does to jobs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JobAction {
+    /// See [`Database::retry_jobs`]. Unreadable jobs stay as they are, and are not counted.
     Retry,
+    /// See [`Database::drop_jobs`].
     Drop,
 }
 
@@ -138,19 +141,7 @@ impl Database {
         session: &'f Session,
         ids: Option<&'f [String]>,
     ) -> BoxFuture<'f, Result<u64, TransactionError>> {
-        self.retry_selected_jobs(session, JobSelection::of(ids))
-    }
-
-    /// As [`Database::retry_jobs`], for any selection. Unreadable jobs stay as they are, and are not counted.
-    ///
-    /// # Errors
-    /// As [`Database::retry_jobs`].
-    pub fn retry_selected_jobs<'f>(
-        &'f self,
-        session: &'f Session,
-        selection: JobSelection<'f>,
-    ) -> BoxFuture<'f, Result<u64, TransactionError>> {
-        Box::pin(self.change_jobs(session, selection, Action::Retry))
+        self.change_jobs(session, JobSelection::of(ids), JobAction::Retry)
     }
 
     /// Deletes jobs: these, or else all that were given up. A schedule skips one run. Returns their number.
@@ -162,19 +153,34 @@ impl Database {
         session: &'f Session,
         ids: Option<&'f [String]>,
     ) -> BoxFuture<'f, Result<u64, TransactionError>> {
-        self.drop_selected_jobs(session, JobSelection::of(ids))
+        self.change_jobs(session, JobSelection::of(ids), JobAction::Drop)
     }
 
-    /// As [`Database::drop_jobs`], for any selection.
+    /// Retries or deletes a selection of jobs. Returns their number.
     ///
     /// # Errors
     /// As [`Database::retry_jobs`]; `KeyMissing` for all unreadable jobs, while a collection is sealed under that key.
-    pub fn drop_selected_jobs<'f>(
+    pub fn change_jobs<'f>(
         &'f self,
         session: &'f Session,
         selection: JobSelection<'f>,
+        action: JobAction,
     ) -> BoxFuture<'f, Result<u64, TransactionError>> {
-        Box::pin(self.change_jobs(session, selection, Action::Drop))
+        Box::pin(async move {
+        let (places, mut changed) = (self.find_jobs(session, selection).await?, 0);
+        let mut rest = &places[..];
+        while !rest.is_empty() {
+            let batch = self.transact(self.control_options().without_quota(), move |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    change_batch(attempt, rest, action)
+                })
+            });
+            let (visited, found) = batch.await?;
+            (rest, changed) = (&rest[visited..], changed + found as u64);
+        }
+        Ok(changed)
+        })
     }
 
     /// Starts no further job or request. Returns false if the queue was paused already.
@@ -214,34 +220,13 @@ impl Database {
         });
         changed.await
     }
-
-    async fn change_jobs(
-        &self,
-        session: &Session,
-        selection: JobSelection<'_>,
-        action: Action,
-    ) -> Result<u64, TransactionError> {
-        let (places, mut changed) = (self.find_jobs(session, selection).await?, 0);
-        let mut rest = &places[..];
-        while !rest.is_empty() {
-            let batch = self.transact(self.control_options().without_quota(), move |attempt| {
-                Box::pin(async move {
-                    attempt.require_admin(session, Scope::Database).await?;
-                    change_batch(attempt, rest, action)
-                })
-            });
-            let (visited, found) = batch.await?;
-            (rest, changed) = (&rest[visited..], changed + found as u64);
-        }
-        Ok(changed)
-    }
 }
 
 /// Changes the first of these rows. Returns how many it has looked for, and how many of them it has found.
 fn change_batch(
     attempt: &mut Attempt<'_>,
     places: &[Place],
-    action: Action,
+    action: JobAction,
 ) -> Result<(usize, usize), TransactionError> {
     let (database, now, transaction) = (attempt.database.id(), now(attempt), &mut *attempt.transaction);
     let (mut visited, mut found, mut bytes) = (0, 0, 0);
@@ -252,8 +237,8 @@ fn change_batch(
         visited += 1;
         let job = match (place.take(transaction, database, &attempt.catalog.logic), action) {
             (Ok(Some(job)), _) => job,
-            (Ok(None), _) | (Err(Error::KeyMissing(_)), Action::Retry) => continue,
-            (Err(Error::KeyMissing(_)), Action::Drop) => {
+            (Ok(None), _) | (Err(Error::KeyMissing(_)), JobAction::Retry) => continue,
+            (Err(Error::KeyMissing(_)), JobAction::Drop) => {
                 transaction.delete(Space::Meta, place.key(database));
                 found += 1;
                 continue;
@@ -263,22 +248,22 @@ fn change_batch(
         (found, bytes) = (found + 1, bytes + job.work.payload_bytes());
         match (action, &job.work) {
             // It is still the run of its time.
-            (Action::Retry, Work::Schedule(_)) if job.attempts > 0 => {
+            (JobAction::Retry, Work::Schedule(_)) if job.attempts > 0 => {
                 drop(Job { attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
             }
-            (Action::Retry, _) => {
+            (JobAction::Retry, _) => {
                 drop(Job { since_micros: now, attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
             }
-            (Action::Drop, Work::Schedule(schedule)) if attempt.catalog.logic.schedules.contains(schedule) => {
+            (JobAction::Drop, Work::Schedule(schedule)) if attempt.catalog.logic.schedules.contains(schedule) => {
                 let due = schedule.next_after(now.max(job.since_micros));
                 let inherited = row::Inherited { error: None, cluster: job.cluster.clone() };
                 row::put_run(transaction, database, schedule, (now, due), inherited);
             }
-            (Action::Drop, _) => {}
+            (JobAction::Drop, _) => {}
         }
     }
     let detail = if let [only] = places { row::id_text(only.id) } else { counted(found, "job").to_string() };
-    attempt.audit(if matches!(action, Action::Retry) { "jobs.retry" } else { "jobs.drop" }, &detail)?;
+    attempt.audit(if matches!(action, JobAction::Retry) { "jobs.retry" } else { "jobs.drop" }, &detail)?;
     Ok((visited, found))
 }
 

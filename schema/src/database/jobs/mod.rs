@@ -30,7 +30,7 @@ use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{self, BoxFuture, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
-pub use admin::{JobInfo, JobKind, JobStatus};
+pub use admin::{JobAction, JobInfo, JobKind, JobStatus};
 pub(super) use control::Control;
 pub use control::Pause;
 pub(super) use delivery::Outbox;

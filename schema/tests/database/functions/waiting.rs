@@ -5,7 +5,7 @@ use crate::encryption::keys;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use vivarium_consensus::DiskSpace;
-use vivarium_schema::database::{JobInfo, JobKind, JobSelection, JobSet, JobState, Reply};
+use vivarium_schema::database::{JobInfo, JobKind, JobAction, JobSelection, JobSet, JobState, Reply};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const CARD: &str = "type Card @collection { id: ID! number: String @encrypted }";
@@ -75,7 +75,7 @@ fn more_unreadable_jobs_than_a_round_takes_hold_up_no_other_and_run_once_the_key
         }
         host.node().set_master_keys(keys(&[2]));
         let unreadable = JobSelection { set: JobSet::Unreadable, name: None };
-        assert!(db.drop_selected_jobs(admin, unreadable).await.is_err(), "the key may only be missing");
+        assert!(db.change_jobs(admin, unreadable, JobAction::Drop).await.is_err(), "the key may only be missing");
         crate::auth::fixture::apply(db, SCHEMA).await;
         result(db, "tx.send('out', { path: '/new' })").await;
         db.resume_jobs(admin).await.unwrap();
@@ -93,7 +93,7 @@ fn only_jobs_that_have_failed_are_retried_early() {
         result(db, "tx.later('staff', {}); tx.later('write', { code: 'null.a' }); tx.later('staff', {}, 'PT1H')").await;
         until("two have failed", async || waiting(db).await.iter().filter(|job| job.attempts > 0).count() == 2).await;
         db.pause_jobs(admin).await.unwrap();
-        let retry = async |name| db.retry_selected_jobs(admin, JobSelection { set: JobSet::Retrying, name }).await;
+        let retry = async |name| db.change_jobs(admin, JobSelection { set: JobSet::Retrying, name }, JobAction::Retry).await;
         assert_eq!(retry(Some("staff")).await.unwrap(), 1);
         assert_eq!(retry(None).await.unwrap(), 1);
         let now = db.node().runtime().now_micros() as i64;

@@ -8,7 +8,7 @@ use crate::functions::fixture::*;
 use crate::live::fixture::age_history;
 use std::time::Duration;
 use vivarium_schema::TransactionError;
-use vivarium_schema::database::{JobKind, JobSelection, JobSet, JobState, Quotas};
+use vivarium_schema::database::{JobKind, JobAction, JobSelection, JobSet, JobState, Quotas};
 use vivarium_schema::reinstate::{Choice, Restores};
 use vivarium_storage::MetaKind;
 use vivarium_storage::key::AfterLostKey;
@@ -98,7 +98,7 @@ async fn check(seed: u64) {
     assert!(format!("{refusal:?}").contains("unreadable job"), "seed {seed}: {refusal:?}");
     assert_eq!(db.retry_jobs(admin, None).await.unwrap(), 0);
     let unreadable = JobSelection { set: JobSet::Unreadable, name: None };
-    assert_eq!(db.drop_selected_jobs(admin, unreadable).await.unwrap(), jobs, "seed {seed}");
+    assert_eq!(db.change_jobs(admin, unreadable, JobAction::Drop).await.unwrap(), jobs, "seed {seed}");
     force(db, &schema).await;
     apply(db, &schema, Some(MODULE)).await.unwrap();
 
