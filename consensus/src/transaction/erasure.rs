@@ -3,9 +3,8 @@
 use super::Transaction;
 use crate::state_machine::idempotency;
 use crate::{Error, Result};
-use vivarium_storage::engine::{CommitChanges, ErasedRecord};
-use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{Key, KeyRange, Space, Version};
+use vivarium_storage::engine::ErasedRecord;
+use vivarium_storage::{Key, Space, Version};
 
 impl Transaction {
     /// The version of the last erasure in its snapshot, of any database; 0 if there was none.
@@ -39,31 +38,6 @@ impl Transaction {
         let snapshot = self.snapshot.clone().with_erasures_through(version);
         let snapshot = snapshot.ok_or(Error::VersionGone { version, oldest: self.last_erasure() })?;
         Ok(Transaction { snapshot, ..self.at(version)? })
-    }
-
-    /// The retained commits that added or removed entries in a range of one index, each with the records of those
-    /// entries. The range joins the read set.
-    ///
-    /// # Errors
-    /// As [`Transaction::get_many`].
-    pub fn entry_writes<'f>(&'f mut self, range: &'f KeyRange) -> BoxFuture<'f, Result<Vec<CommitChanges>>> {
-        Box::pin(async move {
-            self.node.progress.check_reads()?;
-            if self.recording {
-                self.read_set.range(Space::Index, range.clone());
-            }
-            let mut after = self.snapshot.oldest_readable(Space::Index, &range.start);
-            let page = loop {
-                let read = self.reader().link_changes(range, after, usize::MAX).await;
-                match read.map_err(|error| self.routed_error(error)) {
-                    // A replica's history may have ended a little earlier than this snapshot's.
-                    Err(Error::VersionGone { oldest, .. }) if oldest > after => after = oldest,
-                    page => break page?,
-                }
-            };
-            self.budget.charge(1 + page.commits.len()).await?;
-            Ok(page.commits)
-        })
     }
 
     /// Deletes the idempotency records that have expired by `now` in one page after the key `after`. Returns the key

@@ -121,6 +121,31 @@ impl Transaction {
         })
     }
 
+    /// As [`Transaction::link_changes`], for a range of any index: all commits after `after` that are still retained.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn entry_writes<'f>(&'f mut self, range: &'f KeyRange, after: Version) -> BoxFuture<'f, Result<ChangePage>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            if self.recording {
+                self.read_set.range(Space::Index, range.clone());
+            }
+            let mut after = after.max(self.snapshot.oldest_readable(Space::Index, &range.start));
+            let page = loop {
+                let read = self.reader().link_changes(range, after, usize::MAX).await;
+                match read.map_err(|error| self.routed_error(error)) {
+                    // A replica's history may have ended a little earlier than this snapshot's.
+                    Err(Error::VersionGone { oldest, .. }) if after < oldest && oldest <= self.version => after = oldest,
+                    page => break page?,
+                }
+            };
+            self.budget.charge(1 + page.commits.len()).await?;
+            Ok(page)
+        })
+    }
+
     /// At most `limit` committed changes of a record up to `through`, newest first, as far back as its history is
     /// kept. The record joins the read set.
     ///

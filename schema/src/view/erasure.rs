@@ -95,7 +95,7 @@ impl<'a> View<'a> {
     ) -> Result<Vec<DocumentId>, TransactionError> {
         let (holder, newest) = (cascade.holder, self.version());
         let range = KeyRange::prefix(&relation_prefix(self.database, index, target));
-        let mut commits = self.transaction.entry_writes(&range).await?;
+        let mut commits = self.transaction.entry_writes(&range, Version(0)).await?.commits;
         commits.retain(|commit| cascade.periods.iter().any(|period| period.contains(&commit.version)));
         let mut fork = self.fork(newest)?;
         let mut committed = self.through(&mut fork);

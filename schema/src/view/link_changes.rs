@@ -127,22 +127,12 @@ impl View<'_> {
         let oldest = self.transaction.oldest_version(database, inverse.target);
         let own = KeyRange::prefix(&relation_prefix(database, forward.id, holder));
         for range in [own, tombstones_of(database, inverse.id)] {
-            page.add(self.kept_writes(&range, oldest).await?, |writes| &mut writes.targets);
+            page.add(self.transaction.entry_writes(&range, oldest).await?, |writes| &mut writes.targets);
         }
         let tombstone = KeyRange::prefix(&[&tombstones_of(database, forward.id).start[..], &holder.0[..]].concat());
-        page.add(self.kept_writes(&tombstone, oldest).await?, |writes| &mut writes.unlinked_holders);
+        page.add(self.transaction.entry_writes(&tombstone, oldest).await?, |writes| &mut writes.unlinked_holders);
         page.commits.values_mut().for_each(|writes| writes.holders = [holder].into());
         Ok(Some(page))
-    }
-
-    /// The writes into a range, from `after` or from where the history of its replicas begins.
-    async fn kept_writes(&mut self, range: &KeyRange, mut after: Version) -> Result<ChangePage, Error> {
-        loop {
-            match retained(self.transaction, range, after, usize::MAX).await {
-                Err(Error::VersionGone { oldest, .. }) if after < oldest && oldest <= self.version() => after = oldest,
-                page => return page,
-            }
-        }
     }
 
     /// The transaction's own writes of a relation. `written` are its keys of [`Space::Index`], ascending.
