@@ -27,7 +27,7 @@ mod restore_deleted;
 mod revision;
 mod revive;
 mod update;
-mod violation;
+pub(crate) mod violation;
 mod working_set;
 
 use crate::catalog::Collection;

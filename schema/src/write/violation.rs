@@ -45,7 +45,7 @@ pub(super) fn id_key(collection: &Collection, id: DocumentId) -> Json {
     serde_json::json!({ "id": global(collection, id) })
 }
 
-pub(super) fn global(collection: &Collection, id: DocumentId) -> String {
+pub(crate) fn global(collection: &Collection, id: DocumentId) -> String {
     GlobalId { collection: collection.id, document: id }.to_string()
 }
 

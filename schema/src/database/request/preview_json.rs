@@ -6,10 +6,10 @@ use super::effects::{Effect, Effects, Facts, Provisional};
 use super::fingerprint::Fingerprint;
 use crate::catalog::ChangeKind;
 use crate::view::Record;
+use crate::write::violation::global;
 use crate::{GlobalId, scalar};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_storage::{CollectionId, DocumentId};
 
 /// A page of edited records, and as many that they take along.
 const CHANGES_MAX: usize = 2_000;
@@ -85,12 +85,12 @@ impl<'c> Preview<'_, 'c> {
         let changed = effect.fields.iter().filter(|field| field.is_stored() && is_changed(&field.name));
         let links = effect.links.iter().map(|links| {
             let [added, removed] = [&links.added, &links.removed]
-                .map(|ids| Vec::from_iter(ids.iter().map(|id| global(links.target, *id))));
+                .map(|ids| Vec::from_iter(ids.iter().map(|id| GlobalId { collection: links.target, document: *id }.to_string())));
             (links.field.name.clone(), json!({ "added": added, "removed": removed }))
         });
         let head = json!({
             "collection": effect.collection.name,
-            "id": global(effect.collection.id, effect.id),
+            "id": global(effect.collection, effect.id),
             "kind": effect.kind.name(),
             "changedFields": Vec::from_iter(changed.map(|field| &field.name)),
             "links": Map::from_iter(links),
@@ -110,7 +110,7 @@ impl<'c> Preview<'_, 'c> {
         if record.is_none() {
             return out.extend(b"null");
         }
-        out.extend(format!(r#"{{"id":"{}""#, global(effect.collection.id, effect.id)).bytes());
+        out.extend(format!(r#"{{"id":"{}""#, global(effect.collection, effect.id)).bytes());
         for field in &effect.fields {
             out.push(b',');
             scalar::write_string(&field.name, out);
@@ -119,8 +119,4 @@ impl<'c> Preview<'_, 'c> {
         }
         out.push(b'}');
     }
-}
-
-fn global(collection: CollectionId, document: DocumentId) -> String {
-    GlobalId { collection, document }.to_string()
 }
