@@ -205,7 +205,7 @@ impl Progress {
     pub fn next_election(&self) -> Result<oneshot::Receiver<()>> {
         let mut waiting = self.waiting();
         waiting.state.check()?;
-        // A leader asks without waiting, so the list is swept before it would grow.
+        // A task may stop waiting before an election, so the list is swept before it would grow.
         if waiting.elections.len() == waiting.elections.capacity() {
             waiting.elections.retain(|election| !election.is_closed());
         }
