@@ -137,7 +137,9 @@ impl Transaction {
                 let read = self.reader().link_changes(range, after, usize::MAX).await;
                 match read.map_err(|error| self.routed_error(error)) {
                     // A replica's history may have ended a little earlier than this snapshot's.
-                    Err(Error::VersionGone { oldest, .. }) if after < oldest && oldest <= self.version => after = oldest,
+                    Err(Error::VersionGone { oldest, .. }) if after < oldest && oldest <= self.version => {
+                        after = oldest
+                    }
                     page => break page?,
                 }
             };

@@ -51,7 +51,9 @@ impl CompactionMutation {
         let mut remnants = Vec::from_iter(remnants.iter().map(ToString::to_string));
         match removed {
             Ok(reasons) => remnants.extend(reasons),
-            Err(error) => remnants.push(format!("its records could not be examined ({})", error.into_failure().message)),
+            Err(error) => {
+                remnants.push(format!("its records could not be examined ({})", error.into_failure().message))
+            }
         }
         let clear_history = clear_history.unwrap_or_else(|error| {
             remnants.push(format!("its history could not be examined ({})", error.into_failure().message));

@@ -5,7 +5,7 @@ use super::error::{coded, refused, unexpected_of_node};
 use super::page::page;
 use async_graphql::{Context, Enum, ID, Object, Result, SimpleObject};
 use vivarium_schema::Code;
-use vivarium_schema::database::{self, JobInfo, JobAction, JobSelection, JobSet, JobState};
+use vivarium_schema::database::{self, JobAction, JobInfo, JobSelection, JobSet, JobState};
 
 /// The state of a database's jobs and deliveries.
 #[derive(SimpleObject)]
@@ -115,7 +115,11 @@ impl JobMutation {
     ) -> Result<u32> {
         let ids = texts(ids);
         let selection = selection(ids.as_deref(), waiting.then_some(JobSet::Retrying), name.as_deref())?;
-        database_of(context)?.change_jobs(session_of(context)?, selection, JobAction::Retry).await.map(count).map_err(refused)
+        database_of(context)?
+            .change_jobs(session_of(context)?, selection, JobAction::Retry)
+            .await
+            .map(count)
+            .map_err(refused)
     }
 
     /// Deletes jobs; without `ids`, all that were given up. Returns their number.
@@ -128,7 +132,11 @@ impl JobMutation {
     ) -> Result<u32> {
         let ids = texts(ids);
         let selection = selection(ids.as_deref(), unreadable.then_some(JobSet::Unreadable), name.as_deref())?;
-        database_of(context)?.change_jobs(session_of(context)?, selection, JobAction::Drop).await.map(count).map_err(refused)
+        database_of(context)?
+            .change_jobs(session_of(context)?, selection, JobAction::Drop)
+            .await
+            .map(count)
+            .map_err(refused)
     }
 
     /// Stops running jobs and sending requests. New ones are still queued. False if they were paused already.

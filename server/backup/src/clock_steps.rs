@@ -47,7 +47,9 @@ fn choices(generations: &[Generation], time: Version, ambiguous: AmbiguousTimes)
     let mut earlier = headers(generations).take_while(|header| !period(header).contains(time));
     let first_shown = earlier.find(|header| header.through >= time).map(|header| {
         let version = header.end.version.min(time).0;
-        format!("`--at {version}` restores the state when the clock first showed that time, if it was still right then.")
+        format!(
+            "`--at {version}` restores the state when the clock first showed that time, if it was still right then."
+        )
     });
     let (mut before, mut after) = (None, None);
     for header in headers(generations).filter(|header| header.is_ahead_of_clock() && !header.has_more) {
@@ -67,7 +69,7 @@ fn choices(generations: &[Generation], time: Version, ambiguous: AmbiguousTimes)
 
 /// The ambiguous times, ascending.
 fn periods(generations: &[Generation]) -> Vec<AmbiguousTimes> {
-    let mut settled = Vec::new();
+    let mut settled: Vec<AmbiguousTimes> = Vec::new();
     // The times of the latest frames, while all of those are ahead of the clock.
     let mut open: Option<AmbiguousTimes> = None;
     for header in headers(generations) {

@@ -167,19 +167,19 @@ impl Database {
         action: JobAction,
     ) -> BoxFuture<'f, Result<u64, TransactionError>> {
         Box::pin(async move {
-        let (places, mut changed) = (self.find_jobs(session, selection).await?, 0);
-        let mut rest = &places[..];
-        while !rest.is_empty() {
-            let batch = self.transact(self.control_options().without_quota(), move |attempt| {
-                Box::pin(async move {
-                    attempt.require_admin(session, Scope::Database).await?;
-                    change_batch(attempt, rest, action)
-                })
-            });
-            let (visited, found) = batch.await?;
-            (rest, changed) = (&rest[visited..], changed + found as u64);
-        }
-        Ok(changed)
+            let (places, mut changed) = (self.find_jobs(session, selection).await?, 0);
+            let mut rest = &places[..];
+            while !rest.is_empty() {
+                let batch = self.transact(self.control_options().without_quota(), move |attempt| {
+                    Box::pin(async move {
+                        attempt.require_admin(session, Scope::Database).await?;
+                        change_batch(attempt, rest, action)
+                    })
+                });
+                let (visited, found) = batch.await?;
+                (rest, changed) = (&rest[visited..], changed + found as u64);
+            }
+            Ok(changed)
         })
     }
 

@@ -10,6 +10,7 @@ use crate::write::violation::global;
 use crate::{GlobalId, scalar};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::CollectionId;
 
 /// A page of edited records, and as many that they take along.
 const CHANGES_MAX: usize = 2_000;
@@ -84,8 +85,9 @@ impl<'c> Preview<'_, 'c> {
         let is_changed = |name: &str| effect.before.is_some() && effect.facts.contains_key(name);
         let changed = effect.fields.iter().filter(|field| field.is_stored() && is_changed(&field.name));
         let links = effect.links.iter().map(|links| {
-            let [added, removed] = [&links.added, &links.removed]
-                .map(|ids| Vec::from_iter(ids.iter().map(|id| GlobalId { collection: links.target, document: *id }.to_string())));
+            let [added, removed] = [&links.added, &links.removed].map(|ids| {
+                Vec::from_iter(ids.iter().map(|id| GlobalId { collection: links.target, document: *id }.to_string()))
+            });
             (links.field.name.clone(), json!({ "added": added, "removed": removed }))
         });
         let head = json!({

@@ -5,6 +5,7 @@
 
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
+use super::diff::Difference;
 use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
@@ -114,13 +115,7 @@ pub(in crate::database) async fn begin_reseal(
         return Ok(());
     };
     let target = sdl::resealed(&previous, generation).map_err(Error::Schema)?;
-    let mut pending = PendingChange {
-        build: None,
-        drop_collections: Vec::new(),
-        drop_indexes: Vec::new(),
-        runner: Some(node.status().node),
-    };
-    pending.add_drops(&previous, &target);
+    let pending = drops(node, &previous, &target);
     let build = Build::between(previous, target, actor);
     catalog_store::put_catalog(transaction, database, &transition::transitional(build.migration())).await?;
     catalog_store::put_pending(transaction, database, &PendingChange { build: Some(build), ..pending });
@@ -159,14 +154,15 @@ impl Goal<'_> {
 }
 
 async fn try_apply(
-    (node, database, report): Place<'_>,
+    place: Place<'_>,
     goal: Goal<'_>,
     options: &ApplyOptions,
     unconfirmed: &mut Option<Vec<Change>>,
 ) -> Result<Attempt, Error> {
+    let (node, database, _) = place;
     let deadline = deadline();
     let mut transaction = commit::begin(node, Consistency::Strong, deadline).await?;
-    let mut stored = catalog_store::catalog(&mut transaction, database).await?;
+    let stored = catalog_store::catalog(&mut transaction, database).await?;
     // The deletes of earlier changes may have to wait for room. This change then takes them over.
     let deferred =
         match (catalog_store::pending(&mut transaction, database).await?, full_disk(node, DiskSpace::Exhausted)) {
@@ -175,90 +171,40 @@ async fn try_apply(
             (Some(_), _) => return Ok(Attempt::Retry),
         };
     let previous = stored.clone().unwrap_or_default();
-    let found = previous.version;
-    let gone = options.expected_version.filter(|expected| *expected != found);
-    // After an unknown outcome, this call's own commit may have advanced the version.
-    if let (Some(expected), None) = (gone, &unconfirmed) {
-        return Err(Error::VersionMismatch { expected, found });
-    }
-    let later = options.ddl_steps.as_deref().unwrap_or_default();
-    if gone.is_some() && later.last() == Some(&previous.sdl) {
-        let changes = unconfirmed.take().unwrap_or_default();
-        return Ok(Attempt::Done(Applied { version: found, changes, backfilled: 0 }));
-    }
-    if let Some(stored) = &mut stored {
-        sealing::choose_generation(&transaction, database, stored)?;
-    }
-    let target = goal.target(stored.as_ref(), options).map_err(Error::Schema)?;
-    let stage = Stage::first(&previous, target, later)?;
-    let mut differences = diff::between(&previous, &stage.target);
-    if differences.is_empty() && stage.later.is_empty() {
+    let first = first_stage((&transaction, database), (stored, &previous), goal, options, unconfirmed.as_deref())?;
+    let Some((stage, mut differences)) = first else {
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
-    }
-    // Another client advanced the version; its schema must not be undone.
-    if let Some(expected) = gone {
-        return Err(Error::VersionMismatch { expected, found });
-    }
+    };
     let last = stage.check_later((node, database), &mut transaction).await?;
-    let Stage { target, later } = stage;
     if options.only_newer {
-        let past = catalog_store::history(&mut transaction, database, OUTDATED_MAX).await?;
-        if let Some(past) = past.iter().find(|past| past.is_of(&target)) {
-            return Err(Error::Outdated { version: past.version, found });
-        }
+        refuse_outdated(&mut transaction, database, &previous, &stage.target).await?;
     }
-    differences.extend(diff::stranded_jobs((node, database), &previous, &target).await?);
+    differences.extend(diff::stranded_jobs((node, database), &previous, &stage.target).await?);
     let changes = diff::describe(node, database, &previous, &differences, None).await?;
     gate::check(&changes, (&previous, &last), options)?;
-    access::check_applicable((node, database), &mut transaction, &target).await?;
+    access::check_applicable((node, database), &mut transaction, &stage.target).await?;
     validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
-    let to_migrate = transition::tightened(&previous, &target);
-    let builds = transition::needs_backfill(&previous, &target);
-    let has_backfill = builds || last.version != target.version;
+    let builds = transition::needs_backfill(&previous, &stage.target);
+    let has_backfill = builds || last.version != stage.target.version;
     if has_backfill {
-        sealing::check_readable(&transaction, database, &target)?;
+        sealing::check_readable(&transaction, database, &stage.target)?;
     }
-    let legacy = if builds { compatibility::legacy_transitional(node, &previous, &target).await? } else { None };
-    let migration = Migration { previous: &previous, target: &target, lossy: options.force };
-    let validator = Validator { node, database, report, migration };
-    let lost = validator.collections(&to_migrate).await.map_err(refused)?;
-    let changes = if options.force {
-        diff::describe(node, database, &previous, &differences, Some(&lost)).await?
-    } else {
-        changes
-    };
+    let legacy = if builds { compatibility::legacy_transitional(node, &previous, &stage.target).await? } else { None };
+    let build = Build { dual_writes: legacy.is_none(), ..build_of(previous, stage, options) };
+    let changes = try_on_records(place, &build, &differences, options).await?.unwrap_or(changes);
     if options.dry_run {
-        for collection in &target.collections {
-            if collection.indexes.iter().any(|index| index.unique && !index.ready) {
-                validator.find_duplicates(collection).await.map_err(refused)?;
-            }
-        }
         return Ok(Attempt::Done(Applied { version: last.version, changes, backfilled: 0 }));
     }
-    let mut drop_collections = transition::dropped_collections(&previous, &target);
-    let mut drop_indexes = transition::dropped_indexes(&previous, &target);
+    let mut pending = drops(node, &build.previous, &build.target);
     if let Some((earlier, full)) = deferred {
         // A rollback would forget those rows, and a collection that gets its ID back would show them.
         if has_backfill || options.dropped.is_some() {
             return Err(full.into());
         }
-        drop_collections.extend(earlier.drop_collections);
-        drop_indexes.extend(earlier.drop_indexes);
+        pending.drop_collections.extend(earlier.drop_collections);
+        pending.drop_indexes.extend(earlier.drop_indexes);
     }
-    let build = Build {
-        actor: options.actor.clone(),
-        target,
-        previous,
-        to_migrate,
-        restores: false,
-        dual_writes: legacy.is_none(),
-        lossy: options.force,
-        must_be_empty: options.must_be_empty.clone(),
-        later: later.to_vec(),
-        is_continuation: false,
-    };
-    let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: Some(node.status().node) };
     if builds {
         let served = legacy.unwrap_or_else(|| transition::transitional(build.migration()));
         catalog_store::put_catalog(&mut transaction, database, &served).await?;
@@ -267,7 +213,7 @@ async fn try_apply(
         apply_at_once((node, database), &mut transaction, &pending, &build).await?;
     }
     match commit::commit_internal(transaction, deadline).await {
-        Ok(()) => run_stored((node, database, report), &last, changes).await,
+        Ok(()) => run_stored(place, &last, changes).await,
         Err(vivarium_consensus::Error::Conflict) => Ok(Attempt::Retry),
         Err(vivarium_consensus::Error::UnknownOutcome) => {
             *unconfirmed = Some(changes);
@@ -275,6 +221,101 @@ async fn try_apply(
         }
         Err(other) => Err(other.into()),
     }
+}
+
+/// The first stage on the way to a goal, and what it changes; `None` if the goal is reached. `previous` is the stored
+/// catalog, or an empty one.
+fn first_stage<'o>(
+    (transaction, database): (&Transaction, DatabaseId),
+    (mut stored, previous): (Option<Catalog>, &Catalog),
+    goal: Goal<'_>,
+    options: &'o ApplyOptions,
+    unconfirmed: Option<&[Change]>,
+) -> Result<Option<(Stage<'o>, Vec<Difference>)>, Error> {
+    let found = previous.version;
+    let gone = options.expected_version.filter(|expected| *expected != found);
+    // After an unknown outcome, this call's own commit may have advanced the version.
+    if let (Some(expected), None) = (gone, unconfirmed) {
+        return Err(Error::VersionMismatch { expected, found });
+    }
+    let later = options.ddl_steps.as_deref().unwrap_or_default();
+    if gone.is_some() && later.last() == Some(&previous.sdl) {
+        return Ok(None);
+    }
+    if let Some(stored) = &mut stored {
+        sealing::choose_generation(transaction, database, stored)?;
+    }
+    let target = goal.target(stored.as_ref(), options).map_err(Error::Schema)?;
+    let stage = Stage::first(previous, target, later)?;
+    let differences = diff::between(previous, &stage.target);
+    if differences.is_empty() && stage.later.is_empty() {
+        return Ok(None);
+    }
+    // Another client advanced the version; its schema must not be undone.
+    if let Some(expected) = gone {
+        return Err(Error::VersionMismatch { expected, found });
+    }
+    Ok(Some((stage, differences)))
+}
+
+async fn refuse_outdated(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    previous: &Catalog,
+    target: &Catalog,
+) -> Result<(), Error> {
+    let past = catalog_store::history(transaction, database, OUTDATED_MAX).await?;
+    match past.iter().find(|past| past.is_of(target)) {
+        Some(past) => Err(Error::Outdated { version: past.version, found: previous.version }),
+        None => Ok(()),
+    }
+}
+
+fn build_of(previous: Catalog, Stage { target, later }: Stage<'_>, options: &ApplyOptions) -> Build {
+    Build {
+        actor: options.actor.clone(),
+        to_migrate: transition::tightened(&previous, &target),
+        target,
+        previous,
+        restores: false,
+        dual_writes: true,
+        lossy: options.force,
+        must_be_empty: options.must_be_empty.clone(),
+        later: later.to_vec(),
+        is_continuation: false,
+    }
+}
+
+/// Migrates the records without writing them. Returns the plan of a forced change, which names the values that it loses.
+async fn try_on_records(
+    (node, database, report): Place<'_>,
+    build: &Build,
+    differences: &[Difference],
+    options: &ApplyOptions,
+) -> Result<Option<Vec<Change>>, Error> {
+    let migration = Migration { previous: &build.previous, target: &build.target, lossy: options.force };
+    let validator = Validator { node, database, report, migration };
+    let lost = validator.collections(&build.to_migrate).await.map_err(refused)?;
+    let mut changes = None;
+    if options.force {
+        changes = Some(diff::describe(node, database, &build.previous, differences, Some(&lost)).await?);
+    }
+    if options.dry_run {
+        for collection in &build.target.collections {
+            if collection.indexes.iter().any(|index| index.unique && !index.ready) {
+                validator.find_duplicates(collection).await.map_err(refused)?;
+            }
+        }
+    }
+    Ok(changes)
+}
+
+/// A change of this node that deletes what `target` drops, and has no backfill yet.
+fn drops(node: &Node, previous: &Catalog, target: &Catalog) -> PendingChange {
+    let runner = Some(node.status().node);
+    let mut pending = PendingChange { build: None, drop_collections: Vec::new(), drop_indexes: Vec::new(), runner };
+    pending.add_drops(previous, target);
+    pending
 }
 
 /// Runs the change that has just been stored, and that ends with the catalog `last`.

@@ -5,7 +5,7 @@ use crate::encryption::keys;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use vivarium_consensus::DiskSpace;
-use vivarium_schema::database::{JobInfo, JobKind, JobAction, JobSelection, JobSet, JobState, Reply};
+use vivarium_schema::database::{JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, Reply};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 const CARD: &str = "type Card @collection { id: ID! number: String @encrypted }";
@@ -93,7 +93,8 @@ fn only_jobs_that_have_failed_are_retried_early() {
         result(db, "tx.later('staff', {}); tx.later('write', { code: 'null.a' }); tx.later('staff', {}, 'PT1H')").await;
         until("two have failed", async || waiting(db).await.iter().filter(|job| job.attempts > 0).count() == 2).await;
         db.pause_jobs(admin).await.unwrap();
-        let retry = async |name| db.change_jobs(admin, JobSelection { set: JobSet::Retrying, name }, JobAction::Retry).await;
+        let retry =
+            async |name| db.change_jobs(admin, JobSelection { set: JobSet::Retrying, name }, JobAction::Retry).await;
         assert_eq!(retry(Some("staff")).await.unwrap(), 1);
         assert_eq!(retry(None).await.unwrap(), 1);
         let now = db.node().runtime().now_micros() as i64;

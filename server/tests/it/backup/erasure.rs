@@ -181,9 +181,10 @@ fn a_scrub_cuts_the_log_of_a_store_without_erasures() {
 fn a_scrub_says_until_when_removed_values_stay() {
     let dir = TestDir::new();
     let server = serve(&dir);
-    let apply = |sdl: &str| succeed(&["schema", "apply", &dir.write("next.graphql", sdl), "--force", "--url", &server.url]);
+    let apply =
+        |sdl: &str| succeed(&["schema", "apply", &dir.write("next.graphql", sdl), "--force", "--url", &server.url]);
     apply("type Pet @collection { id: ID! name: String }");
-    server.data(r#"mutation { createPet(data: { name: "Rex" }) { pet { id } } }"#, serde_json::json!({}));
+    server.ask(r#"mutation { createPet(data: { name: "Rex" }) { pet { id } } }"#, serde_json::json!({}));
     apply("type Pet @collection { id: ID! }");
     let scrub = || fail(4, &["compact", "--scrub", "--url", &server.url]);
     assert!(scrub().contains("records of Pet in the database main keep the values of removed fields until `vivarium"));

@@ -121,13 +121,17 @@ fn ddl_under_a_trigger_names_what_the_module_misses() {
            `mutation ($id: ID!, $n: Int) { updateOrder(by: { id: $id }, data: { total: $n }) { order { id } } }`,
            { id, n: after.fee });",
     );
-    let schema = r#"type Order @collection @trigger(run: "book", on: CREATED) { id: ID! total: Int fee: Int fees: Int }"#;
+    let schema =
+        r#"type Order @collection @trigger(run: "book", on: CREATED) { id: ID! total: Int fee: Int fees: Int }"#;
     let server = SqlServer::start_in(dir, schema, "", &["--functions", &module]);
     let mut session = server.session("");
     let detail = session.query("DROP TABLE orders").report(b'E', b'D');
     assert!(detail.contains("`updateOrder`. This change removes Order: take the operation out"), "{detail}");
 
-    let diff = format!("{{ diffSchema(sdl: {:?}) {{ ... on SchemaDiff {{ changes {{ description }} }} }} }}", schema.replace("fee: Int fees: Int", ""));
+    let diff = format!(
+        "{{ diffSchema(sdl: {:?}) {{ ... on SchemaDiff {{ changes {{ description }} }} }} }}",
+        schema.replace("fee: Int fees: Int", "")
+    );
     let plan = data(&server.post("/admin/graphql", None, &query(&diff))).to_string();
     assert!(plan.contains("app.js:3 names fee. If a trigger reads it") && !plan.contains("names fees"), "{plan}");
     assert_eq!(session.query("ALTER TABLE orders DROP fees").report(b'N', b'M'), "");

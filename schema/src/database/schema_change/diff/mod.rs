@@ -20,7 +20,8 @@ pub(super) use logic::{broken_module, stranded_jobs};
 use super::{Change, Safety};
 use crate::api;
 use crate::catalog::{Catalog, Check, Collection, ElementKind, Embedded, EnumType, Field, Index, SharedField};
-use effect::{Difference, Effect};
+pub(super) use effect::Difference;
+use effect::Effect;
 use fields::reads;
 use vivarium_storage::CollectionId;
 

@@ -8,7 +8,7 @@ use crate::functions::fixture::*;
 use crate::live::fixture::age_history;
 use std::time::Duration;
 use vivarium_schema::TransactionError;
-use vivarium_schema::database::{JobKind, JobAction, JobSelection, JobSet, JobState, Quotas};
+use vivarium_schema::database::{JobAction, JobKind, JobSelection, JobSet, JobState, Quotas};
 use vivarium_schema::reinstate::{Choice, Restores};
 use vivarium_storage::MetaKind;
 use vivarium_storage::key::AfterLostKey;
