@@ -6,7 +6,8 @@ use super::attempt::{backoff_micros, call, check_room_for_retry, now};
 use super::control::Control;
 use super::lineage::Lineage;
 use super::row::{self, Job, Place, Work};
-use crate::database::functions::{Outgoing, PAYLOAD_BYTES_MAX};
+use crate::database::functions::{Outgoing, PAYLOAD_BYTES_MAX, lock};
+use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, TransactionError};
 use serde_json::json;
 use std::sync::atomic::Ordering::Relaxed;
@@ -47,6 +48,9 @@ pub(in crate::database) struct Outbox {
     sender: mpsc::UnboundedSender<Delivery>,
     receiver: Mutex<mpsc::UnboundedReceiver<Delivery>>,
 }
+
+/// The places to which the runs of one claim have moved its row. Any of their commits may have succeeded unanswered.
+type Moves = std::sync::Mutex<Vec<Place>>;
 
 impl Default for Outbox {
     fn default() -> Outbox {
@@ -125,21 +129,8 @@ impl Database {
 
     /// Commits an attempt, and the time of the next in case that this node never reports its answer.
     async fn claim(&self, place: &Place) -> Result<Option<(Place, Job)>, TransactionError> {
-        let claimed = self.transact(self.job_options().without_quota(), |attempt| {
-            Box::pin(async move {
-                let (now, transaction) = (now(attempt), &mut *attempt.transaction);
-                if Control::pause(self, transaction)?.is_some() {
-                    return Ok(None);
-                }
-                let Some(mut job) = place.take(transaction, self.id(), &attempt.catalog.logic)? else {
-                    return Ok(None);
-                };
-                check_room_for_retry(transaction, &job)?;
-                job.attempts += 1;
-                Ok(Some((job.put_waiting(transaction, self.id(), place.id, now + backoff_micros(job.attempts)), job)))
-            })
-        });
-        claimed.await
+        let moves = &Moves::default();
+        self.transact(self.job_options().without_quota(), |attempt| Box::pin(claim_in(attempt, place, moves))).await
     }
 
     /// Runs `then` in the commit that deletes the row. If it fails, it becomes a job, so the request is not sent again.
@@ -161,5 +152,78 @@ impl Database {
             }
             Err(abort) => self.record_failure(place, Some(&Work::Call { run, argument }), abort).await,
         }
+    }
+}
+
+/// The body of [`Database::claim`]. If the row has left `place` for one of its own `moves`, the claim is committed.
+async fn claim_in(
+    attempt: &mut Attempt<'_>,
+    place: &Place,
+    moves: &Moves,
+) -> Result<Option<(Place, Job)>, TransactionError> {
+    let database = attempt.database;
+    let now = now(attempt);
+    let transaction = &mut *attempt.transaction;
+    if Control::pause(database, transaction)?.is_some() {
+        return Ok(None);
+    }
+    if let Some(mut job) = place.take(transaction, database.id(), &attempt.catalog.logic)? {
+        check_room_for_retry(transaction, &job)?;
+        job.attempts += 1;
+        let moved = job.put_waiting(transaction, database.id(), place.id, now + backoff_micros(job.attempts));
+        lock(moves).push(moved.clone());
+        return Ok(Some((moved, job)));
+    }
+    for moved in lock(moves).iter() {
+        if let Some(job) = moved.read(transaction, database.id())?
+            && !mutant("claim-forgets-own-commit")
+        {
+            return Ok(Some((moved.clone(), job)));
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::database::transact::tests::run;
+
+    /// The body runs again as it does after an unknown outcome: with the moves of its first run.
+    #[test]
+    fn a_claim_recognises_its_own_commit_and_no_other() {
+        run(async |_, database| {
+            let request = Outgoing {
+                destination: "payments".into(),
+                method: "POST".into(),
+                path: String::new(),
+                headers: Vec::new(),
+                body: None,
+            };
+            let job = &Job::new(Work::Delivery { request, then: None, context: "null".into() }, 1, 1);
+            let queued = database.transact(database.job_options(), |attempt| {
+                Box::pin(async move {
+                    Ok(job.put_waiting(&mut attempt.transaction, database.id(), DocumentId([7; 16]), 1))
+                })
+            });
+            let place = &queued.await.unwrap();
+            let own = &Moves::default();
+            let other = &Moves::default();
+            let mut claims = Vec::new();
+            for moves in [own, own, other] {
+                let claimed =
+                    database.transact(database.job_options(), |attempt| Box::pin(claim_in(attempt, place, moves)));
+                claims.push(claimed.await.unwrap().map(|(moved, job)| (moved, job.attempts)));
+            }
+            let first = Some((lock(own)[0].clone(), 1));
+            assert_eq!(claims, [first.clone(), first, None]);
+        });
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    fn planted_bug_of_a_claim_is_detected() {
+        let test = "database::jobs::delivery::tests::a_claim_recognises_its_own_commit_and_no_other";
+        runtime::mutation_testing::assert_killed("claim-forgets-own-commit", test);
     }
 }

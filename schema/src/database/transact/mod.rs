@@ -8,7 +8,7 @@ mod attempt;
 mod checks;
 mod control;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 pub(crate) use attempt::Attempt;
 pub(crate) use checks::WriteChecks;

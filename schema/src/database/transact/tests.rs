@@ -14,7 +14,7 @@ use vivarium_storage::{Key, Space, StoreOptions, WalOptions};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-fn run(test: impl AsyncFnOnce(&Databases, &Database)) {
+pub(in crate::database) fn run(test: impl AsyncFnOnce(&Databases, &Database)) {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         let dir = tempfile::tempdir().unwrap();
         let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };

@@ -17,8 +17,6 @@ use vivarium_storage::runtime::sometimes;
 
 /// A node that runs its jobs sends a due request within this time.
 const SEND_TIME_MAX: Duration = Duration::from_secs(2);
-/// A request is not sent if the answer to the commit of its attempt is lost. These are the waits before the next two.
-const RETRY_TIME_MAX: Duration = Duration::from_secs(10 + 20);
 
 impl Shop {
     /// Restores a backup on a machine of its own.
@@ -53,15 +51,14 @@ async fn check(folder: NodeOptions, checkout: String) -> Result<(), Violation> {
         sleep(RETRY_DELAY).await;
     };
     ensure(answer["errors"].is_null(), "copy", || format!("a checkout on a restored copy answers {answer}"))?;
-    let sends = async |time| timeout(time, shop.next_delivery()).await.is_ok();
-    ensure(!sends(SEND_TIME_MAX).await, "copy-sends", || "a restored copy sends a request unasked".to_owned())?;
+    let sends = async || timeout(SEND_TIME_MAX, shop.next_delivery()).await.is_ok();
+    ensure(!sends().await, "copy-sends", || "a restored copy sends a request unasked".to_owned())?;
     let pause = shop.job_status().await.map_err(unusable)?.pause;
     ensure(pause == Some(Pause::Restored), "copy", || format!("the pause of a restored copy is {pause:?}"))?;
     while shop.resume_jobs(&Session::admin()).await.is_err() {
         sleep(RETRY_DELAY).await;
     }
-    let has_sent = sends(SEND_TIME_MAX + RETRY_TIME_MAX).await;
-    ensure(has_sent, "copy", || "a restored copy sends nothing after its jobs are resumed".to_owned())?;
+    ensure(sends().await, "copy", || "a restored copy sends nothing after its jobs are resumed".to_owned())?;
     sometimes("a restored copy sends once it is resumed");
     node.close().await.map_err(unusable)
 }
