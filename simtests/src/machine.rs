@@ -3,7 +3,7 @@
 //! On a power failure the recording ends and the image is drawn before the process dies, so destructors cannot change it.
 
 use crate::check::raft::{self, Log, RaftMonitor};
-use crate::check::resources::{self, ResourceCount};
+use crate::check::resources::{self, Held, ResourceCount};
 use crate::check::{Violation, muted_checkers};
 use crate::nemesis::NodeFault;
 use crate::node::{self, NodeHandle, SharedStatus, Start, StartOptions};
@@ -490,9 +490,9 @@ impl Machine {
     /// # Errors
     /// A resource exceeds its limit, or the node does not respond.
     pub async fn check_resources(&self, handle: &NodeHandle, peers: usize) -> Result<(), Violation> {
-        let snapshots = handle.snapshots().await;
-        let snapshots = snapshots.ok_or_else(|| Violation::new("liveness", "hangs", "snapshots are not counted"))?;
-        let snapshots = snapshots.map_err(|error| Violation::new("recovery", "unreadable", error))?;
+        let held = handle.held().await;
+        let held = held.ok_or_else(|| Violation::new("liveness", "hangs", "snapshots are not counted"))?;
+        let Held { snapshots, further_databases } = held.map_err(|error| Violation::new("recovery", "unreadable", error))?;
         let queues = handle.queues().await;
         let queues = queues.ok_or_else(|| Violation::new("liveness", "hangs", "queues are not counted"))?;
         let queues = queues.map_err(|error| Violation::new("recovery", "unreadable", error))?;
@@ -500,7 +500,7 @@ impl Machine {
         let tasks = tasks.get(&format!("node-{}", self.config.number)).copied().unwrap_or(0);
         let tasks = tasks.saturating_sub(crate::destinations::tasks());
         let (files, nameless_files, handles) = self.drive.map_or((0, 0, 0), Drive::open_files);
-        let resources = ResourceCount { tasks, files, nameless_files, handles, snapshots, queues };
+        let resources = ResourceCount { tasks, further_databases, files, nameless_files, handles, snapshots, queues };
         trace::event(&self.name(), &format!("at rest: {resources:?}"), &[]);
         muted_checkers::unless_muted(resources::check(&self.name(), peers, &resources)).map(|_| ())
     }

@@ -6,9 +6,12 @@
 use super::Violation;
 use vivarium_consensus::QueueDepths;
 
-/// Tasks of an idle node apart from its connections and the lanes of its jobs: 20 with the harness's own, 4 for each
-/// further database, and 44 with all that a run can draw.
-const TASKS_MAX: usize = 46;
+/// Tasks of an idle member with only the database `main`, the harness's own included.
+const NODE_TASKS: usize = 22;
+/// The four background tasks of each further database, and the lane of its calls.
+const TASKS_PER_DATABASE: usize = 5;
+/// Tasks that end by themselves, such as the timer of a cache or the probe of an expiry.
+const PASSING_TASKS_MAX: usize = 3;
 /// One task for the connection to a peer, and one for the connection from it.
 const TASKS_PER_PEER: usize = 2;
 /// Open but unlinked files, such as compacted tables that a snapshot still reads: none was measured.
@@ -27,6 +30,8 @@ const WAITING_BYTES_MAX: usize = 4096;
 pub struct ResourceCount {
     /// Tasks.
     pub tasks: usize,
+    /// Open databases other than `main`.
+    pub further_databases: usize,
     /// Open files.
     pub files: usize,
     /// Open files that have been unlinked.
@@ -39,14 +44,24 @@ pub struct ResourceCount {
     pub queues: QueueDepths,
 }
 
+/// The counts that only the node itself can give.
+#[derive(Clone, Copy, Debug)]
+pub struct Held {
+    /// Snapshots of the store.
+    pub snapshots: usize,
+    /// Open databases other than `main`.
+    pub further_databases: usize,
+}
+
 /// Checks that an idle node with that many peers holds no more resources than it needs.
 ///
 /// # Errors
 /// The resource that exceeds its limit.
 pub fn check(node: &str, peers: usize, resources: &ResourceCount) -> Result<(), Violation> {
     let QueueDepths { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = resources.queues;
+    let needed_tasks = NODE_TASKS + TASKS_PER_DATABASE * resources.further_databases + TASKS_PER_PEER * peers;
     let limits = [
-        ("tasks", resources.tasks, TASKS_MAX + TASKS_PER_PEER * peers),
+        ("tasks", resources.tasks, needed_tasks + PASSING_TASKS_MAX),
         ("nameless-files", resources.nameless_files, NAMELESS_FILES_MAX),
         ("handles", resources.handles, HANDLES_MAX),
         ("snapshots", resources.snapshots, SNAPSHOTS_MAX),
@@ -74,6 +89,7 @@ mod tests {
     fn each_leak_is_named() {
         let fine = ResourceCount {
             tasks: 12,
+            further_databases: 0,
             files: 9,
             nameless_files: 1,
             handles: 2,
@@ -82,8 +98,9 @@ mod tests {
         };
         assert_eq!(check("n1", 2, &fine), Ok(()));
         let class = |resources: ResourceCount| check("n1", 2, &resources).unwrap_err().class;
-        assert_eq!(class(ResourceCount { tasks: 54, ..fine }), "tasks");
-        assert_eq!(check("n1", 6, &ResourceCount { tasks: 54, ..fine }), Ok(()));
+        assert_eq!(class(ResourceCount { tasks: 34, ..fine }), "tasks");
+        assert_eq!(check("n1", 6, &ResourceCount { tasks: 34, ..fine }), Ok(()));
+        assert_eq!(check("n1", 2, &ResourceCount { tasks: 34, further_databases: 1, ..fine }), Ok(()));
         assert_eq!(class(ResourceCount { nameless_files: 9, ..fine }), "nameless-files");
         assert_eq!(class(ResourceCount { handles: 50, ..fine }), "handles");
         assert_eq!(class(ResourceCount { snapshots: 9, ..fine }), "snapshots");

@@ -2,6 +2,7 @@
 
 use super::shards::ShardRequest;
 use super::{ANSWER_TIME_MAX, Pull, RETRY};
+use crate::check::resources::Held;
 use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
@@ -31,7 +32,7 @@ pub(super) enum NodeRequest {
     Schema(oneshot::Sender<Result<String, String>>),
     Revise(Declaration, oneshot::Sender<Reply>),
     Dump(oneshot::Sender<Result<Dump, String>>),
-    Snapshots(oneshot::Sender<Result<usize, String>>),
+    Held(oneshot::Sender<Result<Held, String>>),
     QueueDepths(oneshot::Sender<Result<QueueDepths, String>>),
     Unready(oneshot::Sender<Result<usize, String>>),
     Close(oneshot::Sender<Result<(), String>>),
@@ -214,9 +215,9 @@ impl NodeHandle {
         self.ask_after_reopen(NodeRequest::Dump).await
     }
 
-    /// How many snapshots of the store are held. `None` when no answer came.
-    pub async fn snapshots(&self) -> Option<Result<usize, String>> {
-        self.ask(NodeRequest::Snapshots).await
+    /// What the node holds. `None` when no answer came.
+    pub async fn held(&self) -> Option<Result<Held, String>> {
+        self.ask(NodeRequest::Held).await
     }
 
     /// The node's queue depths. `None` if no response came.

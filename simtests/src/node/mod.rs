@@ -19,6 +19,7 @@ pub use handle::{AdminResult, NodeHandle};
 pub use notes::Pull;
 pub use shop::relabel_lines;
 
+use crate::check::resources::Held;
 use crate::check::replica::Dump;
 use crate::destinations;
 use crate::plan::Knobs;
@@ -288,9 +289,10 @@ async fn respond(databases: Databases, number: u64, workload: Workloads, ask: No
         NodeRequest::Dump(answer) => {
             let _ = answer.send(Dump::of(database.node()).await.map_err(|error| error.to_string()));
         }
-        NodeRequest::Snapshots(answer) => {
+        NodeRequest::Held(answer) => {
             let counted = database.node().begin(Consistency::Stale, now()).await;
-            let counted = counted.map(|transaction| transaction.snapshots_held());
+            let further_databases = databases.opened().len() - 1;
+            let counted = counted.map(|transaction| Held { snapshots: transaction.snapshots_held(), further_databases });
             let _ = answer.send(counted.map_err(|error| error.to_string()));
         }
         NodeRequest::QueueDepths(answer) => {
