@@ -86,6 +86,11 @@ pub fn check(judge: impl FnOnce(&mut LevelHistory) -> Result<(), Violation>) -> 
     muted_checkers::unless_muted(with(|releases| judge(&mut releases.history)).unwrap_or(Ok(()))).map(drop)
 }
 
+/// Acts on the history of levels, if the run has releases.
+pub fn with_history<R>(act: impl FnOnce(&mut LevelHistory) -> R) -> Option<R> {
+    with(|releases| act(&mut releases.history))
+}
+
 /// The version of a node's store, and the level that it requires. `None` if it cannot be read now.
 pub fn required(node: &Node) -> Option<(u64, u8)> {
     let snapshot = node.store().ok()?.snapshot();

@@ -10,6 +10,8 @@ pub struct LevelHistory {
     levels: BTreeMap<u64, u8>,
     /// The highest level that a store required, or whose feature was granted.
     used: u8,
+    /// The highest level that was granted by a node whose store could not be read afterwards.
+    unjudged: Option<u8>,
 }
 
 impl LevelHistory {
@@ -42,6 +44,17 @@ impl LevelHistory {
         Err(Violation::new("levels", "not-raised", detail))
     }
 
+    /// A feature of `level` was granted by a node whose store could not be read. [`LevelHistory::grant`] is still due.
+    pub fn defer_grant(&mut self, level: u8) {
+        self.used = self.used.max(level);
+        self.unjudged = self.unjudged.max(Some(level));
+    }
+
+    /// The highest level that was deferred since the last call.
+    pub fn take_deferred(&mut self) -> Option<u8> {
+        self.unjudged.take()
+    }
+
     /// A member runs, or last ran, a release of this level.
     ///
     /// # Errors
@@ -67,5 +80,14 @@ mod tests {
         assert_eq!(history.observe(15, 5).unwrap_err().class, "falls");
         assert_eq!(history.check_member("n1", 2).unwrap_err().class, "used-early");
         assert_eq!(history.grant(5, 3).unwrap_err().class, "not-raised");
+    }
+
+    #[test]
+    fn a_grant_that_could_not_be_judged_is_in_use_and_stays_due() {
+        let mut history = LevelHistory::default();
+        history.defer_grant(5);
+        history.defer_grant(4);
+        assert_eq!(history.check_member("n1", 4).unwrap_err().class, "used-early");
+        assert_eq!([history.take_deferred(), history.take_deferred()], [Some(5), None]);
     }
 }

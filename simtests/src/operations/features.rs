@@ -2,6 +2,8 @@
 
 use super::{Nodes, RETRY_DELAY, note};
 use crate::check::Violation;
+use crate::check::levels::LevelHistory;
+use crate::node::NodeHandle;
 use crate::plan::Feature;
 use crate::releases;
 use madsim::time::sleep;
@@ -41,8 +43,12 @@ pub(super) async fn try_to_use(nodes: &Nodes, feature: Feature) -> Result<bool, 
     let answer = handle.run(move |databases| async move { ask(&databases, feature).await }).await;
     note(&format!("{feature:?} through n{}: {answer:?}", handle.number));
     match answer {
-        Some(Answer::Granted(stored)) => {
-            releases::check(|history| history.grant(feature.level(), stored.unwrap_or(feature.level())))?;
+        Some(Answer::Granted(Some(stored))) => {
+            releases::check(|history| history.grant(feature.level(), stored))?;
+            return Ok(true);
+        }
+        Some(Answer::Granted(None)) => {
+            releases::with_history(|history| history.defer_grant(feature.level()));
             return Ok(true);
         }
         Some(Answer::Refused) => sometimes("a feature is refused until all members are upgraded"),
@@ -53,12 +59,25 @@ pub(super) async fn try_to_use(nodes: &Nodes, feature: Feature) -> Result<bool, 
 
 /// Returns once the newest features are granted, as they must be when all members have this release.
 pub(super) async fn use_newest(nodes: &Nodes) -> Result<(), Violation> {
+    // First, because a newer feature raises the level for an older one too.
+    judge_deferred(nodes).await?;
     for feature in [Feature::SessionQuota, Feature::Functions, Feature::TextIndex] {
         while !try_to_use(nodes, feature).await? {
             sleep(RETRY_DELAY).await;
         }
+        judge_deferred(nodes).await?;
     }
     Ok(())
+}
+
+/// Judges the grants of nodes that could not be read, by a node of the healed cluster.
+async fn judge_deferred(nodes: &Nodes) -> Result<(), Violation> {
+    let Some(level) = releases::with_history(LevelHistory::take_deferred).flatten() else { return Ok(()) };
+    let read = async |handle: NodeHandle| {
+        handle.run(move |databases| async move { stored_level(&databases, level).await }).await.flatten()
+    };
+    let stored = nodes.insist(read).await;
+    releases::check(|history| history.grant(level, stored))
 }
 
 async fn ask(databases: &Databases, feature: Feature) -> Answer {
@@ -78,7 +97,7 @@ async fn ask(databases: &Databases, feature: Feature) -> Answer {
         }
     };
     match databases.set_quotas(&admin, MAIN_NAME, move |_| quotas).await {
-        Ok(_) => granted(databases, feature).await,
+        Ok(_) => Answer::Granted(stored_level(databases, feature.level()).await),
         Err(TransactionError::Failed(failure)) if failure.code == Code::PreconditionFailed => Answer::Refused,
         Err(_) => Answer::Unknown,
     }
@@ -95,7 +114,7 @@ async fn declare(
     let _ = databases.create(&Session::admin(), name, Quotas::default()).await;
     let Ok(Some(database)) = databases.get(name).await else { return Answer::Unknown };
     match database.apply_schema(sdl, ApplyOptions { functions, ..ApplyOptions::default() }).await {
-        Ok(_) => granted(databases, feature).await,
+        Ok(_) => Answer::Granted(stored_level(databases, feature.level()).await),
         Err(Error::Refused(_)) => Answer::Refused,
         Err(_) => Answer::Unknown,
     }
@@ -103,12 +122,12 @@ async fn declare(
 
 /// A node that stops, reopens or lags may acknowledge a commit that it has not applied. So a store that requires
 /// too little is judged after a strong read, which brings the commit into it.
-async fn granted(databases: &Databases, feature: Feature) -> Answer {
+async fn stored_level(databases: &Databases, granted: u8) -> Option<u8> {
     let node = databases.main().node();
     let stored = || releases::required(node).map(|(_, level)| level);
-    if let Some(level) = stored().filter(|level| *level >= feature.level()) {
-        return Answer::Granted(Some(level));
+    if let Some(level) = stored().filter(|level| *level >= granted) {
+        return Some(level);
     }
     let begun = node.begin(Consistency::Strong, now() + CATCH_UP_TIME_MAX).await;
-    Answer::Granted(begun.ok().and_then(|_| stored()))
+    begun.ok().and_then(|_| stored())
 }
