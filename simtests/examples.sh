@@ -50,6 +50,7 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
 excuses=()
 example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'Buy .*lost update: product.stock was'
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
+example voucher 20 duplicate '^FAIL duplicate:Grant .*restored a Voucher that Redeem had used'
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'

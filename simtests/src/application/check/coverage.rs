@@ -83,7 +83,8 @@ async fn changes_record(past: &Past<'_>, log: &Log, version: u64) -> Result<bool
     Ok(false)
 }
 
-fn differ(collection: &Collection, before: &Cell, after: &Cell) -> bool {
+/// Whether two states of a record differ in more than `@updatedAt`.
+pub(super) fn differ(collection: &Collection, before: &Cell, after: &Cell) -> bool {
     let value = |cell: &Cell, field: &Field| Document::trusted(&cell.value).field(field.id).to_value();
     let mut fields = collection.fields.iter().filter(|field| !field.updated_at);
     fields.any(|field| value(before, field) != value(after, field))

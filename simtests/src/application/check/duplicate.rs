@@ -3,7 +3,9 @@
 //! It does not count that the second commit restored what the first had written, or met what others wrote in between:
 //! then it acted as the step would have, had it come only once and late. Nor does `@updatedAt` count. A record
 //! that was deleted in between is restored by one with its id or one of its unique keys; any other is a duplicate.
+//! Nothing is excused that undoes the use of a record which the first commit created: see [`spender`].
 
+use super::coverage::differ;
 use super::past::Past;
 use crate::application::record::Finding;
 use crate::application::run::Log;
@@ -25,9 +27,14 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
         // Of the writes to a bucket, only an increment is not safe to repeat.
         let increments = past.entries.increments.contains(&commit.version);
         let in_bucket = increments.then(|| "incremented an entry again".to_owned());
-        if let Some(change) = change(past, log, (first, commit.version)).await?.or(in_bucket) {
+        let versions = (first, commit.version);
+        let change = match change(past, log, versions).await?.or(in_bucket) {
+            Some(change) => Some((change, Vec::new())),
+            None => revival(past, log, versions).await?,
+        };
+        if let Some((change, related)) = change {
             let message = format!("it committed twice, and the second commit {change}");
-            findings.insert(place, log.finding("duplicate", step, message));
+            findings.insert(place, Finding { related, ..log.finding("duplicate", step, message) });
         }
     }
     Ok(findings.into_values().collect())
@@ -52,6 +59,93 @@ async fn change(past: &Past<'_>, log: &Log, (first, second): (u64, u64)) -> Resu
         }
     }
     Ok(None)
+}
+
+/// The record of the first commit that the second brought back after a step had spent it, in words, and that step.
+async fn revival(
+    past: &Past<'_>,
+    log: &Log,
+    (first, second): (u64, u64),
+) -> Result<Option<(String, Vec<usize>)>, Violation> {
+    for collection in &log.workload.catalog.collections {
+        for id in past.written(collection, first).await? {
+            let is_created = past.stored(collection, id, first - 1).await?.is_none();
+            if is_created
+                && is_undone(past, collection, id, (first, second)).await?
+                && let Some(step) = spender(past, log, (collection, id), (first, second)).await?
+            {
+                let words = format!("restored a {} that {} had used", collection.name, log.steps[step].record.operation);
+                return Ok(Some((words, vec![step])));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the second commit changed a record of the first, or replaced it after its deletion.
+async fn is_undone(
+    past: &Past<'_>,
+    collection: &Collection,
+    id: DocumentId,
+    (first, second): (u64, u64),
+) -> Result<bool, Violation> {
+    let Some(once) = past.stored(collection, id, first).await? else { return Ok(false) };
+    let before = past.stored(collection, id, second - 1).await?;
+    for written in past.written(collection, second).await? {
+        let Some(twice) = past.stored(collection, written, second).await? else { continue };
+        let is_back = match &before {
+            Some(before) => written == id && differ(collection, before, &twice),
+            None => written == id || share_unique_key(collection, &once, &twice),
+        };
+        if is_back {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// A step between the two commits that needed the record, wrote it, and left more than that behind. One late commit
+/// could not have given that state. After a bare delete it could, with the delete finding nothing.
+async fn spender(
+    past: &Past<'_>,
+    log: &Log,
+    (collection, id): (&Collection, DocumentId),
+    (first, second): (u64, u64),
+) -> Result<Option<usize>, Violation> {
+    let between = Vec::from_iter(past.step_commits().filter(|(it, _)| first < it.version && it.version < second));
+    for (commit, step) in between {
+        let roots = &log.declared(step).operation.selected;
+        let needs_record = roots.iter().all(|root| root.field != collection.upsert_field());
+        if !needs_record || !past.written(collection, commit.version).await?.contains(&id) {
+            continue;
+        }
+        let is_sequel = |other: usize| other > step && log.steps[other].record.flow == log.steps[step].record.flow;
+        if roots.iter().any(|root| root.field.ends_with("Kv"))
+            || past.step_commits().any(|(_, other)| is_sequel(other))
+            || stores_another(past, log, (collection, id), commit.version).await?
+        {
+            return Ok(Some(step));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether a commit created or updated any record but this one.
+async fn stores_another(
+    past: &Past<'_>,
+    log: &Log,
+    (own_collection, own_id): (&Collection, DocumentId),
+    version: u64,
+) -> Result<bool, Violation> {
+    for collection in &log.workload.catalog.collections {
+        for id in past.written(collection, version).await? {
+            let is_other = (collection.id, id) != (own_collection.id, own_id);
+            if is_other && past.stored(collection, id, version).await?.is_some() {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Whether the record that the second commit created takes the place of one that existed after the first.
