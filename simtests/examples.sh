@@ -49,8 +49,9 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
 
 excuses=()
 example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'Buy .*lost update: product.stock was'
+example views 3 lost-update '^FAIL lost-update:Count .*upsertPage.page.views was'
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
-example voucher 20 duplicate '^FAIL duplicate:Grant .*restored a Voucher that Redeem had used'
+only=mends example voucher
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'
@@ -80,6 +81,16 @@ says 'no step changed any data.*--allow coverage:read-only'
 mkdir dead && sed 's/left >= 0/left >= 1000/' stock/workload.graphql > dead/workload.graphql
 exits 0 replay stock/failures/*.toml dead/workload.graphql
 says '^note: Buy .* never succeeded: its .if. was always false'
+
+# It takes three requests of two clients within one retry, and so is slow to minimise.
+exits 1 run voucher/*.graphql --seeds 20 --jobs 1 --minimise-s 0 --failures voucher/failures
+says '^FAIL duplicate:Grant .*restored a Voucher that Redeem had used'
+exits 0 replay voucher/failures/*.toml voucher/fixed/*.graphql
+
+# A typing error that separates a read from its write is named, and does not pass.
+sed 's/as: "seen"/as: "lefy"/; s/ @draw(expr: "seen - n")//; /^query StockAddsUp/,$d' stock/workload.graphql > typo.graphql
+exits 1 run stock/schema.graphql typo.graphql "${calm[@]}"
+says '^typo.graphql:3:[0-9]+: warning: .*"lefy"' '^FAIL coverage: .*left of Buy gets drawn values.*--allow coverage:Buy'
 
 # A new check refuses what a step writes, although no such record is left when the migration comes.
 booking() { echo "type Booking @collection { id: ID! slot: Int! @check(expr: { lte: $1 }) }"; }

@@ -162,11 +162,7 @@ impl Entries {
 
 impl Arguments {
     fn of(operation: &Operation, root: &Selected, request: &Request) -> Arguments {
-        let sent = request.variables.as_deref().and_then(|text| serde_json::from_str(text).ok());
-        let mut variables: Map<String, Value> = sent.unwrap_or_default();
-        for variable in &operation.variables {
-            variables.entry(variable.name.clone()).or_insert_with(|| variable.default.clone().unwrap_or_default());
-        }
+        let variables = variables_of(operation, request);
         Arguments(root.arguments.iter().map(|it| (it.name.clone(), bound(&it.value, &variables))).collect())
     }
 
@@ -180,8 +176,18 @@ impl Arguments {
     }
 }
 
+/// The variables of a request, with the defaults of those that it leaves out.
+pub(super) fn variables_of(operation: &Operation, request: &Request) -> Map<String, Value> {
+    let sent = request.variables.as_deref().and_then(|text| serde_json::from_str(text).ok());
+    let mut variables: Map<String, Value> = sent.unwrap_or_default();
+    for variable in &operation.variables {
+        variables.entry(variable.name.clone()).or_insert_with(|| variable.default.clone().unwrap_or_default());
+    }
+    variables
+}
+
 /// An argument's value with those of its variables.
-fn bound(template: &Value, variables: &Map<String, Value>) -> Value {
+pub(super) fn bound(template: &Value, variables: &Map<String, Value>) -> Value {
     match template {
         Value::Array(items) => items.iter().map(|item| bound(item, variables)).collect(),
         Value::Object(members) => match members.get(VARIABLE_MARK).and_then(Value::as_str) {

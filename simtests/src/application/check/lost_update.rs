@@ -4,15 +4,13 @@
 //! The commit must have replaced that value by one of its variables. An increment or a failed condition loses nothing.
 
 use super::past::{Answer, Commit, Past};
-use crate::application::file::{Export, Operation, VARIABLE_MARK};
+use super::reread::Reread;
+use crate::application::file::Export;
 use crate::application::record::{Finding, StepKind};
 use crate::application::run::{Log, LoggedStep};
 use crate::check::Violation;
 use serde_json::Value;
 use std::collections::BTreeSet;
-
-/// The arguments whose values replace what is stored.
-const REPLACING: [&str; 3] = ["data", "update", "value"];
 
 /// An exported value, which can be read again at any version.
 struct Source<'a> {
@@ -21,6 +19,8 @@ struct Source<'a> {
     /// The step that exported it.
     read: usize,
     export: &'a Export,
+    /// How to read it, if that step is a mutation.
+    reread: Option<Reread>,
 }
 
 /// The first lost update of each operation.
@@ -31,12 +31,11 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
         for at in &log.declared(step).derives_from {
             let is_read = |read: &LoggedStep| read.record.flow == written.record.flow && read.place.1 == at.step;
             let Some(read) = log.steps[..step].iter().rposition(is_read) else { continue };
-            // The answer of a mutation cannot be read again.
-            if found.contains(&written.place) || log.steps[read].record.kind == StepKind::Mutation {
+            if found.contains(&written.place) {
                 continue;
             }
             let export = &log.declared(read).operation.exports[at.export];
-            let source = Source { past, log, read, export };
+            let Some(source) = Source::new(past, log, read, export).await? else { continue };
             let Some(before) = source.overwritten(commit, step).await? else { continue };
             let message = format!("{} was {before} by then", export.path.join("."));
             let related = [read].into_iter().chain(source.writer(commit.version, &before).await?).collect();
@@ -47,7 +46,19 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
     Ok(findings)
 }
 
-impl Source<'_> {
+impl<'a> Source<'a> {
+    /// `None` for an export of a mutation that cannot be followed.
+    async fn new(past: &'a Past<'a>, log: &'a Log, read: usize, export: &'a Export) -> Result<Option<Source<'a>>, Violation> {
+        let source = Source { past, log, read, export, reread: None };
+        if log.steps[read].record.kind != StepKind::Mutation {
+            return Ok(Some(source));
+        }
+        if export.is_id() && export.path.last().is_some_and(|key| key == "id") {
+            return Ok(None);
+        }
+        Ok(Reread::of(past, log, read, export).await?.map(|reread| Source { reread: Some(reread), ..source }))
+    }
+
     /// The value that `commit` replaced, if its flow did not know of it.
     async fn overwritten(&self, commit: &Commit, step: usize) -> Result<Option<Value>, Violation> {
         let (log, read) = (self.log, &self.log.steps[self.read].record);
@@ -67,7 +78,7 @@ impl Source<'_> {
         }
         let Some(after) = self.at(commit.version).await?.filter(|after| *after != before) else { return Ok(None) };
         let variables = &log.steps[step].record.variables;
-        let mut written = replacing(&log.declared(step).operation).filter_map(|name| variables.get(name));
+        let mut written = log.declared(step).operation.stored_variables().filter_map(|name| variables.get(name));
         Ok(written.any(|value| is_written(value, &before, &after)).then_some(before))
     }
 
@@ -84,30 +95,14 @@ impl Source<'_> {
     }
 
     async fn at(&self, version: u64) -> Result<Option<Value>, Violation> {
+        if let Some(reread) = &self.reread {
+            return reread.at(self.past, version).await;
+        }
         Ok(match self.past.step_answer(self.log, self.read, version).await? {
             Answer::Data(data) => Some(self.export.read(&data)),
             Answer::Refused { .. } | Answer::Unknown => None,
         })
     }
-}
-
-/// The variables that an operation stores.
-fn replacing(operation: &Operation) -> impl Iterator<Item = &str> {
-    fn variables<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
-        match value {
-            Value::Array(items) => items.iter().for_each(|item| variables(item, found)),
-            Value::Object(members) => match members.get(VARIABLE_MARK) {
-                Some(name) => found.extend(name.as_str()),
-                None => members.values().for_each(|member| variables(member, found)),
-            },
-            _ => {}
-        }
-    }
-    let mut found = Vec::new();
-    for argument in operation.arguments.iter().filter(|argument| REPLACING.contains(&argument.name.as_str())) {
-        variables(&argument.value, &mut found);
-    }
-    found.into_iter()
 }
 
 /// Whether `after` is the variable's value, or has gained a part of it.

@@ -14,6 +14,7 @@ mod migration;
 mod past;
 mod replay;
 mod requests;
+mod reread;
 mod snapshot;
 mod stale_read;
 

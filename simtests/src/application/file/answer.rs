@@ -29,7 +29,6 @@ pub(crate) struct Selected {
     pub(crate) is_list: bool,
     /// The size of its page, if it has one.
     page: Option<(usize, Position)>,
-    #[cfg_attr(not(madsim), expect(dead_code, reason = "only the checkers of a simulation read it"))]
     pub(crate) arguments: Vec<Argument>,
     pub(crate) below: Vec<Selected>,
 }
@@ -86,6 +85,11 @@ impl Operation {
 }
 
 impl Export {
+    /// Whether it names a record, and is no value that a later step computes with.
+    pub fn is_id(&self) -> bool {
+        self.of == "ID"
+    }
+
     /// Its value in an answer. Through lists, that is the list of all values that are not null.
     pub fn read(&self, data: &Json) -> Json {
         let mut found = Vec::new();

@@ -116,6 +116,11 @@ impl Expression {
         self.operands.iter().filter(|operand| operand.is_variable).map(|operand| operand.path[0].as_str())
     }
 
+    /// Whether it reads a field of the answer.
+    pub(super) fn reads_answer(&self) -> bool {
+        self.operands.iter().any(|operand| !operand.is_variable)
+    }
+
     pub(super) fn type_words(&self) -> String {
         match self.scalar {
             None => "null".to_owned(),

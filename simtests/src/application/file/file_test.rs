@@ -230,3 +230,33 @@ fn an_expression_explains_why_it_is_not_true() {
     assert_eq!(operation.full_page(&nothing), None);
     assert!(operation.is_empty(&nothing) && !operation.is_empty(&data));
 }
+
+#[test]
+fn what_tests_less_than_it_seems_to_is_named_and_stays_valid() {
+    let warnings = |text: &str| {
+        let shown = |Warning { error, voids }| format!("{}: {} [{}]", error.position.line, error.message, voids.unwrap_or_default());
+        Vec::from_iter(workload(text).warnings().into_iter().map(shown)).join("\n")
+    };
+    let edit = |export: &str, flow: &str| {
+        format!(
+            r#"query Look @step(flow: "edit") {{ product(by: {{ sku: "a" }}) {{ stock @export(as: "{export}") }} }}
+            mutation Save($stock: Int!) @step(flow: "{flow}") {{ updateProduct(by: {{ sku: "a" }}, data: {{ stock: $stock }}) {{ __typename }} }}"#
+        )
+    };
+    assert_eq!(warnings(STOCK) + &warnings(&edit("stock", "edit")), "");
+    let unused = "1: No step of the flow \"edit\" uses the export";
+    assert_eq!(warnings(&edit("other", "edit")), format!("{unused} \"other\". []"));
+    assert_eq!(warnings(&edit("stokc", "edit")), format!("{unused} \"stokc\", and $stock of Save gets drawn values. [Save]"));
+    let split = warnings(&edit("stock", "edti"));
+    assert!(split.contains("$stock of Save in the flow \"edti\" gets drawn values. [Save]"), "{split}");
+    assert!(split.contains("2: Save is the only step of the flow \"edti\". Did you mean edit? []"), "{split}");
+    let constant = warnings(&format!("query Idle @invariant(expr: \"1 == 1\") {{ sales {{ totalCount }} }}\n{STOCK}"));
+    assert_eq!(constant, "1: The invariant Idle reads nothing of its answer, so no data can break it. [Idle]");
+    let from_mutation = |root: &str| {
+        let text = edit("stock", "edit").replace("query Look", "mutation Look");
+        warnings(&text.replace(r#"product(by: { sku: "a" }) { stock @export(as: "stock") }"#, root))
+    };
+    assert_eq!(from_mutation(r#"updateProduct(by: { sku: "a" }) { product { stock @export(as: "stock") } }"#), "");
+    let count = from_mutation(r#"deleteSales(where: { quantity: { eq: 0 } }) { affectedCount @export(as: "stock") }"#);
+    assert!(count.starts_with("1: lost-update does not follow \"stock\" to Save"), "{count}");
+}

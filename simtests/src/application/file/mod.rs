@@ -8,11 +8,13 @@ mod caller;
 mod definitions;
 mod destination;
 mod directive;
+mod exported_field;
 mod expression;
 mod flow;
 mod operation;
 mod source;
 mod variable;
+mod warning;
 
 pub use answer::Export;
 pub use caller::Caller;
@@ -22,10 +24,13 @@ pub use flow::{ExportAt, Flow, Invariant, Retry, Setup, Step};
 pub use operation::Operation;
 pub use source::{Error, Errors, Position, Source};
 pub use variable::Variable;
+pub use warning::Warning;
 
 pub(super) use answer::Selected;
 pub(super) use caller::Api;
 pub(super) use definitions::Definitions;
+#[cfg(madsim)]
+pub(super) use exported_field::ExportedField;
 pub(super) use operation::{Argument, VARIABLE_MARK};
 pub(super) use variable::{Draw, to_json};
 

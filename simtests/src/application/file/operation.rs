@@ -23,6 +23,9 @@ use vivarium_schema::{OperationKind, did_you_mean};
 /// In [`Argument::value`], a variable is an object with only this key, which no name can be.
 pub(crate) const VARIABLE_MARK: &str = "$";
 
+/// The arguments whose values replace what is stored.
+const REPLACING: [&str; 3] = ["data", "update", "value"];
+
 /// A valid operation.
 #[derive(Clone, Debug)]
 pub struct Operation {
@@ -121,6 +124,12 @@ impl Operation {
         Ok((operation, cutter.used))
     }
 
+    /// The names of the variables that it stores.
+    pub fn stored_variables(&self) -> impl Iterator<Item = &str> {
+        let replacing = self.arguments.iter().filter(|argument| REPLACING.contains(&argument.name.as_str()));
+        replacing.flat_map(Argument::variables)
+    }
+
     /// The text of a query whose root fields with these names are skipped. Its variables and fragments stay in use.
     pub fn skipping(&self, names: &[&str]) -> String {
         fn find(set: &[Selection], names: &[&str], found: &mut Vec<Range<usize>>) {
@@ -154,6 +163,21 @@ impl Operation {
 }
 
 impl Argument {
+    /// The names of the variables in its value.
+    pub(super) fn variables(&self) -> Vec<&str> {
+        fn within(value: &Json) -> Vec<&str> {
+            match value {
+                Json::Array(items) => items.iter().flat_map(within).collect(),
+                Json::Object(members) => match members.get(VARIABLE_MARK) {
+                    Some(name) => Vec::from_iter(name.as_str()),
+                    None => members.values().flat_map(within).collect(),
+                },
+                _ => Vec::new(),
+            }
+        }
+        within(&self.value)
+    }
+
     /// The arguments of a valid field or directive.
     pub(super) fn all(
         parent: &str,

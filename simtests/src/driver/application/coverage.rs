@@ -2,7 +2,7 @@
 
 use super::event_counts::EventCounts;
 use crate::application::AWAITED_TTL_S_MAX;
-use crate::application::file::{Application, Source};
+use crate::application::file::{Application, Error, Source, Warning};
 use crate::application::record::{InvariantRecord, OperationCounts, Record};
 use crate::report::{count, printable};
 use serde_json::{Value, json};
@@ -18,6 +18,8 @@ pub struct Coverage {
     /// The number of seeds that had each finding that `--allow` accepts.
     allowed: BTreeMap<String, u64>,
     changed_data: bool,
+    /// The operations that test nothing because of a mistake in the files.
+    voided: BTreeMap<String, Error>,
     /// The number of seeds in which the migration was applied.
     migrated: u64,
     /// For each function or destination, the number of seeds that left a job of it, and the first reason.
@@ -36,10 +38,16 @@ impl Coverage {
             invariants,
             allowed: BTreeMap::new(),
             changed_data: false,
+            voided: BTreeMap::new(),
             migrated: 0,
             unfinished_jobs: BTreeMap::new(),
             events: EventCounts::default(),
         }
+    }
+
+    /// Adds a warning about the files.
+    pub fn note(&mut self, Warning { error, voids }: Warning) {
+        self.voided.extend(voids.map(|name| (name, error)));
     }
 
     /// Adds one seed.
@@ -87,7 +95,9 @@ impl Coverage {
         let invariants = self.invariants.iter().filter(|one| !one.saw_data && !excused.contains(&one.name));
         let invariants =
             invariants.map(|one| gap(&format!("{} ({}) saw only empty data", one.name, one.location), &one.name));
-        let mut gaps: Vec<String> = steps.chain(invariants).collect();
+        let voided = self.voided.iter().filter(|(name, _)| !excused.contains(name));
+        let voided = voided.map(|(name, error)| gap(&error.to_string(), name));
+        let mut gaps: Vec<String> = voided.chain(steps).chain(invariants).collect();
         if gaps.is_empty() && self.steps.iter().all(|step| step.succeeded == 0) {
             gaps.push("no step succeeded, so nothing was tested".into());
         }

@@ -2,6 +2,7 @@
 //! error, and with `--json` a line for each event.
 
 use super::Stop;
+use crate::application::file::{Error, Position, Warning};
 use crate::driver::{campaign, print_info};
 use crate::report::printable;
 use serde_json::{Value, json};
@@ -64,6 +65,13 @@ impl Output {
         }
     }
 
+    /// Reports what is doubtful in the files.
+    pub fn warning(&mut self, Warning { error, .. }: &Warning) {
+        let Position { file, line, column } = &error.position;
+        self.event(&json!({ "event": "warning", "message": error.message, "file": file, "line": line, "column": column }));
+        self.say(&warning_line(error));
+    }
+
     /// Says what the command is doing.
     pub fn progress(&mut self, text: &str) {
         let Output::Text { logged, .. } = self else { return };
@@ -97,6 +105,11 @@ impl Output {
             Output::Json => None,
         }
     }
+}
+
+/// A warning as compilers print it.
+pub(super) fn warning_line(error: &Error) -> String {
+    printable(&format!("{}: warning: {}", error.position, error.message))
 }
 
 /// Overwrites the line of progress. Returns false if standard error is no terminal.

@@ -4,7 +4,7 @@ use super::coverage;
 use super::failure;
 use super::migrated::{self, Migrated};
 use super::options;
-use super::output::Output;
+use super::output::{Output, warning_line};
 use super::{Exit, Stop};
 use crate::application::file::Source;
 use crate::application::{Application, ApplicationPlan, Loaded};
@@ -32,6 +32,7 @@ pub(super) fn replay(arguments: &Replay, output: &Output) -> Result<Exit, Stop> 
         return Err(Stop::usage(format!("--history records only Vivarium's own workloads: {instead}")));
     }
     let (plan, loaded) = corrected(plan, arguments, output)?;
+    loaded.workload().warnings().iter().for_each(|warning| output.say(&warning_line(&warning.error)));
     let outputs = Outputs { trace: arguments.trace.is_some(), history: None, timeline: None };
     let (report, page_data) = html_report::record(&plan, "", outputs);
     let contents = failure::contents(&plan);

@@ -63,6 +63,10 @@ impl<'a> Search<'a> {
         let plan = loaded.calm_plan();
         let report = process::run(&plan, Duration::from_secs(self.run.limit_s), &Outputs::default());
         let mut coverage = Coverage::new(&report.application.clone().unwrap_or_default());
+        for warning in loaded.workload().warnings() {
+            self.output.warning(&warning);
+            coverage.note(warning);
+        }
         let mut results = Results::default();
         if report.verdict == Verdict::Pass {
             let excused = self.excused(&coverage)?;
