@@ -55,6 +55,7 @@ only=mends example voucher
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'
+example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
 example phone 3 migration '^FAIL migration:'
 if [ "$only" = mends ]; then rm -rf "$work" && exit; fi
@@ -152,6 +153,21 @@ says '^broken.js:2:'
 sed s/PT2S/PT30M/ booking/app.js > patient.js
 exits 0 run booking/*.graphql --functions patient.js "${calm[@]}"
 says 'a job of release was left in 1 seed: it was not due' '^note: jobs may commit between the steps'
+
+# A job and a trigger that throw are findings too, which --allow accepts.
+sed 's/await tx.admin(DELETE, { id });/if (id) throw new Error("no");/' booking/app.js > throwing.js
+head -n 3 booking/workload.graphql > unreleased.graphql
+exits 1 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --minimise-s 0 --failures thrown
+says '^FAIL exception:release \(throwing.js:[0-9]+\): in a job: Error: no' 'job +release .*fails exception'
+exits 0 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --allow exception:release
+says 'exception:release was allowed in 1 seed'
+cat > trigger.graphql << 'END'
+type Note @collection @trigger(run: "noted") @access(to: [CREATE], role: "public") { id: ID! n: Int }
+mutation Add @step(as: "public") { createNote(data: { n: 1 }) { commit { version } } }
+END
+echo 'export function noted(changes) { changes[1].kind; }' > trigger.js
+exits 1 run trigger.graphql --functions trigger.js "${calm[@]}" --minimise-s 0 --failures thrown
+says '^FAIL exception:noted \(trigger.js:1\): TypeError'
 
 exits 0 init payment/schema.graphql
 says '^mutation '

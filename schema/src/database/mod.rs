@@ -61,6 +61,8 @@ pub use encryption::EncryptionStatus;
 pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use functions::{Endpoints, HookRequest, LogLevel, LogLine, ModuleSource, Outgoing, PAYLOAD_BYTES_MAX};
+#[cfg(madsim)]
+pub use functions::{Exception, observe_exceptions};
 pub use index_usage::IndexUse;
 pub use jobs::{
     DELIVERY_TIMEOUT, Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply,

@@ -10,8 +10,10 @@ use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The checkers whose findings are the application's.
-pub const APPLICATION_CHECKERS: [&str; 6] =
-    ["invariant", "expect", "lost-update", "duplicate", "stale-read", "migration"];
+pub const APPLICATION_CHECKERS: [&str; 7] =
+    ["invariant", "expect", "lost-update", "duplicate", "stale-read", EXCEPTION, "migration"];
+/// The checker whose subjects are the exports of the module.
+pub const EXCEPTION: &str = "exception";
 /// The checker that reports files which are valid but cannot be run.
 pub const INPUT: &str = "input";
 
@@ -213,11 +215,11 @@ pub struct MigrationRecord {
 }
 
 /// Something that a checker of applications found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// One of [`APPLICATION_CHECKERS`], [`INPUT`], or a checker of Vivarium.
     pub checker: String,
-    /// The invariant or the operation that it is about. `--allow CHECKER:SUBJECT` accepts it.
+    /// The invariant, the operation or the function that it is about. `--allow CHECKER:SUBJECT` accepts it.
     pub subject: String,
     /// Where that is declared, as `file:line`; for [`INPUT`], `file:line:column`.
     pub location: String,

@@ -34,7 +34,12 @@ impl Execution<'_> {
             Ending::Aborted(abort) => return abort,
         };
         match operation.and_then(|operation| passed_on(&self.caller.schema.catalog, operation)) {
-            Some(failure) if self.has_diagnostics => failure.with("stack", shortened(thrown.stack)),
+            Some(failure) if self.has_diagnostics => {
+                let stack = shortened(thrown.stack);
+                #[cfg(madsim)]
+                self.publish_exception(LogLine { text: failure.message.clone(), stack: stack.clone(), ..self.log_line(export) });
+                failure.with("stack", stack)
+            }
             Some(failure) => failure,
             None if thrown.message == STACK_OVERFLOW => self.over_limit(
                 export,
@@ -93,6 +98,8 @@ impl Execution<'_> {
         if line.request_id.is_empty() {
             line.request_id = format!("function-{:016x}", self.database.node().runtime().random());
         }
+        #[cfg(madsim)]
+        self.publish_exception(line.clone());
         self.database.counters().function_failures.fetch_add(1, Relaxed);
         self.database.inner.functions.log.write_failure(&self.database.inner.name, &cut(logged), line.clone());
         line

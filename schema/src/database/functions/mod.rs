@@ -6,6 +6,8 @@
 mod call;
 mod changes;
 mod engine;
+#[cfg(madsim)]
+mod exceptions;
 mod failure;
 mod fair_queue;
 mod hook;
@@ -28,6 +30,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 pub(crate) use changes::Reported;
 pub(super) use changes::write_field;
+#[cfg(madsim)]
+pub use exceptions::{Exception, observe_exceptions};
 pub(super) use fair_queue::Party;
 pub use hook::HookRequest;
 pub use log::{LogLevel, LogLine};

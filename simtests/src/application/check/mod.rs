@@ -8,6 +8,7 @@ mod coverage;
 mod duplicate;
 mod entries;
 mod events;
+mod exception;
 mod invariant;
 mod lost_update;
 mod migration;
@@ -18,6 +19,7 @@ mod reread;
 mod snapshot;
 mod stale_read;
 
+pub(super) use exception::collect_exceptions;
 pub(super) use invariant::first_state;
 pub(super) use past::newest_version;
 
@@ -46,5 +48,6 @@ pub(super) async fn all(database: &Database, mut log: Log, dir: &Path) -> Result
     log.findings.extend(findings);
     coverage::note(&past, &mut log).await?;
     events::note(&past, &mut log).await?;
+    exception::note(&mut log);
     Ok(log)
 }

@@ -60,6 +60,7 @@ impl Run {
         let next_schema = next_schema.map_err(|errors| invalid(errors.to_string()))?.map(Arc::from);
         plan.flows.iter().try_for_each(|flow| flow_named(&workload, &flow.name).map(drop)).map_err(invalid)?;
         vivarium_consensus::KEEPS_ALL_VERSIONS.store(true, Ordering::Relaxed);
+        check::collect_exceptions();
         let values = Arc::new(Mutex::new(Values::new(&workload, seed)));
         let plan = Arc::new(plan.clone());
         let log = Log::new(plan.clone(), workload.clone());

@@ -1,0 +1,6 @@
+export async function take({ name }, tx) {
+  const { parcel } = await tx.admin(`query ($name: String!) { parcel(by: { name: $name }) { id grams } }`, { name });
+  if (!parcel) tx.fail("EMPTY", "There is no such parcel.");
+  await tx.admin(`mutation ($id: ID!) { deleteParcel(by: { id: $id }) { deletedId } }`, { id: parcel.id });
+  return parcel.grams;
+}

@@ -1,0 +1,74 @@
+//! The checker `exception`: a function, a trigger or a job threw an error that it did not catch, or exceeded a limit.
+//!
+//! In a request it counts only if the client is told: a node runs a call again that has thrown at an old snapshot.
+
+use crate::application::event::{Event, EventKind};
+use crate::application::record::{EXCEPTION, Finding, Outcome};
+use crate::application::run::Log;
+use std::sync::{Mutex, PoisonError};
+use vivarium_schema::database::{Exception, LogLine, observe_exceptions};
+
+/// A process has one run.
+static THROWN: Mutex<Vec<Exception>> = Mutex::new(Vec::new());
+
+/// Collects the exceptions of all nodes from now on.
+pub fn collect_exceptions() {
+    observe_exceptions(|exception| THROWN.lock().unwrap_or_else(PoisonError::into_inner).push(exception));
+}
+
+/// Adds the findings to a log that has its events. Those of steps come first, since their stories are shorter.
+pub(super) fn note(log: &mut Log) {
+    let Some(module) = &log.plan.functions else { return };
+    let thrown = THROWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut findings: Vec<Finding> = Vec::new();
+    for (index, step) in log.steps.iter().enumerate() {
+        for attempt in &step.record.attempts {
+            let Outcome::Refused { code, message } = &attempt.outcome else { continue };
+            let cause = thrown.iter().find(|it| !it.is_in_job && is_reported_as(&it.line, code, message));
+            findings.extend(cause.map(|it| Finding { step: Some(index), ..finding(&module.name, &it.line) }));
+        }
+    }
+    for Exception { line, .. } in thrown.iter().filter(|exception| exception.is_in_job) {
+        let message = format!("in a job: {}", line.text);
+        let mut found = Finding { message, ..finding(&module.name, line) };
+        if findings.iter().any(|earlier| earlier.subject == found.subject) {
+            continue;
+        }
+        if let Some(event) = log.events.iter_mut().find(|event| has_failed_with(event, &line.text)) {
+            event.findings.push(found.name());
+            found.related.clone_from(&event.steps);
+        }
+        findings.push(found);
+    }
+    log.findings.extend(findings);
+}
+
+fn has_failed_with(event: &Event, text: &str) -> bool {
+    matches!(&event.kind, EventKind::Job(job) if job.error.as_ref().is_some_and(|error| error.contains(text)))
+}
+
+/// An admin is told the text of an exception, and any other caller the id of its line in the log.
+fn is_reported_as(line: &LogLine, code: &str, message: &str) -> bool {
+    match code {
+        "FUNCTION_FAILED" => {
+            message.ends_with(&format!(" {} failed: {}", line.function, line.text))
+                || message.ends_with(&format!(" request {}.", line.request_id))
+        }
+        "QUERY_TOO_COMPLEX" => message == line.text,
+        _ => false,
+    }
+}
+
+/// The subject is the export that threw.
+fn finding(module: &str, line: &LogLine) -> Finding {
+    // A frame ends with `file:line:column`, and perhaps a parenthesis. Its file has no folders.
+    let file = module.rsplit('/').next().unwrap_or(module);
+    let number = |frame: &String| frame.rsplit(':').nth(1)?.parse::<u32>().ok().filter(|_| frame.contains(file));
+    Finding {
+        checker: EXCEPTION.to_owned(),
+        subject: line.function.clone(),
+        location: line.stack.iter().find_map(number).map_or(module.to_owned(), |number| format!("{module}:{number}")),
+        message: line.text.clone(),
+        ..Finding::default()
+    }
+}
