@@ -53,6 +53,7 @@ example views 3 lost-update '^FAIL lost-update:Count .*upsertPage.page.views was
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
 only=mends example voucher
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
+example tenants 3 OwnOrgOnly 'as user [0-9] org=.* Write .*breaks OwnOrgOnly' 'answer +to user [0-9] org='
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'
 example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
@@ -135,6 +136,16 @@ says '^FAIL lost-update:Put '
 exits 2 replay kv/*.toml --history calls
 exits 2 replay kv/*.toml wide.graphql
 says "the plan's files are ttl.graphql, kv.graphql"
+
+# A user's claims are those of its record, unless `as` names them.
+cat > claims.graphql << 'END'
+type User @collection @account(subject: "sub") @access(to: [READ], where: { sub: { eq: "$jwt.sub" } }) { id: ID! sub: String! @unique }
+type Doc @collection @access(to: [CREATE, READ], where: { org: { in: "$jwt.app.orgs" } }) { id: ID! org: String! }
+query Me @step(as: "user", expect: "users.totalCount == 1") { users { totalCount } }
+mutation Own($jwt_app_orgs: String!) @step(as: "user") { createDoc(data: { org: $jwt_app_orgs }) { doc { id } } }
+mutation Named @step(as: "user app.orgs=[\"acme\"]") { createDoc(data: { org: "acme" }) { doc { id } } }
+END
+exits 0 run claims.graphql "${few[@]}"
 
 # A new rule refuses a step that stays valid.
 slot() { echo "type Slot @collection @access(to: [CREATE, READ], role: \"clerk\", where: { n: { lte: $1 } }) { id: ID! n: Int! }"; }

@@ -171,7 +171,8 @@ async fn impersonate(
         }
     };
     let name = format!("{} as {}", super::audit::actor(&caller.name), principal.name);
-    Ok(Principal { name, ..principal })
+    // No JWT is an admin's, so only a caller within the process has claims to pass on.
+    Ok(Principal { name, claims: caller.claims.clone(), ..principal })
 }
 
 /// Refuses a role that the schema does not know, since a typo would silently show what `public` sees.

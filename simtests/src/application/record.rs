@@ -86,7 +86,7 @@ pub struct StepRecord {
     pub operation: String,
     /// What kind of operation it is.
     pub kind: StepKind,
-    /// Who sent it: `admin`, a role, or a role and a user, as in `user 2`.
+    /// Who sent it: `admin`, a role, or one of a role's callers with the claims of its tenant, as in `user 2 org=acme`.
     pub caller: String,
     /// When the client reached it.
     pub begun_micros: u64,

@@ -32,7 +32,7 @@ impl BucketReads {
     pub(super) fn new(log: &Log, commits: &[Commit]) -> BucketReads {
         let mut questions = Vec::new();
         for declared in log.workload.invariants.iter().filter(|declared| reads_bucket(&declared.operation)) {
-            for mut sender in log.senders(&declared.operation.caller) {
+            for mut sender in log.senders(&declared.operation) {
                 let request = invariant::request(log, declared, &mut sender.scope);
                 questions.push(Question::new(&request, sender.session, log.first_version..=u64::MAX));
             }

@@ -53,7 +53,8 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
             let answer = Answer::of(&database.execute(viewer.request.clone().into(), &viewer.session).await);
             viewer.see(invariant, answer).map_err(|finding| finding.violation())?;
             if let Some(reason) = viewer.failure {
-                let whom = if operation.caller.is_user() { format!(" for {}", viewer.name) } else { String::new() };
+                let is_one_of_several = viewer.name != operation.caller.role();
+                let whom = if is_one_of_several { format!(" for {}", viewer.name) } else { String::new() };
                 let message = format!("The invariant {} is false{whom} before any step: {reason}.", operation.name);
                 return Err(input(operation, &message));
             }
@@ -155,10 +156,10 @@ fn viewers(log: &Log, invariant: &Invariant) -> Vec<Viewer> {
         let request = request(log, invariant, &mut scope);
         Viewer { name, session, request, scope, answer: Value::Null, failure: None }
     };
-    log.senders(&invariant.operation.caller).into_iter().map(viewer).collect()
+    log.senders(&invariant.operation).into_iter().map(viewer).collect()
 }
 
-/// The query of an invariant. Its variables are `$me` or have defaults, so nothing is drawn.
+/// The query of an invariant. Its variables are those of its caller or have defaults, so nothing is drawn.
 pub(super) fn request(log: &Log, invariant: &Invariant, scope: &mut Variables) -> Request {
     let sent = Values::new(&log.workload, 0).bind(&invariant.operation, scope, &mut Rng::stream(0, "invariant"));
     let variables = sent.map(|sent| Value::Object(sent).to_string());

@@ -40,7 +40,7 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
         }
     }
     for declared in &log.workload.invariants {
-        for mut sender in log.senders(&declared.operation.caller) {
+        for mut sender in log.senders(&declared.operation) {
             let request = invariant::request(log, declared, &mut sender.scope);
             let message = invalidity(past, before, &request, &sender.session).await?;
             findings.extend(message.map(|message| Finding::about("migration", &declared.operation, message)));

@@ -1,5 +1,6 @@
 //! Who sends an operation, and the API that the server would give that caller.
 
+use super::Claim;
 use apollo_compiler::Schema;
 use apollo_compiler::validation::Valid;
 use std::collections::BTreeSet;
@@ -8,7 +9,7 @@ use vivarium_schema::access::{ADMIN, PUBLIC, Roles, USER, role_catalog};
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::{Catalog, api, did_you_mean};
 
-/// The meaning of `as`.
+/// The role in `as`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Caller {
     /// No rules apply to it.
@@ -17,7 +18,7 @@ pub enum Caller {
     Public,
     /// A record of the `@account` collection: any, or one with this role.
     User(Option<String>),
-    /// An API key with a role that no user can have.
+    /// An API key or a JWT without a record, with a role that no user can have.
     Key(String),
 }
 
@@ -75,9 +76,19 @@ impl Caller {
         matches!(self, Caller::User(_))
     }
 
+    /// Whether it signs in with a JWT, because rules or defaults read its claims.
+    pub fn has_claims(&self, catalog: &Catalog) -> bool {
+        match self {
+            Caller::Admin | Caller::Public => false,
+            Caller::Key(role) if role != USER => Claim::is_read(catalog, Some(role)),
+            Caller::User(_) | Caller::Key(_) => Claim::is_read(catalog, None),
+        }
+    }
+
     /// All the roles that it holds.
     pub(crate) fn roles(&self, catalog: &Catalog) -> Roles {
-        let held = [PUBLIC, self.role()].into_iter().chain(self.is_user().then_some(USER));
+        let is_signed_in = self.is_user() || self.has_claims(catalog);
+        let held = [PUBLIC, self.role()].into_iter().chain(is_signed_in.then_some(USER));
         Roles::new(catalog, held.map(str::to_owned).collect())
     }
 

@@ -7,11 +7,12 @@ use super::expression::Expression;
 use super::operation::Operation;
 use super::source::{Error, Errors, Source};
 use super::variable::{Known, Scope, Variable};
-use super::{GENERATED, ME};
+use super::{Claim, GENERATED, ME, Variables};
 use apollo_compiler::ast::OperationDefinition;
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use vivarium_schema::{Catalog, OperationKind};
+use vivarium_schema::{Catalog, OperationKind, did_you_mean};
 
 /// The most steps of a flow.
 const STEPS_MAX: usize = 20;
@@ -78,7 +79,7 @@ pub enum Retry {
 /// `@invariant`.
 #[derive(Clone, Debug)]
 pub struct Invariant {
-    /// A query whose variables are `$me` or have defaults.
+    /// A query whose variables are `$me` or claims, or have defaults.
     pub operation: Operation,
     /// True after every commit.
     pub expression: Expression,
@@ -94,8 +95,18 @@ pub(super) struct Workload {
 /// Compiles the operations of one schema.
 pub(super) struct Compiler<'c> {
     catalog: &'c Catalog,
+    claims: Vec<Claim>,
     apis: BTreeMap<Caller, Arc<Api>>,
 }
+
+/// The meaning of `as`.
+struct Identity {
+    caller: Caller,
+    /// As [`Operation::claims`].
+    claims: Option<Variables>,
+}
+
+const ADMIN: Identity = Identity { caller: Caller::Admin, claims: None };
 
 type Written<'a> = &'a Located<'a, OperationDefinition>;
 
@@ -108,7 +119,7 @@ struct Valid<'a> {
 
 impl<'c> Compiler<'c> {
     pub(super) fn new(catalog: &'c Catalog) -> Compiler<'c> {
-        Compiler { catalog, apis: BTreeMap::new() }
+        Compiler { catalog, claims: Claim::all(catalog), apis: BTreeMap::new() }
     }
 
     /// # Errors
@@ -144,7 +155,7 @@ impl<'c> Compiler<'c> {
     pub(super) fn generated(&mut self, text: String) -> Result<Operation, Errors> {
         let sources = [Source { name: GENERATED.to_owned(), text }];
         let definitions = Definitions::parse(&sources)?;
-        let valid = self.validate(&definitions, &definitions.operations[0], &Caller::Admin)?;
+        let valid = self.validate(&definitions, &definitions.operations[0], &ADMIN)?;
         valid.resolve(&mut Scope::default())
     }
 
@@ -153,7 +164,7 @@ impl<'c> Compiler<'c> {
     }
 
     fn setup<'a>(&mut self, all: &'a Definitions<'a>, written: Written<'a>, setup: Use<'_>) -> Result<Setup, Errors> {
-        let operation = self.validate(all, written, &Caller::Admin)?.resolve(&mut Scope::default())?;
+        let operation = self.validate(all, written, &ADMIN)?.resolve(&mut Scope::default())?;
         operation.refuse_exports()?;
         Ok(Setup { operation, times: count(Some(setup), "setup", "times")? })
     }
@@ -164,12 +175,13 @@ impl<'c> Compiler<'c> {
         written: Written<'a>,
         invariant: Use<'_>,
     ) -> Result<Invariant, Errors> {
-        let caller = self.caller(Some(invariant), "invariant")?;
-        let mut scope = scope_of(&caller);
-        let mut operation = self.validate(all, written, &caller)?.resolve(&mut scope)?;
+        let identity = self.identity(Some(invariant), "invariant")?;
+        let mut scope = self.scope_of(&identity);
+        let of_caller = scope.known.clone();
+        let mut operation = self.validate(all, written, &identity)?.resolve(&mut scope)?;
         operation.refuse_exports()?;
         for (variable, node) in operation.variables.iter_mut().zip(&written.node.variables) {
-            if variable.draw.is_some() || (variable.name != ME && variable.default.is_none()) {
+            if variable.draw.is_some() || (!of_caller.contains_key(&variable.name) && variable.default.is_none()) {
                 let message = format!("An invariant draws no values: give ${} a default instead.", variable.name);
                 return Err(written.source.error(node.location(), message).into());
             }
@@ -181,10 +193,10 @@ impl<'c> Compiler<'c> {
 
     fn flow<'a>(&mut self, all: &'a Definitions<'a>, name: String, written: &[Written<'a>]) -> Result<Flow, Errors> {
         let first = used(written[0], "step");
-        let caller = self.caller(first, "step")?;
+        let identity = self.identity(first, "step")?;
         let (mut valid, mut errors) = (Vec::new(), Vec::new());
         for each in written {
-            match self.validate(all, each, &caller) {
+            match self.validate(all, each, &identity) {
                 Ok(step) => valid.push(step),
                 Err(found) => errors.extend(found.0),
             }
@@ -199,7 +211,7 @@ impl<'c> Compiler<'c> {
         }
         // The values of a flow are unknown while one of its steps is invalid.
         Errors::check(errors)?;
-        let mut scope = scope_of(&caller);
+        let mut scope = self.scope_of(&identity);
         let mut steps = Vec::new();
         while !valid.is_empty() {
             let current = valid.remove(0);
@@ -210,25 +222,52 @@ impl<'c> Compiler<'c> {
             scope.later = exports.collect();
             steps.push(current.step(steps.len(), &mut scope)?);
         }
-        Ok(Flow { name, weight: count(first, "step", "weight")?, caller, steps })
+        Ok(Flow { name, weight: count(first, "step", "weight")?, caller: identity.caller, steps })
     }
 
-    fn caller(&self, used: Option<Use<'_>>, directive: &str) -> Result<Caller, Error> {
+    fn identity(&self, used: Option<Use<'_>>, directive: &str) -> Result<Identity, Error> {
         // An argument that is no text is reported with the other mistakes in directives.
-        let (Some(role), Some(used)) = (directive::argument(used, directive, "as").as_str(), used) else {
-            return Ok(Caller::Admin);
+        let (Some(text), Some(used)) = (directive::argument(used, directive, "as").as_str(), used) else {
+            return Ok(ADMIN);
         };
-        Caller::named(self.catalog, role).map_err(|message| used.error("as", message))
+        let refused = |message: String| used.error("as", message);
+        // A role may itself have a space.
+        let has_claims = text.contains('=') && Caller::named(self.catalog, text).is_err();
+        let (role, words) = text.split_once(' ').filter(|_| has_claims).unwrap_or((text, ""));
+        let caller = Caller::named(self.catalog, role).map_err(refused)?;
+        let named = Claim::named(&self.claims, words.split_whitespace()).map_err(refused)?;
+        if !named.is_empty() && matches!(caller, Caller::Admin | Caller::Public) {
+            return Err(refused(format!("\"{caller}\" has no JWT, and so no claims: name another role.")));
+        }
+        let claims = (!named.is_empty() || caller.has_claims(self.catalog)).then_some(named);
+        Ok(Identity { caller, claims })
+    }
+
+    /// The values that a flow begins with: `$me`, and one for each claim.
+    fn scope_of(&self, Identity { caller, claims }: &Identity) -> Scope {
+        let value = |of: &str| Known { of: of.to_owned(), ..Known::default() };
+        let mut known = BTreeMap::from_iter(caller.is_user().then(|| (ME.to_owned(), value("ID"))));
+        let Some(named) = claims else { return Scope { known, later: BTreeMap::new() } };
+        known.extend(self.claims.iter().map(|claim| (Claim::variable(&claim.path), value(&claim.of))));
+        for (path, given) in named {
+            let of = match given {
+                Json::Bool(_) => "Boolean",
+                Json::Number(_) => "Int",
+                _ => "String",
+            };
+            known.entry(Claim::variable(path)).or_insert_with(|| value(of)).is_list = given.is_array();
+        }
+        Scope { known, later: BTreeMap::new() }
     }
 
     fn validate<'a>(
         &mut self,
         all: &'a Definitions<'a>,
         written: Written<'a>,
-        caller: &Caller,
+        Identity { caller, claims }: &Identity,
     ) -> Result<Valid<'a>, Errors> {
         let (operation, sent) = Operation::compile(all, written, caller, &self.api(caller))?;
-        Ok(Valid { written, operation, sent })
+        Ok(Valid { written, operation: Operation { claims: claims.clone(), ..operation }, sent })
     }
 }
 
@@ -282,6 +321,10 @@ impl Valid<'_> {
                     None if name == ME && is_annotated => {
                         Some(format!("${ME} is the caller's user, and \"{}\" has none.", operation.caller))
                     }
+                    None if name.starts_with("jwt_") && scope.known.contains_key("jwt_sub") => {
+                        let meant = did_you_mean(name, scope.known.keys().map(String::as_str));
+                        Some(format!("${name} is no claim of \"{}\".{meant}", operation.caller))
+                    }
                     None => None,
                 };
                 errors.extend(message.map(|message| written.source.error(node.location(), message)));
@@ -320,11 +363,6 @@ fn join<'a>(flows: &mut Vec<(String, Vec<Written<'a>>)>, written: Written<'a>) -
     }
     steps.push(written);
     Ok(())
-}
-
-fn scope_of(caller: &Caller) -> Scope {
-    let me = caller.is_user().then(|| (ME.to_owned(), Known { of: "ID".to_owned(), ..Known::default() }));
-    Scope { known: me.into_iter().collect(), later: BTreeMap::new() }
 }
 
 fn count(used: Option<Use<'_>>, directive: &str, argument: &str) -> Result<u32, Error> {

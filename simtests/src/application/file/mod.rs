@@ -5,6 +5,7 @@
 
 mod answer;
 mod caller;
+pub(super) mod claim;
 mod definitions;
 mod destination;
 mod directive;
@@ -19,6 +20,7 @@ mod warning;
 pub use answer::Export;
 pub use caller::Caller;
 pub use destination::{Answer, Route};
+pub use claim::Claim;
 pub use expression::Expression;
 pub use flow::{ExportAt, Flow, Invariant, Retry, Setup, Step};
 pub use operation::Operation;
@@ -66,6 +68,8 @@ pub struct Application {
     pub schema: String,
     /// What the SDL declares.
     pub catalog: Arc<Catalog>,
+    /// Those that a caller with a JWT has.
+    pub claims: Vec<Claim>,
     /// In file order.
     pub setup: Vec<Setup>,
     /// One for each caller that is a user.
@@ -178,6 +182,7 @@ impl Application {
             schema: definitions.schema.text.clone(),
             routes,
             types: definitions.types.clone(),
+            claims: Claim::all(&catalog),
             catalog,
             setup: workload.setup,
             users,

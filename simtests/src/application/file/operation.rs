@@ -2,7 +2,7 @@
 //!
 //! The server's own validation checks that text, so a file gets the errors that a request would.
 
-use super::BYTES_MAX;
+use super::{BYTES_MAX, Variables};
 use super::answer::{Export, Selected, Selector};
 use super::caller::{Api, Caller};
 use super::definitions::{Definitions, Located};
@@ -39,6 +39,8 @@ pub struct Operation {
     pub position: Position,
     /// Who sends it.
     pub caller: Caller,
+    /// If its caller has a JWT: the claims that `as` names, by their paths. The others are drawn.
+    pub claims: Option<Variables>,
     /// In the order of their declarations.
     pub variables: Vec<Variable>,
     /// In the order of their fields.
@@ -113,6 +115,7 @@ impl Operation {
             text: excerpt.text,
             position: located.position(),
             caller: caller.clone(),
+            claims: None,
             variables: Vec::new(),
             exports: selector.exports,
             has_key: node.directives.has("idempotent"),

@@ -60,3 +60,20 @@ fn a_record_that_soon_expires_is_created_by_the_flow_that_deletes_it() {
     assert_eq!(steps("PT2S"), ["PrepareDeleteHold", "DeleteHold"]);
     assert_eq!(steps("PT15M"), ["DeleteHold"]);
 }
+
+#[test]
+fn claims_have_the_types_of_their_fields_and_generated_steps_use_them() {
+    let schema = r#"type Org @collection { id: ID! tier: Int! }
+        type Doc @collection
+          @access(to: [READ, CREATE], where: { team: { eq: "$jwt.app.team" } })
+          @access(to: [READ], role: "auditor", where: { org: { id: { eq: "$jwt.org" }, tier: { lte: "$jwt.tier" } } })
+          @access(to: [READ], role: "bot") {
+          id: ID! team: String! org: Org author: String! @default(value: "$jwt.sub") @readOnly
+        }"#;
+    let application = Application::parse(&sources(schema)).unwrap_or_else(|errors| panic!("{errors}"));
+    let claims = Vec::from_iter(application.claims.iter().map(|claim| format!("{}: {}", claim.path, claim.of)));
+    assert_eq!(claims, ["sub: String", "app.team: String", "org: ID", "tier: Int"]);
+    let step = |name: &str| &application.steps().find(|step| step.operation.name == name).unwrap().operation;
+    assert!(step("CreateDocAsUser").text.contains("data: { team: $jwt_app_team }"), "{}", step("CreateDocAsUser").text);
+    assert!(step("ListDocsAsAuditor").claims.is_some() && step("ListDocsAsBot").claims.is_none());
+}

@@ -2,7 +2,7 @@
 
 mod writer;
 
-use super::file::{Api, Caller, Definitions, Errors, OPERATIONS_MAX, Source};
+use super::file::{Api, Caller, Claim, Definitions, Errors, OPERATIONS_MAX, Source};
 use std::collections::BTreeSet;
 use vivarium_schema::catalog::{Collection, Field, FieldKind, capitalize};
 use vivarium_schema::{Catalog, counted};
@@ -114,7 +114,7 @@ fn flow(mut draft: Draft, caller: &Caller, names: &mut BTreeSet<String>) -> Vec<
     vec![first.text(&step(&arguments)), draft.text(&step(&arguments[..1]))]
 }
 
-/// The query that lists the users with a role, and the mutation that creates one.
+/// The query that lists the users with a role and the fields of their claims, and the mutation that creates one.
 pub(super) fn users(catalog: &Catalog, api: &Api, role: Option<&str>) -> [String; 2] {
     let (users, account) = catalog.users().zip(catalog.account).expect("a user has an account");
     let writer = Writer::new(catalog, users, &Caller::Admin, api);
@@ -125,7 +125,11 @@ pub(super) fn users(catalog: &Catalog, api: &Api, role: Option<&str>) -> [String
     let filter = given.as_ref().map_or_else(String::new, |(field, role)| {
         format!("where: {{ {}: {{ {}: {role} }} }}, ", field.name, if field.list.is_some() { "has" } else { "eq" })
     });
-    let list = format!("query Users {{ users: {}({filter}first: {SURVEYED_MAX}) {{ nodes {{ id }} }} }}", users.plural);
+    let claims = Claim::all(catalog);
+    let claimed = claims.iter().filter_map(|claim| claim.account_field(catalog));
+    let claimed = claimed.filter(|field| api.0.type_field(&users.name, field).is_ok());
+    let fields: String = claimed.map(|field| format!(" {field}")).collect();
+    let list = format!("query Users {{ users: {}({filter}first: {SURVEYED_MAX}) {{ nodes {{ id{fields} }} }} }}", users.plural);
     [list, writer.creation(given).text(" @setup")]
 }
 

@@ -3,12 +3,12 @@
 //! Names and types come from the caller's API, so the operations are valid. Those that no rule can allow are left out.
 
 use crate::application::TIME_S_MAX;
-use crate::application::file::{Api, Caller, ME};
+use crate::application::file::{Api, Caller, Claim, ME, claim};
 use crate::application::values::has_many_values;
 use apollo_compiler::ast::Type;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
-use vivarium_schema::access::{Parameter, Roles, parameters};
+use vivarium_schema::access::{Roles, parameters};
 use vivarium_schema::catalog::AccessOperation::{self, Create, Delete, Link, Read, Update};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Index, IndexElement, Rule, Scalar, capitalize};
 
@@ -51,6 +51,8 @@ pub(super) struct Writer<'a> {
     collection: &'a Collection,
     caller: &'a Caller,
     roles: Roles,
+    /// Empty without a JWT.
+    claims: Vec<Claim>,
     api: &'a Api,
 }
 
@@ -61,7 +63,8 @@ impl<'a> Writer<'a> {
         caller: &'a Caller,
         api: &'a Api,
     ) -> Writer<'a> {
-        Writer { catalog, collection, caller, roles: caller.roles(catalog), api }
+        let claims = if caller.has_claims(catalog) { Claim::all(catalog) } else { Vec::new() };
+        Writer { catalog, collection, caller, roles: caller.roles(catalog), claims, api }
     }
 
     /// Whether a key may repeat in the setup, where unique fields get new values and references go round.
@@ -108,7 +111,7 @@ impl<'a> Writer<'a> {
             self.catalog.cascades_from(self.collection.id, is_brief) && self.may(&self.collection.rules, Create);
         let preparation = is_needed.then(|| self.create()).flatten().and_then(|create| {
             // The step would take the values of variables with its own names.
-            let renamed = |text: &str| text.replace('$', "$first_");
+            let renamed = |text: &str| text.replace('$', "$first_").replace("$first_jwt_", "$jwt_");
             let (start, end) = create.body.rsplit_once("{ id }")?;
             Some(Box::new(Draft {
                 kind: create.kind,
@@ -273,6 +276,16 @@ impl<'a> Writer<'a> {
             draft.variables.push(format!("${variable}: ID!"));
             return Some(format!("{name}: {{ connect: {{ id: ${variable} }} }}"));
         }
+        let is_claimed = |claim: &&Claim| claim.fields.contains(&(self.collection.name.clone(), name.clone()));
+        if let Some(claim) = self.claims.iter().find(is_claimed).filter(|claim| claim.of == of.inner_named_type().as_str()) {
+            let variable = Claim::variable(&claim.path);
+            let declaration = format!("${variable}: {}!", claim.of);
+            if !draft.variables.contains(&declaration) {
+                draft.variables.push(declaration);
+            }
+            let value = if of.is_list() { format!("[${variable}]") } else { format!("${variable}") };
+            return Some(format!("{name}: {value}"));
+        }
         let is_unique =
             self.is_key(field) && is_open(field) && has_many_values(self.catalog, &self.collection.name, name);
         let draw = if is_unique { " @draw(unique: true)" } else { "" };
@@ -298,7 +311,11 @@ impl<'a> Writer<'a> {
 
     /// Whether a create fails without the field.
     fn is_needed(&self, field: &Field) -> bool {
-        let has_default = if field.defaults_to_caller() { self.caller.is_user() } else { field.default.is_some() };
+        let has_default = match claim::default_of(field) {
+            Some(_) => !self.claims.is_empty(),
+            None if field.defaults_to_caller() => self.caller.is_user(),
+            None => field.default.is_some(),
+        };
         field.required && field.is_stored() && field.is_written() && !has_default && field.auto_increment.is_none()
     }
 
@@ -331,7 +348,7 @@ impl<'a> Writer<'a> {
 
     /// The rules that can allow the caller an operation: it has the values that their conditions read.
     fn usable<'r>(&'r self, rules: &'r [Rule], operation: AccessOperation) -> impl Iterator<Item = &'r Rule> {
-        let has = |text: String| self.caller.is_user() && !matches!(Parameter::parse(&text), Some(Parameter::Claim(_)));
+        let has = |text: String| if claim::path_of(&text).is_some() { !self.claims.is_empty() } else { self.caller.is_user() };
         rules.iter().filter(move |rule| {
             self.roles.applies(rule)
                 && rule.operations.contains(&operation)

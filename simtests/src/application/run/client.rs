@@ -78,7 +78,7 @@ impl Client {
         let planned = &self.run.plan.flows[index];
         let place = flow_named(&self.run.workload, &planned.name).expect("the plan was checked against its files");
         let declared = &self.run.workload.flows[place];
-        let mut senders = self.run.log().senders(&declared.caller);
+        let mut senders = self.run.log().senders(&declared.steps[0].operation);
         let mut flow = Flow {
             client: self,
             index,

@@ -2,7 +2,7 @@
 
 use super::SentRequest;
 use crate::application::event::Event;
-use crate::application::file::{self, Caller, ME, Operation, Step, Variables};
+use crate::application::file::{self, Caller, Operation, Step, Variables};
 use crate::application::module::Module;
 use crate::application::plan::ApplicationPlan;
 use crate::application::record::{
@@ -12,7 +12,6 @@ use crate::application::record::{
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use vivarium_schema::auth::ViewAs;
 use vivarium_schema::{Request, ResumeToken, Session};
 
 /// The log of one run.
@@ -25,6 +24,8 @@ pub struct Log {
     pub setup: Vec<Arc<Request>>,
     /// The ids of the users of each caller.
     pub users: BTreeMap<Caller, Vec<String>>,
+    /// The drawn claims of each of a role's callers, by their paths.
+    pub claims: BTreeMap<Caller, Vec<Variables>>,
     /// The newest version after the setup.
     pub first_version: u64,
     pub began_micros: u64,
@@ -64,16 +65,6 @@ pub struct Call {
     pub token: Option<ResumeToken>,
 }
 
-/// A caller with one of its users.
-#[derive(Clone)]
-pub struct Sender {
-    /// As in [`StepRecord::caller`].
-    pub name: String,
-    pub session: Session,
-    /// The values that a flow begins with.
-    pub scope: Variables,
-}
-
 impl Log {
     pub fn new(plan: Arc<ApplicationPlan>, workload: Arc<file::Application>) -> Log {
         let invariant = |invariant: &file::Invariant| InvariantRecord {
@@ -88,6 +79,7 @@ impl Log {
             workload,
             setup: Vec::new(),
             users: BTreeMap::new(),
+            claims: BTreeMap::new(),
             first_version: 0,
             began_micros: 0,
             steps: Vec::new(),
@@ -100,25 +92,6 @@ impl Log {
             events: Vec::new(),
             findings: Vec::new(),
         }
-    }
-
-    /// The caller as each of its users; at least one, once the setup is done.
-    pub fn senders(&self, caller: &Caller) -> Vec<Sender> {
-        let with_roles = |roles: BTreeSet<String>| Session::admin().view_as(ViewAs::Roles(roles));
-        let session = match caller {
-            Caller::Admin => Session::admin(),
-            Caller::Public => with_roles(BTreeSet::new()),
-            Caller::Key(role) => with_roles([role.clone()].into()),
-            Caller::User(_) => {
-                let user = |(index, id): (usize, &String)| Sender {
-                    name: format!("{caller} {}", index + 1),
-                    session: Session::admin().view_as(ViewAs::User(id.clone())),
-                    scope: Variables::from_iter([(ME.to_owned(), id.as_str().into())]),
-                };
-                return self.users.get(caller).into_iter().flatten().enumerate().map(user).collect();
-            }
-        };
-        vec![Sender { name: caller.to_string(), session, scope: Variables::new() }]
     }
 
     /// True if jobs may commit beside the steps.

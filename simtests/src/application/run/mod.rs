@@ -8,12 +8,14 @@ mod jobs;
 mod log;
 mod migration;
 mod network;
+mod sender;
 mod setup;
 mod subscriber;
 
 pub(super) use destination::SentRequest;
-pub(super) use log::{Call, Log, LoggedStep, Sender, location};
+pub(super) use log::{Call, Log, LoggedStep, location};
 pub(super) use network::{data_of, outcome_of};
+pub(super) use sender::Sender;
 pub(super) use setup::input;
 
 use super::plan::{AWAITED_TTL_S_MAX, ApplicationPlan};

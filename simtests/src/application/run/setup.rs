@@ -2,12 +2,14 @@
 
 use super::{Run, data_of, outcome_of};
 use crate::application::check;
-use crate::application::file::{Error, Operation, Users, Variables};
+use crate::application::file::{Caller, Error, Operation, Users, Variables};
 use crate::application::record::{INPUT, Outcome};
+use crate::application::values::Holder;
 use crate::check::Violation;
 use crate::node::NodeHandle;
 use crate::rng::Rng;
 use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::database::{self, ApplyOptions};
 use vivarium_schema::sdl::SchemaError;
@@ -15,6 +17,8 @@ use vivarium_schema::{Database, OperationKind, Request, Session};
 
 /// The users that a caller gets if the setup made none.
 const USERS: usize = 3;
+/// The callers of a role with claims and without users: more than there are tenants, so that some share one.
+const CALLERS_WITHOUT_RECORD: usize = 4;
 /// There are no faults yet, but `buggify` sites lose some answers.
 const RETRIES_MAX: usize = 10;
 
@@ -44,24 +48,45 @@ impl Run {
         for survey in &self.workload.surveys {
             self.execute(database, survey, rng).await?;
         }
+        let mut records = BTreeMap::new();
         for users in &self.workload.users {
-            let mut ids = Users::ids(&self.execute(database, &users.list, rng).await?);
-            if ids.is_empty() {
+            let mut listed = self.execute(database, &users.list, rng).await?;
+            if Users::ids(&listed).is_empty() {
                 for _ in 0..USERS {
                     self.execute(database, &users.create, rng).await?;
                 }
-                ids = Users::ids(&self.execute(database, &users.list, rng).await?);
+                listed = self.execute(database, &users.list, rng).await?;
             }
+            let ids = Users::ids(&listed);
             if ids.is_empty() {
                 let message = format!("No user has the role \"{}\": create some with @setup.", users.caller);
                 return Err(input(&users.list, &message));
             }
             self.log().users.insert(users.caller.clone(), ids);
+            records.insert(users.caller.clone(), listed["users"]["nodes"].as_array().cloned().unwrap_or_default());
         }
+        self.draw_claims(records);
         let version = check::newest_version(database).await?;
         self.log().first_version = version;
         let log = self.log().clone();
         check::first_state(database, &log).await
+    }
+
+    /// Gives claims to each of these users, and to some callers of each other role that has a JWT.
+    fn draw_claims(&self, mut records: BTreeMap<Caller, Vec<Value>>) {
+        let steps = self.workload.steps().map(|step| &step.operation);
+        let operations = steps.chain(self.workload.invariants.iter().map(|invariant| &invariant.operation));
+        let callers = BTreeSet::from_iter(operations.filter(|it| it.claims.is_some()).map(|it| &it.caller));
+        let mut earlier = 0;
+        for caller in callers {
+            let records = records.remove(caller).unwrap_or_else(|| vec![Value::Null; CALLERS_WITHOUT_RECORD]);
+            let draw = |(of_role, record): (usize, &Value)| {
+                self.values().claims(&self.workload.claims, Holder { of_role, of_run: earlier + of_role }, record)
+            };
+            let claims = records.iter().enumerate().map(draw).collect();
+            self.log().claims.insert(caller.clone(), claims);
+            earlier += records.len();
+        }
     }
 
     /// The schema was checked with the files, so its errors now are about the module.

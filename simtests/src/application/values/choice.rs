@@ -115,10 +115,7 @@ impl Choice<'_> {
             return self.rng.pick(&Vec::from_iter(each.values.keys())).as_str().into();
         }
         let (seed, key) = (self.values.seed, (place.owner.clone(), place.field.clone(), of.to_owned()));
-        let usual = self.values.usual.entry(key).or_insert_with(|| {
-            let mut rng = Rng::stream(seed, &format!("values/{}.{}", place.owner, place.field));
-            usual(&Domain::new(&catalog, place, of), &mut rng)
-        });
+        let usual = self.values.usual.entry(key).or_insert_with(|| usual_of(&Domain::new(&catalog, place, of), place, seed));
         if operation.is_setup { usual[self.turn % usual.len()].clone() } else { self.rng.pick(usual).clone() }
     }
 
@@ -182,7 +179,8 @@ pub(in crate::application) fn has_many_values(catalog: &Catalog, owner: &str, fi
 }
 
 /// Three to five values, if the field has so many.
-fn usual(domain: &Domain<'_>, rng: &mut Rng) -> Vec<Json> {
+pub(super) fn usual_of(domain: &Domain<'_>, place: &Place, seed: u64) -> Vec<Json> {
+    let rng = &mut Rng::stream(seed, &format!("values/{}.{}", place.owner, place.field));
     let count = rng.between(3, 5) as usize;
     let mut values = Vec::new();
     for attempt in 0..ATTEMPTS_MAX {

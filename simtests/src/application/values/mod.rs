@@ -3,12 +3,14 @@
 //! They depend only on the seed, the caller's random stream, and the answers so far.
 
 mod choice;
+mod claims;
 mod domain;
 mod pattern;
 mod place;
 mod written;
 
 pub(super) use choice::has_many_values;
+pub use claims::Holder;
 
 use super::file::{Application, Argument, Caller, Draw, ME, Operation, Selected, Variable, Variables, to_json};
 use crate::rng::Rng;
