@@ -185,6 +185,15 @@ says '^mutation '
 exits 0 run payment/schema.graphql --seeds 3 --time 5s --nodes 1 --profile cluster-calm
 says 'generated operations'
 
+# What `vivarium sim init --from` fetches becomes a workload, which a schema change then breaks.
+python3 -c 'import json
+sent = {"document": "{ products(where: { sku: { eq: \"\" } }) { nodes { stock } } }", "cut": False, "calls": 9, "failures": 0}
+print(json.dumps({"schema": open("stock/schema.graphql").read(), "operations": [sent]}))' > statistics
+exits 0 init --statistics < statistics
+mv out sent.graphql && sed 's/stock: Int!/left: Int! @rename(from: "stock")/' stock/schema.graphql > renamed.graphql
+exits 1 run sent.graphql --migrate renamed.graphql "${calm[@]}" --minimise-s 0 --failures sent
+says '^FAIL migration:Products .*makes it invalid'
+
 printf 'query Look {\n  prodcts { totalCount } }' > wrong.graphql
 exits 2 run stock/schema.graphql wrong.graphql
 says '^wrong.graphql:2:3: '

@@ -38,6 +38,7 @@ mod serve;
 mod server_args;
 mod session;
 mod sim;
+mod sim_traffic;
 mod status;
 mod survivors;
 mod undrop;

@@ -54,7 +54,8 @@ impl ServerArgs {
         Ok(clients)
     }
 
-    fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, CliError> {
+    /// A client of another URL, with the same key.
+    pub(super) fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, CliError> {
         let options = ClientOptions {
             database,
             credential: Credential::given(self.key_file.as_deref())?,

@@ -1,10 +1,13 @@
-//! `vivarium sim`: replaces this process with the simulator, which parses the arguments.
+//! `vivarium sim`: replaces this process with the simulator, which parses the arguments. Only for `init --from`, it first
+//! asks a server.
 
+use super::sim_traffic::Init;
 use crate::terminal::{CliError, Exit};
 use clap::Args;
 use std::ffi::OsString;
+use std::io::Write;
 use std::os::unix::process::CommandExt;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use vivarium_http::simulator;
 
 /// Test an application on a simulated cluster under faults.
@@ -23,7 +26,26 @@ impl Sim {
     pub fn run(self) -> Result<(), CliError> {
         let path = simulator::find().map_err(|message| CliError::new(Exit::Usage, message))?;
         // The simulator prints commands under the name by which it was called.
-        let error = Command::new(&path).arg0("vivarium sim").args(self.arguments).exec();
+        let mut command = Command::new(&path);
+        command.arg0("vivarium sim");
+        let error = match Init::parse(&self.arguments)? {
+            Some(init) => {
+                command.args(["init", "--statistics", "--"]).args(&init.files);
+                match run_with_input(&mut command, &init.fetch()?.to_string()) {
+                    Ok(code) => std::process::exit(code),
+                    Err(error) => error,
+                }
+            }
+            None => command.args(self.arguments).exec(),
+        };
         Err(CliError::new(Exit::Usage, format!("Cannot run {}: {error}.", path.display())))
     }
+}
+
+/// Returns the exit code.
+fn run_with_input(command: &mut Command, input: &str) -> std::io::Result<i32> {
+    let mut child = command.stdin(Stdio::piped()).spawn()?;
+    // A simulator that stops reading has said why.
+    let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
+    Ok(child.wait()?.code().unwrap_or(1))
 }

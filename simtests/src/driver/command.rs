@@ -63,7 +63,7 @@ pub enum Command {
         #[command(flatten)]
         application: Box<ApplicationOptions>,
     },
-    /// Print generated operations for a schema, to edit.
+    /// Print operations to edit: generated for a schema, or those that a server's clients send.
     Init(Init),
     /// Replay one saved plan or one seed, optionally with corrected files or with its trace.
     Replay(Replay),

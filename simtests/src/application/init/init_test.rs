@@ -1,6 +1,6 @@
 //! The generated workload.
 
-use super::generate;
+use super::{Sent, Traffic, from_traffic, generate};
 use crate::application::file::{Application, OPERATIONS_MAX, Source};
 
 fn sources(schema: &str) -> [Source; 1] {
@@ -76,4 +76,35 @@ fn claims_have_the_types_of_their_fields_and_generated_steps_use_them() {
     let step = |name: &str| &application.steps().find(|step| step.operation.name == name).unwrap().operation;
     assert!(step("CreateDocAsUser").text.contains("data: { team: $jwt_app_team }"), "{}", step("CreateDocAsUser").text);
     assert!(step("ListDocsAsAuditor").claims.is_some() && step("ListDocsAsBot").claims.is_none());
+}
+
+#[test]
+fn a_workload_from_statistics_has_their_operations_and_weights_and_no_values() {
+    let schema = "enum Mood { GLAD SECRET }\ntype Note @collection { id: ID! mood: Mood pinned: Boolean data: JSON n: Int! }";
+    let sent = |document: &str, calls| Sent { document: document.to_owned(), name: None, cut: false, calls, failures: 0 };
+    let create = |mood: &str| {
+        format!("mutation {{ createNote(data: {{ mood: {mood}, pinned: true, data: {{ secret: 0 }}, n: 0 }}) {{ note {{ id }} }} }}")
+    };
+    let list = r#"query Other { __typename } query List($first: Int = 0, $me: Int!) { ...Notes }
+        fragment Notes on Query { notes(first: $first, after: "", where: { n: { in: [0, $me] } }, orderBy: { n: DESC }) { totalCount } }"#;
+    let operations = vec![
+        sent(&create("SECRET"), 600),
+        sent(&create("GLAD"), 400),
+        Sent { name: Some("List".to_owned()), ..sent(list, 3) },
+        sent("query Gone { memos { totalCount } }", 5),
+        Sent { cut: true, ..sent("{ notes {", 1) },
+        Sent { failures: 2, ..sent("query Refused { notes { totalCount } }", 2) },
+        sent("{ ...A } fragment A on Query { ...A }", 1),
+    ];
+    let written = from_traffic(&[], &Traffic { schema: schema.to_owned(), operations }).unwrap();
+    let application = Application::parse(&sources(&written.text)).unwrap_or_else(|errors| panic!("{errors}\n{}", written.text));
+    let flows = Vec::from_iter(application.flows.iter().map(|flow| (flow.name.as_str(), flow.weight)));
+    assert_eq!(flows, [("CreateNote", 100), ("List", 1)], "{}", written.text);
+    let sends = |at: usize, part: &str| application.flows[at].steps[0].operation.text.contains(part);
+    assert!(sends(0, "data: { mood: $mood, pinned: $pinned, data: $data, n: $n }"), "{}", written.text);
+    assert!(sends(1, "after: $after, where: { n: { in: [$n, $me2] } }, orderBy: { n: DESC }"), "{}", written.text);
+    assert!(sends(1, "$first: Int!") && !sends(1, "$after: String!"), "{}", written.text);
+    let reasons = ["Query has no field memos", "only the beginning", "too large", "never succeeded"];
+    assert_eq!(written.omissions.len(), reasons.len());
+    assert!(written.omissions.iter().zip(reasons).all(|(line, reason)| line.contains(reason)), "{:?}", written.omissions);
 }

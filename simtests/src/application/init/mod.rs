@@ -1,6 +1,10 @@
 //! The workload that a schema implies, as a file to edit: the basic operations of each collection and caller.
 
+mod shape;
+mod traffic;
 mod writer;
+
+pub use traffic::{Sent, Traffic, Written, from_traffic};
 
 use super::file::{Api, Caller, Claim, Definitions, Errors, OPERATIONS_MAX, Source};
 use std::collections::BTreeSet;
@@ -35,20 +39,10 @@ pub fn generate(sources: &[Source]) -> Result<String, Errors> {
 
 pub(super) fn workload(catalog: &Catalog) -> String {
     let callers: Vec<_> = Caller::all(catalog).into_iter().map(|caller| (caller.api(catalog), caller)).collect();
-    let admin = |collection| Writer::new(catalog, collection, &Caller::Admin, &callers[0].0);
     // The operations of each flow with its section, and its rank: the lowest are kept if there are too many.
     let mut all: Vec<(String, usize, Vec<String>)> = Vec::new();
     let order = creation_order(catalog);
-    let mut single = Vec::new();
-    for collection in order.iter().take(SETUP_MAX) {
-        let writer = admin(collection);
-        let is_single =
-            writer.has_few_keys() || targets(catalog, &collection.fields, 0).iter().any(|id| single.contains(id));
-        single.extend(is_single.then_some(collection.id));
-        let setup = if is_single { " @setup".to_owned() } else { format!(" @setup(times: {SETUP_RECORDS})") };
-        let draft = Draft { name: format!("SetUp{}", collection.name), ..writer.creation(None) };
-        all.push(("Setup".to_owned(), 0, vec![draft.text(&setup)]));
-    }
+    all.extend(setups(catalog, &callers[0].0).into_iter().map(|text| ("Setup".to_owned(), 0, vec![text])));
     let mut names = BTreeSet::new();
     for collection in &catalog.collections {
         let has_records = order.iter().any(|each| each.id == collection.id);
@@ -81,6 +75,21 @@ pub(super) fn workload(catalog: &Catalog) -> String {
         text += &format!("\n{}", texts.join("\n"));
     }
     text
+}
+
+/// The mutations that fill the collections. `api` is that of an admin.
+fn setups(catalog: &Catalog, api: &Api) -> Vec<String> {
+    let mut single = Vec::new();
+    let mut texts = Vec::new();
+    for collection in creation_order(catalog).into_iter().take(SETUP_MAX) {
+        let writer = Writer::new(catalog, collection, &Caller::Admin, api);
+        let is_single =
+            writer.has_few_keys() || targets(catalog, &collection.fields, 0).iter().any(|id| single.contains(id));
+        single.extend(is_single.then_some(collection.id));
+        let setup = if is_single { " @setup".to_owned() } else { format!(" @setup(times: {SETUP_RECORDS})") };
+        texts.push(Draft { name: format!("SetUp{}", collection.name), ..writer.creation(None) }.text(&setup));
+    }
+    texts
 }
 
 /// The texts of a step and of its preparation. `names` are those of the steps so far.

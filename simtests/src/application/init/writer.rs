@@ -36,7 +36,8 @@ impl Draft {
         if kind.len() + name.len() + list.len() + directives.len() > COLUMNS_MAX && !list.is_empty() {
             list = format!("(\n  {}\n)", variables.join("\n  "));
         }
-        let body = match body.rsplit_once(") { ").filter(|_| body.lines().any(|line| line.len() > COLUMNS_MAX)) {
+        let is_long = body.ends_with(" }") && body.lines().any(|line| line.len() > COLUMNS_MAX);
+        let body = match body.rsplit_once(") { ").filter(|_| is_long) {
             Some((field, selection)) => {
                 format!("{field}) {{\n    {}\n  }}", selection.strip_suffix(" }").unwrap_or(selection))
             }

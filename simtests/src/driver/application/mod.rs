@@ -15,9 +15,12 @@ pub use options::{ApplicationOptions, Init, output_path, remove_old_junit};
 
 use super::command::{Replay, Run};
 use super::print_info;
+use crate::application::file::Errors;
+use crate::application::init;
 use output::Output;
 use search::Search;
 use serde_json::json;
+use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -79,12 +82,31 @@ pub fn replay(arguments: &Replay) -> ExitCode {
 
 /// Prints generated operations for a schema.
 pub fn init(init: &Init) -> ExitCode {
-    let printed = options::read_all(&init.files).and_then(|files| {
-        let text = crate::application::init::generate(&files).map_err(|errors| Stop::usage(errors.to_string()))?;
+    let printed = initial_workload(init).map(|text| {
         print_info(text.trim_end());
-        Ok(Exit::Held)
+        Exit::Held
     });
     ExitCode::from(end(printed, &mut Output::text()))
+}
+
+fn initial_workload(options: &Init) -> Result<String, Stop> {
+    if !options.from.is_empty() {
+        return Err(Stop::usage("the simulator has no network: `vivarium sim init --from URL` fetches for it"));
+    }
+    let files = options::read_all(&options.files)?;
+    let invalid = |errors: Errors| Stop::usage(errors.to_string());
+    if !options.statistics {
+        return init::generate(&files).map_err(invalid);
+    }
+    let written = init::from_traffic(&files, &options::read_traffic()?).map_err(invalid)?;
+    for line in &written.omissions {
+        // They are in the text too.
+        let _ = writeln!(std::io::stderr(), "{line}");
+    }
+    if written.steps == 0 {
+        return Err(Stop::usage("the statistics have no operation that can be a step: let clients work, and try again"));
+    }
+    Ok(written.text)
 }
 
 fn end(ended: Result<Exit, Stop>, output: &mut Output) -> u8 {

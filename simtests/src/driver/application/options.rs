@@ -2,6 +2,7 @@
 
 use super::{Exit, Stop};
 use crate::application::file::{BYTES_MAX, Source};
+use crate::application::init::Traffic;
 use crate::report::is_junit;
 use clap::Args;
 use serde::Deserialize;
@@ -11,6 +12,9 @@ use std::path::{Path, PathBuf};
 
 /// JSON writes a byte as at most six, and the files come with a module and a migration.
 const STDIN_BYTES_MAX: usize = 20 * BYTES_MAX;
+
+/// Room for a schema and the statistics of dozens of nodes, each with 100 documents of 8 KiB.
+const STATISTICS_BYTES_MAX: usize = 64 * BYTES_MAX;
 
 /// The options of `run` that are about an application.
 #[derive(Args)]
@@ -48,8 +52,15 @@ pub struct ApplicationOptions {
 #[derive(Args)]
 pub struct Init {
     /// The files of the schema; `-` is standard input.
-    #[arg(required = true)]
+    #[arg(required_unless_present_any = ["from", "statistics"])]
     pub files: Vec<PathBuf>,
+    /// Take the operations and their weights from the statistics of a running node, and without files its schema too.
+    /// Repeat it for each node. --database, --key-file and --ca-file apply as in other commands of `vivarium`.
+    #[arg(long, value_name = "URL")]
+    pub from: Vec<String>,
+    /// Read from standard input what `vivarium sim init --from` has fetched.
+    #[arg(long, hide = true)]
+    pub statistics: bool,
 }
 
 /// The files of a run.
@@ -78,6 +89,12 @@ impl ApplicationOptions {
         let Source { name, text } = read_within(Path::new("-"), STDIN_BYTES_MAX)?;
         serde_json::from_str(&text).map_err(|error| Stop::usage(format!("{name}: {error}")))
     }
+}
+
+/// The statistics on standard input.
+pub(super) fn read_traffic() -> Result<Traffic, Stop> {
+    let Source { name, text } = read_within(Path::new("-"), STATISTICS_BYTES_MAX)?;
+    serde_json::from_str(&text).map_err(|error| Stop::usage(format!("{name}: {error}")))
 }
 
 /// Refuses to write to a GraphQL file: `--json schema.graphql workload.graphql` would damage the schema.
