@@ -55,6 +55,8 @@ pub struct Deployment {
     /// Zones, assigned to the nodes round-robin; empty for no zones.
     pub zones: &'static [&'static str],
     pub schema: &'static str,
+    /// Each node has an SQL port, which its endpoint names.
+    pub has_sql: bool,
     /// More arguments of `serve`.
     pub arguments: Vec<String>,
     /// A network namespace for each node; `None` runs all on the host.
@@ -78,6 +80,7 @@ impl Deployment {
             spares: 0,
             zones: &[],
             schema,
+            has_sql: false,
             arguments: Vec::new(),
             network: None,
             slow_disks: None,
@@ -252,7 +255,10 @@ impl Cluster {
             slow_disks.preload(&mut command, number);
         }
         let namespace = self.deployment.network.as_ref().map(|network| network.namespace(number));
-        let server = Server::launch(command, namespace)?;
+        let sql = self.deployment.has_sql.then(free_address);
+        command.args(sql.iter().flat_map(|address| ["--sql-listen", address.as_str()]));
+        let mut server = Server::launch(command, namespace)?;
+        server.endpoint.sql = sql;
         self.nodes.write().unwrap()[number - 1].server = Some(server);
         Ok(())
     }

@@ -21,15 +21,21 @@ const BLACK_HOLE: &str = "02:00:00:00:00:99";
 pub struct Endpoint {
     address: String,
     namespace: Option<String>,
+    /// The address of its SQL port, if the deployment has given it one.
+    pub sql: Option<String>,
 }
 
 impl Endpoint {
     pub fn new(address: &str, namespace: Option<&str>) -> Endpoint {
-        Endpoint { address: address.to_owned(), namespace: namespace.map(str::to_owned) }
+        Endpoint { address: address.to_owned(), namespace: namespace.map(str::to_owned), sql: None }
     }
 
     pub fn connect(&self) -> std::io::Result<TcpStream> {
         self.connect_within(super::TIMEOUT)
+    }
+
+    pub fn connect_to_sql(&self) -> std::io::Result<TcpStream> {
+        Endpoint::new(self.sql.as_ref().expect("it has an SQL port"), self.namespace.as_deref()).connect()
     }
 
     /// Connects from inside the namespace. The socket stays in that namespace; this thread does not.

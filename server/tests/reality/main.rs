@@ -13,7 +13,11 @@ mod recorder;
 mod replacement;
 mod run;
 mod shards;
+mod sql;
 mod upgrade;
+#[path = "../it/sql/client.rs"]
+#[allow(dead_code, reason = "these tests use a part of it")]
+mod wire;
 
 use harness::certificates::Authority;
 use harness::cluster::{Cluster, Deployment, until};
@@ -22,7 +26,7 @@ use harness::network::Network;
 use harness::slow::SlowDisks;
 use nemesis::Fault;
 use recorder::{Caller, HistoryGuard, Recorder};
-use run::{DONE_MIN, Load, MIXED, Run, TASKS};
+use run::{DONE_MIN, Load, MIXED, Run, SQL_APPEND, SQL_LEDGER, TASKS};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 use vivarium_simtests::answer::Disk;
@@ -51,6 +55,7 @@ const FILES_MAX: usize = 256;
 fn deployment(load: Load) -> Deployment {
     let mut deployment = Deployment::new(NODES, load.schema());
     let config = deployment.test_dir.write("vivarium.toml", CONFIG);
+    deployment.has_sql = load.has_sql();
     deployment.arguments = vec!["--config".into(), config];
     deployment
 }
@@ -130,6 +135,18 @@ fn killed_paused_and_restarted_nodes_do_what_the_model_says_with_one_of_everythi
 fn long_killed_paused_and_restarted_nodes_with_certificates_are_strictly_serializable() {
     let deployment = Deployment { authority: Some(Authority::new()), ..deployment(TASKS) };
     break_and_check(deployment, TASKS, 2, &[&nemesis::PROCESSES]);
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_sql_sessions_that_append_to_lists_are_strictly_serializable() {
+    break_and_check(deployment(SQL_APPEND), SQL_APPEND, 9, &[&nemesis::PROCESSES]);
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_sql_sessions_keep_their_locks_references_and_sequences() {
+    break_and_check(deployment(SQL_LEDGER), SQL_LEDGER, 10, &[&nemesis::PROCESSES]);
 }
 
 #[test]
@@ -295,7 +312,9 @@ fn rounds_for_as_long_as_is_asked() {
             disks::round(deployment, load, seed);
             continue;
         }
-        let (lists, load): ([&[Fault]; 2], _) = match seed % 3 {
+        // Each turn through the loads gives them other faults.
+        let turn = seed / run::ALL.len() as u64;
+        let (lists, load): ([&[Fault]; 2], _) = match (seed + turn) % 3 {
             0 => ([&nemesis::DISKS_AND_PROCESSES, &nemesis::NETWORKS], load),
             1 => ([&nemesis::PROCESSES, &nemesis::RESOURCES], load),
             _ => ([&nemesis::FOLDERS, &nemesis::RESOURCES], load.stretched(2)),

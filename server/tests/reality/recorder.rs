@@ -5,6 +5,7 @@
 use super::harness::Server;
 use super::harness::cluster::post;
 use super::harness::network::Endpoint;
+use super::sql;
 use serde_json::json;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -170,20 +171,23 @@ impl Drop for HistoryGuard<'_> {
 }
 
 /// Why a call has no valid response.
-enum CallError {
+pub enum CallError {
     /// The response is missing or incomplete.
     NoResponse(String),
     /// The response is malformed.
     Malformed(String),
 }
 
-/// Sends an action over HTTP, as an application does.
+/// Sends an action as an application does: over HTTP, or as a block of SQL if the node has that port.
 fn ask(
     endpoint: &Endpoint,
     (action, asked): (&Action, ReadOptions),
     key: Option<&str>,
     patience: Duration,
 ) -> Result<Reply, CallError> {
+    if endpoint.sql.is_some() && sql::is_block(action) {
+        return sql::ask(endpoint, action, key, patience);
+    }
     let body = json!({ "query": asked.document(action), "variables": action.variables() });
     let at_least = asked.at_least.map(|version| version.to_string());
     let at_least = at_least.as_deref().map(|version| ("prefer-version", version));

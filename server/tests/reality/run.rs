@@ -4,6 +4,7 @@ use super::client::Client;
 use super::harness::cluster::{Cluster, post, until};
 use super::recorder::{Caller, HistoryGuard, Recorder};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use vivarium_simtests::answer::Disk;
 use vivarium_simtests::check::content::{self, Repeated};
@@ -12,6 +13,7 @@ use vivarium_simtests::check::{Violation, dump, oracles};
 use vivarium_simtests::client_policy::ClientPolicy;
 use vivarium_simtests::history::{End, History};
 use vivarium_simtests::rng::Rng;
+use vivarium_simtests::workload::task::{Part, Task};
 use vivarium_simtests::workload::{Action, Step, Workload};
 
 /// A healthy node answers in this time.
@@ -47,10 +49,17 @@ pub const TASKS: Load = Load {
     span: SPAN,
 };
 
-/// Every load of the long run, in turn. A schema that changes meanwhile is left to the simulation.
-pub const ALL: [Load; 7] = [
+/// The transactions of `append` as blocks of SQL.
+pub const SQL_APPEND: Load = of_rows("sql-append", &[Workload::Interactive]);
+/// Locks, deferred references, sequences and DDL in blocks of SQL.
+pub const SQL_LEDGER: Load = of_rows("sql-ledger", &[Workload::Ledger]);
+
+/// Every load of the long run, in turn.
+pub const ALL: [Load; 9] = [
     MIXED,
     TASKS,
+    SQL_APPEND,
+    SQL_LEDGER,
     of_rows("index", &[Workload::Index]),
     of_rows("pagination", &[Workload::Pagination]),
     of_rows("unique", &[Workload::Unique]),
@@ -69,7 +78,15 @@ impl Load {
     }
 
     pub fn schema(self) -> &'static str {
-        self.workloads[0].schema()
+        match self.workloads[0] {
+            Workload::Ledger => include_str!("ledger.graphql"),
+            workload => workload.schema(),
+        }
+    }
+
+    /// Whether its clients use the SQL port, which names no versions.
+    pub fn has_sql(self) -> bool {
+        matches!(self.workloads[0], Workload::Interactive | Workload::Ledger)
     }
 
     /// Each client's number, key prefix and steps.
@@ -99,6 +116,9 @@ pub struct Run<'a> {
 impl Run<'_> {
     /// Runs the clients while `act` runs, then waits for their calls to end.
     pub fn during(&self, act: impl FnOnce()) {
+        if self.load.has_sql() {
+            self.recorder.with_history(History::forget_versions);
+        }
         let clients = self.load.draw(self.seed);
         let places = (self.cluster.deployment.nodes + self.cluster.deployment.spares) as u64;
         std::thread::scope(|scope| {
@@ -167,6 +187,10 @@ impl Run<'_> {
     fn audit_node(&self, node: usize) -> Result<(), Violation> {
         let known = self.recorder.known();
         self.verify(node);
+        if self.load.has_sql() {
+            self.read_back(node);
+            return Ok(());
+        }
         let (version, found) = self.read_all(node)?;
         content::check_acknowledged(&known, version)?;
         let mut repeated = Repeated::new();
@@ -177,6 +201,17 @@ impl Run<'_> {
             }
         }
         content::check(self.load.workloads[0], &known, (version, &found), &repeated)
+    }
+
+    /// Adds a read of everything to the history, in which the black-box checkers then miss any lost write.
+    fn read_back(&self, node: usize) {
+        let steps = self.load.draw(self.seed).into_iter().flat_map(|(_, _, steps)| steps);
+        let parts = steps.flat_map(|step| if let Action::Task(Task::Transact { parts }) = step.action { parts } else { Vec::new() });
+        let lists = BTreeSet::from_iter(parts.filter_map(|part| if let Part::Append { list, .. } = part { Some(list) } else { None }));
+        for list in lists {
+            self.call_until_done(node, None, Action::Task(Task::Transact { parts: vec![Part::Read { list }] }));
+        }
+        self.call_until_done(node, None, self.load.workloads[0].read_probe());
     }
 
     fn verify(&self, node: usize) {

@@ -46,6 +46,11 @@ impl Client {
     pub fn connect(address: &str) -> Client {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        Client::over(stream, address)
+    }
+
+    /// Cancel requests go to `address`.
+    pub fn over(stream: TcpStream, address: &str) -> Client {
         stream.set_nodelay(true).unwrap();
         Client {
             stream: Box::new(stream),
