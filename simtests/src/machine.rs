@@ -492,7 +492,8 @@ impl Machine {
     pub async fn check_resources(&self, handle: &NodeHandle, peers: usize) -> Result<(), Violation> {
         let held = handle.held().await;
         let held = held.ok_or_else(|| Violation::new("liveness", "hangs", "snapshots are not counted"))?;
-        let Held { snapshots, further_databases } = held.map_err(|error| Violation::new("recovery", "unreadable", error))?;
+        let Held { snapshots, further_databases } =
+            held.map_err(|error| Violation::new("recovery", "unreadable", error))?;
         let queues = handle.queues().await;
         let queues = queues.ok_or_else(|| Violation::new("liveness", "hangs", "queues are not counted"))?;
         let queues = queues.map_err(|error| Violation::new("recovery", "unreadable", error))?;

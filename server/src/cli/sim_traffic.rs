@@ -68,7 +68,10 @@ impl Init {
 fn statistics(client: &Client) -> Result<Vec<Value>, CliError> {
     let mut operations: Vec<Value> = client.admin_field(OPERATIONS, &json!({ "limit": OPERATIONS_MAX }))?;
     if operations.len() == OPERATIONS_MAX {
-        output::print_info(&format!("{} lists only the {OPERATIONS_MAX} operations that took the most time.", client.url()));
+        output::print_info(&format!(
+            "{} lists only the {OPERATIONS_MAX} operations that took the most time.",
+            client.url()
+        ));
     }
     for operation in &mut operations {
         for name in ["calls", "failures"] {

@@ -206,8 +206,11 @@ impl Run<'_> {
     /// Adds a read of everything to the history, in which the black-box checkers then miss any lost write.
     fn read_back(&self, node: usize) {
         let steps = self.load.draw(self.seed).into_iter().flat_map(|(_, _, steps)| steps);
-        let parts = steps.flat_map(|step| if let Action::Task(Task::Transact { parts }) = step.action { parts } else { Vec::new() });
-        let lists = BTreeSet::from_iter(parts.filter_map(|part| if let Part::Append { list, .. } = part { Some(list) } else { None }));
+        let parts = steps
+            .flat_map(|step| if let Action::Task(Task::Transact { parts }) = step.action { parts } else { Vec::new() });
+        let lists = BTreeSet::from_iter(
+            parts.filter_map(|part| if let Part::Append { list, .. } = part { Some(list) } else { None }),
+        );
         for list in lists {
             self.call_until_done(node, None, Action::Task(Task::Transact { parts: vec![Part::Read { list }] }));
         }

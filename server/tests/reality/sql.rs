@@ -38,7 +38,10 @@ enum Failure {
 
 /// True if an action is a block of SQL. All others go over HTTP.
 pub fn is_block(action: &Action) -> bool {
-    matches!(action, Action::Task(Task::Transact { .. }) | Action::Ledger(ledger::Task::Bill { .. } | ledger::Task::Lock { .. }))
+    matches!(
+        action,
+        Action::Task(Task::Transact { .. }) | Action::Ledger(ledger::Task::Bill { .. } | ledger::Task::Lock { .. })
+    )
 }
 
 /// Runs a block, and again after each conflict while there is `patience`.
@@ -57,7 +60,9 @@ pub fn ask(endpoint: &Endpoint, action: &Action, key: Option<&str>, patience: Du
             "53100" => return Ok(refusal("DISK_FULL", message)),
             "XX000" => return Ok(refusal("INTERNAL_SERVER_ERROR", message)),
             // The connection, the node's resources, or an interruption.
-            _ if ["08", "53", "57"].contains(&&state[..2]) => return Err(CallError::NoResponse(format!("{state}: {message}"))),
+            _ if ["08", "53", "57"].contains(&&state[..2]) => {
+                return Err(CallError::NoResponse(format!("{state}: {message}")));
+            }
             _ => return Err(CallError::Malformed(format!("{action:?} failed with {state}: {message}"))),
         }
     }
@@ -70,7 +75,9 @@ fn attempt(endpoint: &Endpoint, action: &Action, key: Option<&str>, patience: Du
             let reads = session.transact(parts, key)?;
             return with_versions(endpoint, parts, &reads, patience);
         }
-        Action::Ledger(ledger::Task::Bill { stamp, payer, with }) => session.bill(*stamp, &format!("p{payer}"), *with)?,
+        Action::Ledger(ledger::Task::Bill { stamp, payer, with }) => {
+            session.bill(*stamp, &format!("p{payer}"), *with)?
+        }
         Action::Ledger(ledger::Task::Lock { lock, is_shared, pause_ms }) => {
             let mode = if *is_shared { "_shared" } else { "" };
             session.take_turns(*lock, mode, Duration::from_millis(*pause_ms))?
@@ -92,7 +99,8 @@ fn with_versions(endpoint: &Endpoint, parts: &[Part], reads: &[String], patience
     let answer = answer.map_err(|error| Failure::NoResponse(error.to_string()))?;
     let version = answer.header("vivarium-version").and_then(|version| version.parse().ok());
     let found = Reply::parse(&answer.body, version).map_err(Failure::NoResponse)?;
-    let entries = found.data["entries"]["nodes"].as_array().ok_or(Failure::NoResponse(format!("{:?}", found.errors)))?;
+    let entries =
+        found.data["entries"]["nodes"].as_array().ok_or(Failure::NoResponse(format!("{:?}", found.errors)))?;
     let entry = |value: &str| {
         let stored = entries.iter().find(|entry| entry["value"].as_u64() == value.parse().ok());
         // It has no version, so the checkers refuse it.
@@ -114,7 +122,8 @@ fn with_versions(endpoint: &Endpoint, parts: &[Part], reads: &[String], patience
 
 impl Session {
     fn open(endpoint: &Endpoint, patience: Duration) -> Result<Session, Failure> {
-        let stream = endpoint.connect_to_sql().and_then(|stream| stream.set_read_timeout(Some(patience)).map(|()| stream));
+        let stream =
+            endpoint.connect_to_sql().and_then(|stream| stream.set_read_timeout(Some(patience)).map(|()| stream));
         let client = Client::over(stream.map_err(|error| Failure::NoResponse(error.to_string()))?, "");
         client.sign_in(&[("user", "reality"), ("database", "main")], "").map(Session).map_err(Failure::NoResponse)
     }
@@ -143,7 +152,8 @@ impl Session {
             reads.push(match part {
                 Part::Read { list } => self.run(&format!("SELECT value FROM entries WHERE list = {list}"))?,
                 Part::Append { list, value } => {
-                    let append = |value| format!("INSERT INTO entries (list, value, place) VALUES ({list}, {value}, {place})");
+                    let append =
+                        |value| format!("INSERT INTO entries (list, value, place) VALUES ({list}, {value}, {place})");
                     if value % 3 == 0 {
                         self.run(&format!("SAVEPOINT undone; {}; ROLLBACK TO undone", append(0)))?;
                     }
@@ -161,7 +171,8 @@ impl Session {
 
     fn bill(&mut self, stamp: u64, payer: &str, with: Extra) -> Result<Value, Failure> {
         self.run("BEGIN; SAVEPOINT first")?;
-        let migration = format!("ALTER TABLE invoices ALTER amount TYPE {}", ["numeric", "integer"][stamp as usize % 2]);
+        let migration =
+            format!("ALTER TABLE invoices ALTER amount TYPE {}", ["numeric", "integer"][stamp as usize % 2]);
         match with {
             Extra::Restart | Extra::UndoneRestart => {
                 self.run(&format!("INSERT INTO eras (stamp) VALUES ({stamp})"))?;
@@ -184,7 +195,9 @@ impl Session {
             self.run("ROLLBACK TO deleted")?;
         }
         match self.run("COMMIT") {
-            Err(Failure::Error(state, reason)) if state == "23503" => Ok(json!({ "committed": false, "reason": reason })),
+            Err(Failure::Error(state, reason)) if state == "23503" => {
+                Ok(json!({ "committed": false, "reason": reason }))
+            }
             committed => committed.map(|_| json!({ "committed": true })),
         }
     }
@@ -201,7 +214,8 @@ impl Session {
     /// Commits two turns under a lock. A holder that is evicted loses its session, and so gives no answer.
     fn take_turns(&mut self, lock: u64, mode: &str, between: Duration) -> Result<Value, Failure> {
         let holder = HOLDERS.fetch_add(1, Ordering::Relaxed);
-        let turn = format!("INSERT INTO turns (lock, holder, is_shared) VALUES ({lock}, '{holder}', {})", !mode.is_empty());
+        let turn =
+            format!("INSERT INTO turns (lock, holder, is_shared) VALUES ({lock}, '{holder}', {})", !mode.is_empty());
         for _ in 0..LOCK_TRIES_MAX {
             if self.run(&format!("SELECT pg_try_advisory_lock{mode}({lock})"))? == "t" {
                 self.run(&turn)?;

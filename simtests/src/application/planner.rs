@@ -78,7 +78,9 @@ impl Application {
         let module = self.functions.as_ref().map(|source| Module::of(source, &workload));
         let destinations = module.map(|module| module.endpoints.destinations).unwrap_or_default();
         workload.routes.iter().try_for_each(|route| check_route(route, &destinations))?;
-        self.allow.iter().try_for_each(|allowed| check_allowed(&workload, self.functions.as_ref(), &destinations, allowed))?;
+        self.allow
+            .iter()
+            .try_for_each(|allowed| check_allowed(&workload, self.functions.as_ref(), &destinations, allowed))?;
         let delays_micros = waits::delays(&workload, self.functions.as_ref(), self.migration.as_ref());
         Ok(Loaded { given: self, workload: Arc::new(workload), outside: Some(Outside { destinations, delays_micros }) })
     }
@@ -263,7 +265,12 @@ fn check_route(route: &file::Route, destinations: &BTreeSet<String>) -> Result<(
     Err(file::Error::new(&route.position, format!("No tx.send names the destination \"{name}\".{advice}")).to_string())
 }
 
-fn check_allowed(workload: &file::Application, module: Option<&Source>, destinations: &BTreeSet<String>, allowed: &str) -> Result<(), String> {
+fn check_allowed(
+    workload: &file::Application,
+    module: Option<&Source>,
+    destinations: &BTreeSet<String>,
+    allowed: &str,
+) -> Result<(), String> {
     let (checker, subject) = allowed.split_once(':').map_or((allowed, None), |(checker, name)| (checker, Some(name)));
     if !APPLICATION_CHECKERS.contains(&checker) {
         let (all, meant) = (APPLICATION_CHECKERS.join(", "), did_you_mean(checker, APPLICATION_CHECKERS));
@@ -273,7 +280,8 @@ fn check_allowed(workload: &file::Application, module: Option<&Source>, destinat
         let is_apart = |letter: char| !letter.is_alphanumeric() && !matches!(letter, '_' | '$');
         let words = || module.into_iter().flat_map(|module| module.text.split(is_apart));
         let unknown = subject.filter(|name| words().all(|word| word != *name));
-        let refusal = |name| format!("--allow {allowed}: the module has no function {name}.{}", did_you_mean(name, words()));
+        let refusal =
+            |name| format!("--allow {allowed}: the module has no function {name}.{}", did_you_mean(name, words()));
         return unknown.map(refusal).map_or(Ok(()), Err);
     }
     let steps = workload.steps().map(|step| &step.operation);

@@ -2,8 +2,8 @@
 
 use super::shards::ShardRequest;
 use super::{ANSWER_TIME_MAX, Pull, RETRY};
-use crate::check::resources::Held;
 use crate::check::replica::Dump;
+use crate::check::resources::Held;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
 use crate::workload::task::{Part, Task};

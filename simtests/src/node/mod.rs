@@ -19,8 +19,8 @@ pub use handle::{AdminResult, NodeHandle};
 pub use notes::Pull;
 pub use shop::relabel_lines;
 
-use crate::check::resources::Held;
 use crate::check::replica::Dump;
+use crate::check::resources::Held;
 use crate::destinations;
 use crate::plan::Knobs;
 use crate::releases;
@@ -292,7 +292,8 @@ async fn respond(databases: Databases, number: u64, workload: Workloads, ask: No
         NodeRequest::Held(answer) => {
             let counted = database.node().begin(Consistency::Stale, now()).await;
             let further_databases = databases.opened().len() - 1;
-            let counted = counted.map(|transaction| Held { snapshots: transaction.snapshots_held(), further_databases });
+            let counted =
+                counted.map(|transaction| Held { snapshots: transaction.snapshots_held(), further_databases });
             let _ = answer.send(counted.map_err(|error| error.to_string()));
         }
         NodeRequest::QueueDepths(answer) => {

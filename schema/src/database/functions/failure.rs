@@ -37,7 +37,11 @@ impl Execution<'_> {
             Some(failure) if self.has_diagnostics => {
                 let stack = shortened(thrown.stack);
                 #[cfg(madsim)]
-                self.publish_exception(LogLine { text: failure.message.clone(), stack: stack.clone(), ..self.log_line(export) });
+                self.publish_exception(LogLine {
+                    text: failure.message.clone(),
+                    stack: stack.clone(),
+                    ..self.log_line(export)
+                });
                 failure.with("stack", stack)
             }
             Some(failure) => failure,

@@ -202,9 +202,9 @@ mod tests {
             };
             let job = &Job::new(Work::Delivery { request, then: None, context: "null".into() }, 1, 1);
             let queued = database.transact(database.job_options(), |attempt| {
-                Box::pin(async move {
-                    Ok(job.put_waiting(&mut attempt.transaction, database.id(), DocumentId([7; 16]), 1))
-                })
+                Box::pin(
+                    async move { Ok(job.put_waiting(&mut attempt.transaction, database.id(), DocumentId([7; 16]), 1)) },
+                )
             });
             let place = &queued.await.unwrap();
             let own = &Moves::default();

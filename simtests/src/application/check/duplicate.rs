@@ -74,7 +74,8 @@ async fn revival(
                 && is_undone(past, collection, id, (first, second)).await?
                 && let Some(step) = spender(past, log, (collection, id), (first, second)).await?
             {
-                let words = format!("restored a {} that {} had used", collection.name, log.steps[step].record.operation);
+                let words =
+                    format!("restored a {} that {} had used", collection.name, log.steps[step].record.operation);
                 return Ok(Some((words, vec![step])));
             }
         }

@@ -48,7 +48,12 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
 
 impl<'a> Source<'a> {
     /// `None` for an export of a mutation that cannot be followed.
-    async fn new(past: &'a Past<'a>, log: &'a Log, read: usize, export: &'a Export) -> Result<Option<Source<'a>>, Violation> {
+    async fn new(
+        past: &'a Past<'a>,
+        log: &'a Log,
+        read: usize,
+        export: &'a Export,
+    ) -> Result<Option<Source<'a>>, Violation> {
         let source = Source { past, log, read, export, reread: None };
         if log.steps[read].record.kind != StepKind::Mutation {
             return Ok(Some(source));

@@ -18,7 +18,12 @@ pub(super) struct Reread {
 
 impl Reread {
     /// `None` if the step did not succeed, or its record is not known.
-    pub(super) async fn of(past: &Past<'_>, log: &Log, step: usize, export: &Export) -> Result<Option<Reread>, Violation> {
+    pub(super) async fn of(
+        past: &Past<'_>,
+        log: &Log,
+        step: usize,
+        export: &Export,
+    ) -> Result<Option<Reread>, Violation> {
         let field = ExportedField::of(&log.workload.catalog, &log.declared(step).operation, export);
         let (Some(field), Some((call, version))) = (field, log.steps[step].answers().last()) else { return Ok(None) };
         let id = if let Some(path) = &field.id_path {
@@ -30,7 +35,8 @@ impl Reread {
             only_written(past, field.collection, version).await?
         };
         let Some(id) = id else { return Ok(None) };
-        let mut reread = Reread { request: query(field.collection, &json!({ "id": id }), &field.fields), export: export.clone() };
+        let mut reread =
+            Reread { request: query(field.collection, &json!({ "id": id }), &field.fields), export: export.clone() };
         reread.export.path = ["record"].iter().chain(&field.fields).map(|name| (*name).to_owned()).collect();
         // A function may return another record than it wrote, and a trigger may have changed the value at once.
         let is_right = reread.at(past, version).await? == Some(export.read(&call.data));

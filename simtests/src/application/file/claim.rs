@@ -92,7 +92,8 @@ impl Claim {
             if known.is_none() && !meant.is_empty() {
                 return Err(format!("The schema reads no claim {path}.{meant}"));
             }
-            let is_text = known.is_some_and(|claim| matches!(claim.of.as_str(), "String" | "ID")) && !text.starts_with('[');
+            let is_text =
+                known.is_some_and(|claim| matches!(claim.of.as_str(), "String" | "ID")) && !text.starts_with('[');
             let value = serde_json::from_str(text).ok().filter(|_| !is_text);
             Ok((path.to_owned(), value.unwrap_or_else(|| Json::from(text))))
         };
@@ -133,9 +134,9 @@ impl<'c> Finder<'c> {
     fn add(&mut self, path: &str, (owner, fields): Owner<'_>, field: &str) {
         let of = match fields.iter().find(|each| each.name == field).map(|each| each.kind) {
             Some(FieldKind::Scalar(Scalar::Json)) => {
- self.claim(path);
- return;
- }
+                self.claim(path);
+                return;
+            }
             Some(FieldKind::Scalar(scalar)) => scalar.name().to_owned(),
             Some(FieldKind::Enum(id)) => self.catalog.enum_type(id).expect("a catalog resolves its types").name.clone(),
             _ => "ID".to_owned(),

@@ -237,7 +237,9 @@ fn an_expression_explains_why_it_is_not_true() {
 #[test]
 fn what_tests_less_than_it_seems_to_is_named_and_stays_valid() {
     let warnings = |text: &str| {
-        let shown = |Warning { error, voids }| format!("{}: {} [{}]", error.position.line, error.message, voids.unwrap_or_default());
+        let shown = |Warning { error, voids }| {
+            format!("{}: {} [{}]", error.position.line, error.message, voids.unwrap_or_default())
+        };
         Vec::from_iter(workload(text).warnings().into_iter().map(shown)).join("\n")
     };
     let edit = |export: &str, flow: &str| {
@@ -249,7 +251,10 @@ fn what_tests_less_than_it_seems_to_is_named_and_stays_valid() {
     assert_eq!(warnings(STOCK) + &warnings(&edit("stock", "edit")), "");
     let unused = "1: No step of the flow \"edit\" uses the export";
     assert_eq!(warnings(&edit("other", "edit")), format!("{unused} \"other\". []"));
-    assert_eq!(warnings(&edit("stokc", "edit")), format!("{unused} \"stokc\", and $stock of Save gets drawn values. [Save]"));
+    assert_eq!(
+        warnings(&edit("stokc", "edit")),
+        format!("{unused} \"stokc\", and $stock of Save gets drawn values. [Save]")
+    );
     let split = warnings(&edit("stock", "edti"));
     assert!(split.contains("$stock of Save in the flow \"edti\" gets drawn values. [Save]"), "{split}");
     assert!(split.contains("2: Save is the only step of the flow \"edti\". Did you mean edit? []"), "{split}");

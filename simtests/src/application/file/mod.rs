@@ -19,8 +19,8 @@ mod warning;
 
 pub use answer::Export;
 pub use caller::Caller;
-pub use destination::{Answer, Route};
 pub use claim::Claim;
+pub use destination::{Answer, Route};
 pub use expression::Expression;
 pub use flow::{ExportAt, Flow, Invariant, Retry, Setup, Step};
 pub use operation::Operation;

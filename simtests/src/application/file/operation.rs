@@ -2,13 +2,13 @@
 //!
 //! The server's own validation checks that text, so a file gets the errors that a request would.
 
-use super::{BYTES_MAX, Variables};
 use super::answer::{Export, Selected, Selector};
 use super::caller::{Api, Caller};
 use super::definitions::{Definitions, Located};
 use super::directive;
 use super::source::{Error, Errors, Excerpt, Position, Source, range};
 use super::variable::{Variable, template};
+use super::{BYTES_MAX, Variables};
 use apollo_compiler::ast::{
     self, DirectiveList, DirectiveLocation, OperationDefinition, OperationType, Selection, Value,
 };

@@ -69,7 +69,8 @@ impl Application {
         for at in &step.derives_from {
             let reader = &flow.steps[at.step].operation;
             let export = &reader.exports[at.export];
-            let is_lost = reader.kind == OperationKind::Mutation && ExportedField::of(&self.catalog, reader, export).is_none();
+            let is_lost =
+                reader.kind == OperationKind::Mutation && ExportedField::of(&self.catalog, reader, export).is_none();
             let reason = match (stores, calls) {
                 _ if export.is_id() => continue,
                 (true, _) if is_lost => "of a mutation it follows only the fields of one record",
@@ -91,7 +92,9 @@ fn unused_export(flow: &Flow, at: usize, export: &Export, drawn: &[Drawn<'_>]) -
     let is_near = |one: &str, other: &str| !did_you_mean(one, [other]).is_empty();
     let is_meant = |drawn: &&Drawn<'_>| match drawn.flow.name == flow.name {
         true => {
-            drawn.at > at && drawn.variable.of.inner_named_type().as_str() == export.of && is_near(&export.name, &drawn.variable.name)
+            drawn.at > at
+                && drawn.variable.of.inner_named_type().as_str() == export.of
+                && is_near(&export.name, &drawn.variable.name)
         }
         false => {
             let are_named = is_named(flow) && is_named(drawn.flow) && (is_stray(flow) || is_stray(drawn.flow));
@@ -103,7 +106,11 @@ fn unused_export(flow: &Flow, at: usize, export: &Export, drawn: &[Drawn<'_>]) -
     let mut message = format!("No step of the flow \"{}\" uses the export \"{}\"", flow.name, export.name);
     match meant {
         Some(meant) => {
-            let place = if meant.flow.name == flow.name { String::new() } else { format!(" in the flow \"{}\"", meant.flow.name) };
+            let place = if meant.flow.name == flow.name {
+                String::new()
+            } else {
+                format!(" in the flow \"{}\"", meant.flow.name)
+            };
             message += &format!(", and ${} of {}{place} gets drawn values.", meant.variable.name, name_of(meant));
         }
         None => message.push('.'),

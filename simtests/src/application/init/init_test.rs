@@ -80,10 +80,14 @@ fn claims_have_the_types_of_their_fields_and_generated_steps_use_them() {
 
 #[test]
 fn a_workload_from_statistics_has_their_operations_and_weights_and_no_values() {
-    let schema = "enum Mood { GLAD SECRET }\ntype Note @collection { id: ID! mood: Mood pinned: Boolean data: JSON n: Int! }";
-    let sent = |document: &str, calls| Sent { document: document.to_owned(), name: None, cut: false, calls, failures: 0 };
+    let schema =
+        "enum Mood { GLAD SECRET }\ntype Note @collection { id: ID! mood: Mood pinned: Boolean data: JSON n: Int! }";
+    let sent =
+        |document: &str, calls| Sent { document: document.to_owned(), name: None, cut: false, calls, failures: 0 };
     let create = |mood: &str| {
-        format!("mutation {{ createNote(data: {{ mood: {mood}, pinned: true, data: {{ secret: 0 }}, n: 0 }}) {{ note {{ id }} }} }}")
+        format!(
+            "mutation {{ createNote(data: {{ mood: {mood}, pinned: true, data: {{ secret: 0 }}, n: 0 }}) {{ note {{ id }} }} }}"
+        )
     };
     let list = r#"query Other { __typename } query List($first: Int = 0, $me: Int!) { ...Notes }
         fragment Notes on Query { notes(first: $first, after: "", where: { n: { in: [0, $me] } }, orderBy: { n: DESC }) { totalCount } }"#;
@@ -97,7 +101,8 @@ fn a_workload_from_statistics_has_their_operations_and_weights_and_no_values() {
         sent("{ ...A } fragment A on Query { ...A }", 1),
     ];
     let written = from_traffic(&[], &Traffic { schema: schema.to_owned(), operations }).unwrap();
-    let application = Application::parse(&sources(&written.text)).unwrap_or_else(|errors| panic!("{errors}\n{}", written.text));
+    let application =
+        Application::parse(&sources(&written.text)).unwrap_or_else(|errors| panic!("{errors}\n{}", written.text));
     let flows = Vec::from_iter(application.flows.iter().map(|flow| (flow.name.as_str(), flow.weight)));
     assert_eq!(flows, [("CreateNote", 100), ("List", 1)], "{}", written.text);
     let sends = |at: usize, part: &str| application.flows[at].steps[0].operation.text.contains(part);
@@ -106,5 +111,9 @@ fn a_workload_from_statistics_has_their_operations_and_weights_and_no_values() {
     assert!(sends(1, "$first: Int!") && !sends(1, "$after: String!"), "{}", written.text);
     let reasons = ["Query has no field memos", "only the beginning", "too large", "never succeeded"];
     assert_eq!(written.omissions.len(), reasons.len());
-    assert!(written.omissions.iter().zip(reasons).all(|(line, reason)| line.contains(reason)), "{:?}", written.omissions);
+    assert!(
+        written.omissions.iter().zip(reasons).all(|(line, reason)| line.contains(reason)),
+        "{:?}",
+        written.omissions
+    );
 }

@@ -138,7 +138,10 @@ pub(super) fn users(catalog: &Catalog, api: &Api, role: Option<&str>) -> [String
     let claimed = claims.iter().filter_map(|claim| claim.account_field(catalog));
     let claimed = claimed.filter(|field| api.0.type_field(&users.name, field).is_ok());
     let fields: String = claimed.map(|field| format!(" {field}")).collect();
-    let list = format!("query Users {{ users: {}({filter}first: {SURVEYED_MAX}) {{ nodes {{ id{fields} }} }} }}", users.plural);
+    let list = format!(
+        "query Users {{ users: {}({filter}first: {SURVEYED_MAX}) {{ nodes {{ id{fields} }} }} }}",
+        users.plural
+    );
     [list, writer.creation(given).text(" @setup")]
 }
 

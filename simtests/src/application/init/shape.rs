@@ -3,7 +3,9 @@
 use super::writer::Draft;
 use crate::application::file::{Api, Definitions, ME};
 use apollo_compiler::Node;
-use apollo_compiler::ast::{Argument, DirectiveList, InputValueDefinition, OperationDefinition, Selection, Type, Value};
+use apollo_compiler::ast::{
+    Argument, DirectiveList, InputValueDefinition, OperationDefinition, Selection, Type, Value,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::capitalize;
@@ -50,7 +52,16 @@ impl<'a> Shaper<'a> {
         operation: &'a OperationDefinition,
     ) -> Result<(Draft, String), String> {
         let names = BTreeSet::from([ME.to_owned()]);
-        let mut shaper = Shaper { catalog, api, definitions, operation, kept: BTreeMap::new(), names, declarations: Vec::new(), selections: 0 };
+        let mut shaper = Shaper {
+            catalog,
+            api,
+            definitions,
+            operation,
+            kept: BTreeMap::new(),
+            names,
+            declarations: Vec::new(),
+            selections: 0,
+        };
         let kind = operation.operation_type.name();
         let root = api.0.root_operation(operation.operation_type).ok_or(format!("the schema has no {kind}"))?;
         let body = shaper.selections(root, &operation.selection_set, 0)?.join("\n  ");
@@ -118,7 +129,8 @@ impl<'a> Shaper<'a> {
         let mut texts = Vec::new();
         for argument in given {
             let name = argument.name.as_str();
-            let of = &defined.iter().find(|each| each.name == name).ok_or(format!("{parent} has no argument {name}"))?.ty;
+            let of =
+                &defined.iter().find(|each| each.name == name).ok_or(format!("{parent} has no argument {name}"))?.ty;
             texts.push(format!("{name}: {}", self.value(&argument.value, Slot { name, subject: name, of })?));
         }
         Ok(if texts.is_empty() { String::new() } else { format!("({})", texts.join(", ")) })
@@ -162,7 +174,8 @@ impl<'a> Shaper<'a> {
             return Ok(kept.clone());
         }
         let operation = self.operation;
-        let declared = operation.variables.iter().find(|each| each.name == name).ok_or(format!("${name} is not declared"))?;
+        let declared =
+            operation.variables.iter().find(|each| each.name == name).ok_or(format!("${name} is not declared"))?;
         let has_default = declared.default_value.as_ref().is_some_and(|default| !matches!(**default, Value::Null));
         let of = Type::clone(&declared.ty);
         let kept = self.declare(name, &if has_default && !LEFT_OUT.contains(&name) { of.non_null() } else { of });
@@ -185,6 +198,7 @@ pub(super) fn free_name(wanted: &str, taken: &mut BTreeSet<String>) -> String {
 }
 
 fn is_field(catalog: &Catalog, name: &str) -> bool {
-    let mut fields = catalog.collections.iter().map(|it| &it.fields).chain(catalog.embedded.iter().map(|it| &it.fields));
+    let mut fields =
+        catalog.collections.iter().map(|it| &it.fields).chain(catalog.embedded.iter().map(|it| &it.fields));
     name == "id" || fields.any(|fields| fields.iter().any(|field| field.name == name))
 }

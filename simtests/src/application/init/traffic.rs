@@ -106,7 +106,9 @@ fn shapes(catalog: &Catalog, api: &Api, entries: &[Sent]) -> (Vec<Shape>, Vec<St
                 }
                 None => shapes.push(new),
             },
-            Err(reason) => omissions.push(omission(sent.name.as_deref().unwrap_or("an operation"), sent.calls, &reason)),
+            Err(reason) => {
+                omissions.push(omission(sent.name.as_deref().unwrap_or("an operation"), sent.calls, &reason))
+            }
         }
     }
     shapes.sort_by_key(|shape| Reverse(shape.calls));
@@ -127,7 +129,8 @@ impl Shape {
         let definitions = Definitions::parse(&sources).map_err(|errors| errors.0[0].message.clone())?;
         let mut operations = definitions.operations.iter().map(|operation| &operation.node);
         let name = sent.name.as_deref();
-        let operation = operations.find(|each| name.is_none_or(|name| each.name.as_ref().is_some_and(|own| *own == name)));
+        let operation =
+            operations.find(|each| name.is_none_or(|name| each.name.as_ref().is_some_and(|own| *own == name)));
         let operation = operation.ok_or("its document lacks it")?;
         let (draft, directives) = Shaper::draft((catalog, api), &definitions, operation)?;
         if draft.body.starts_with("__") && draft.body.lines().all(|line| line.trim_start().starts_with("__")) {

@@ -278,7 +278,9 @@ impl<'a> Writer<'a> {
             return Some(format!("{name}: {{ connect: {{ id: ${variable} }} }}"));
         }
         let is_claimed = |claim: &&Claim| claim.fields.contains(&(self.collection.name.clone(), name.clone()));
-        if let Some(claim) = self.claims.iter().find(is_claimed).filter(|claim| claim.of == of.inner_named_type().as_str()) {
+        if let Some(claim) =
+            self.claims.iter().find(is_claimed).filter(|claim| claim.of == of.inner_named_type().as_str())
+        {
             let variable = Claim::variable(&claim.path);
             let declaration = format!("${variable}: {}!", claim.of);
             if !draft.variables.contains(&declaration) {
@@ -349,7 +351,9 @@ impl<'a> Writer<'a> {
 
     /// The rules that can allow the caller an operation: it has the values that their conditions read.
     fn usable<'r>(&'r self, rules: &'r [Rule], operation: AccessOperation) -> impl Iterator<Item = &'r Rule> {
-        let has = |text: String| if claim::path_of(&text).is_some() { !self.claims.is_empty() } else { self.caller.is_user() };
+        let has = |text: String| {
+            if claim::path_of(&text).is_some() { !self.claims.is_empty() } else { self.caller.is_user() }
+        };
         rules.iter().filter(move |rule| {
             self.roles.applies(rule)
                 && rule.operations.contains(&operation)

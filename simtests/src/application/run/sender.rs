@@ -24,7 +24,9 @@ impl Log {
     pub fn senders(&self, operation: &Operation) -> Vec<Sender> {
         let caller = &operation.caller;
         let senders = match caller {
-            Caller::Admin => return vec![Sender { name: caller.to_string(), session: Session::admin(), scope: Variables::new() }],
+            Caller::Admin => {
+                return vec![Sender { name: caller.to_string(), session: Session::admin(), scope: Variables::new() }];
+            }
             Caller::Public => vec![ViewAs::Roles(BTreeSet::new())],
             Caller::Key(role) if operation.claims.is_none() => vec![ViewAs::Roles([role.clone()].into())],
             Caller::Key(role) => {
@@ -46,7 +48,9 @@ impl Log {
         if caller.is_user() || operation.claims.is_some() {
             name += &format!(" {}", index + 1);
         }
-        let Some(named) = &operation.claims else { return Sender { name, session: Session::admin().view_as(target), scope } };
+        let Some(named) = &operation.claims else {
+            return Sender { name, session: Session::admin().view_as(target), scope };
+        };
         let mut values = self.claims[caller][index].clone();
         values.extend(named.clone());
         let mut claims = Claims::new();

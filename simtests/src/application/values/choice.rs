@@ -115,7 +115,8 @@ impl Choice<'_> {
             return self.rng.pick(&Vec::from_iter(each.values.keys())).as_str().into();
         }
         let (seed, key) = (self.values.seed, (place.owner.clone(), place.field.clone(), of.to_owned()));
-        let usual = self.values.usual.entry(key).or_insert_with(|| usual_of(&Domain::new(&catalog, place, of), place, seed));
+        let usual =
+            self.values.usual.entry(key).or_insert_with(|| usual_of(&Domain::new(&catalog, place, of), place, seed));
         if operation.is_setup { usual[self.turn % usual.len()].clone() } else { self.rng.pick(usual).clone() }
     }
 

@@ -42,7 +42,11 @@ impl Values {
     /// The values that its fields have come first, so that tenants meet the records of the setup. Then come those that
     /// variables draw for them.
     fn nth_value(&mut self, claim: &Claim, nth: usize) -> Json {
-        let place = |(owner, field): &(String, String)| Place { owner: owner.clone(), field: field.clone(), usage: Usage::Data };
+        let place = |(owner, field): &(String, String)| Place {
+            owner: owner.clone(),
+            field: field.clone(),
+            usage: Usage::Data,
+        };
         let places: Vec<Place> = claim.fields.iter().map(place).collect();
         let mut candidates = Vec::new();
         for place in &places {

@@ -104,7 +104,9 @@ fn initial_workload(options: &Init) -> Result<String, Stop> {
         let _ = writeln!(std::io::stderr(), "{line}");
     }
     if written.steps == 0 {
-        return Err(Stop::usage("the statistics have no operation that can be a step: let clients work, and try again"));
+        return Err(Stop::usage(
+            "the statistics have no operation that can be a step: let clients work, and try again",
+        ));
     }
     Ok(written.text)
 }

@@ -68,7 +68,9 @@ impl Output {
     /// Reports what is doubtful in the files.
     pub fn warning(&mut self, Warning { error, .. }: &Warning) {
         let Position { file, line, column } = &error.position;
-        self.event(&json!({ "event": "warning", "message": error.message, "file": file, "line": line, "column": column }));
+        self.event(
+            &json!({ "event": "warning", "message": error.message, "file": file, "line": line, "column": column }),
+        );
         self.say(&warning_line(error));
     }
 
