@@ -21,4 +21,16 @@ if [ -z "${VIVARIUM_BINARY:-}" ]; then
 fi
 CHROMIUM=$(command -v "${CHROMIUM:-chromium}") || { echo "Chromium is missing: install it, or name it in CHROMIUM" >&2; exit 1; }
 export CHROMIUM VIVARIUM_BINARY
-npm run --silent e2e
+# The long tests measure pages, and so run alone.
+if [ -n "${LONG_TESTS:-}" ]; then
+    HALF='' npm run --silent e2e
+    exit
+fi
+# A test keeps less than one core busy.
+HALF=2 npm run --silent e2e > "$built/half.log" 2>&1 &
+second=$!
+status=0
+HALF=1 npm run --silent e2e || status=$?
+wait "$second" || status=$?
+cat "$built/half.log"
+exit "$status"

@@ -42,6 +42,9 @@ export default defineConfig({
   test: {
     include: ['test/unit/**/*.test.ts'],
     environment: 'node',
+    // Loading graphql-js anew for each file took longer than all tests. The page's own modules are loaded anew.
+    isolate: false,
+    setupFiles: ['test/unit/afresh.ts'],
     // One copy of graphql-js: the language service requires this one, and the classes of both are compared.
     alias: [{ find: /^graphql$/, replacement: 'graphql/index.js' }],
   },

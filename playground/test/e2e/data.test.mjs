@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, closePages } from './browser.mjs';
+import { browser, closePages, handOver, takeOver } from './browser.mjs';
 import { open, SCHEMES, Server, SHOP, shot, shows } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 130 }, (_, at) => ({
@@ -25,10 +25,16 @@ describe('data', () => {
   });
 
   const rows = page => page.locator('table[aria-label="Customer"] tbody tr:not(.spacer)');
-  const show = async (options = {}) => {
-    const watched = await open(chrome, server, { hash: '#/data/Customer', ...options });
+  const show = async ({ hash = '#/data/Customer', scheme = 'dark' } = {}) => {
+    const watched = await (scheme === 'dark' ? takeOver(server, hash) : open(chrome, server, { hash, scheme }));
     await rows(watched.page).first().waitFor();
     return watched;
+  };
+  /** Data shows the rows of a collection's last view until it has read the next. */
+  const leave = async watched => {
+    await watched.page.evaluate(() => location.assign('#/data/Review'));
+    await watched.page.getByText('No reviews yet').waitFor();
+    await handOver(watched);
   };
   const filter = async (page, text) => {
     await page.locator('.cm-content[aria-label="Filter"]').click();
@@ -155,8 +161,7 @@ describe('data', () => {
     await page.getByText('First 50').waitFor();
     await page.getByRole('button', { name: 'Count all' }).click();
     await page.getByText('120 in total').waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   test('a filter is completed and kept in the address; a scan is said, with the index that would help', async () => {
@@ -197,8 +202,7 @@ describe('data', () => {
     await page.getByRole('button', { name: /Add index on/ }).click();
     await page.getByRole('list', { name: 'Changes' }).getByText('in background').waitFor();
     await page.getByRole('button', { name: 'Discard' }).click();
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   test('records are changed, created and deleted in one transaction, after their diff was seen', async () => {
@@ -232,8 +236,7 @@ describe('data', () => {
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText(/^Committed 1 change/).waitFor();
     assert.equal((await server.data('{ customer(by: { email: "c1@example.com" }) { id } }')).customer, null);
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   test('changes whose mutation is run in Query happen once, also when they are committed after it', async () => {
@@ -268,8 +271,7 @@ describe('data', () => {
     await page.getByRole('button', { name: /^Run mutation/ }).click();
     await page.locator('.status .ok').waitFor();
     assert.equal(await count(), 2);
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   test('two people who edit one record are told of each other, and nothing is overwritten', async () => {
@@ -288,8 +290,7 @@ describe('data', () => {
     assert.equal((await server.data('{ customer(by: { email: "c2@example.com" }) { name } }')).customer.name, 'Theirs');
     await page.getByRole('button', { name: 'Keep theirs' }).click();
     await rows(page).first().getByText('Theirs').waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   for (const colorScheme of SCHEMES) {
@@ -346,7 +347,7 @@ describe('data', () => {
   test('related records are chosen by name, taken away again, and shown by name before the commit', async () => {
     await server.data(`mutation { createCategories(data: [{ slug: "house", title: "House plants" }, { slug: "shade", title: "Shade" }]) { affectedCount }
       createProduct(data: { sku: "A-1", title: "Fern", price: "5", parcel: { grams: 1 }, categories: { connect: [{ slug: "shade" }] } }) { commit { version } } }`);
-    const watched = await open(chrome, server, { hash: '#/data/Product' });
+    const watched = await takeOver(server, '#/data/Product');
     const { page } = watched;
     const categories = async () =>
       (await server.data('{ product(by: { sku: "A-1" }) { categories { nodes { slug } } } }')).product.categories.nodes;
@@ -389,15 +390,14 @@ describe('data', () => {
     await page.getByRole('button', { name: /^Commit/ }).waitFor({ state: 'detached' });
     const { category } = await server.data('{ category(by: { slug: "ferns" }) { parent { slug } } }');
     assert.deepEqual(category.parent, { slug: 'house' });
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   test('a relation is changed in its cell by names', async () => {
     await server.data(`mutation { createCategories(data: [{ slug: "wild", title: "Wild" }, { slug: "tame", title: "Tame" }]) { affectedCount }
       createProduct(data: { sku: "B-1", title: "Ivy", price: "5", parcel: { grams: 1 }, categories: { connect: [{ slug: "wild" }] } }) { commit { version } } }`);
     const where = encodeURIComponent('{ sku: { eq: "B-1" } }');
-    const watched = await open(chrome, server, { hash: `#/data/Product?where=${where}` });
+    const watched = await takeOver(server, `#/data/Product?where=${where}`);
     const { page } = watched;
     const slugs = async () =>
       (await server.data('{ product(by: { sku: "B-1" }) { categories { nodes { slug } } } }')).product.categories.nodes
@@ -432,17 +432,15 @@ describe('data', () => {
     const setParent = async (row, parent) => {
       await row.getByRole('gridcell').nth(column.indexOf('parent')).focus();
       await page.keyboard.press('F2');
-      // Faster than the search: the second Enter waits for what the first one looks for.
+      // Faster than the search: the commit waits for what is looked up.
       await page.keyboard.type(parent);
-      await page.keyboard.press('Enter');
       await page.keyboard.press('Enter');
       await page.locator('.cell').waitFor({ state: 'detached' });
     };
     await setParent(tame, 'Wild');
     await page.getByRole('button', { name: /^Commit/ }).click();
     await wild.getByRole('gridcell').nth(column.indexOf('children')).getByText('1 ›').waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   test('relations lead on, in both directions', async () => {
@@ -469,8 +467,7 @@ describe('data', () => {
     await page.getByRole('tab', { name: 'Relations' }).click();
     await page.getByRole('button', { name: 'all 1' }).first().click();
     await orders.first().waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await leave(watched);
   });
 
   for (const scheme of SCHEMES) {

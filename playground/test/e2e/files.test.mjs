@@ -5,8 +5,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { browser, closePages } from './browser.mjs';
-import { BINARY, open, Server, shot } from './stage.mjs';
+import { closePages, handOver, takeOver } from './browser.mjs';
+import { BINARY, Server, shot } from './stage.mjs';
 
 const PEOPLE = `
 type Person @collection {
@@ -38,20 +38,18 @@ type Tag @collection { id: ID! slug: String! @unique people: [Person!]! @relatio
 `;
 
 describe('files', () => {
-  let chrome;
   let server;
   before(async () => {
     server = await new Server(PEOPLE).start();
     await server.data('mutation { createTags(data: [{ slug: "a" }, { slug: "b" }]) { affectedCount } }');
-    chrome = await browser();
   });
   after(async () => {
     await closePages();
     await server?.remove();
   });
 
-  const show = async options => {
-    const watched = await open(chrome, server, { hash: '#/data/Person', ...options });
+  const show = async () => {
+    const watched = await takeOver(server, '#/data/Person');
     await watched.page.getByRole('button', { name: 'Export' }).waitFor();
     return watched;
   };
@@ -125,8 +123,7 @@ describe('files', () => {
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText('Committed 1 change.').waitFor();
     await page.getByRole('gridcell', { name: '{"n":12345678901234567890,"m":1.10}' }).waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('a file of records without a key has their ids, with a filter and without, so that they are known again', async () => {
@@ -139,7 +136,7 @@ describe('files', () => {
       ['jsonl', filter, 2],
       ['csv', filter, 2],
     ]) {
-      const watched = await open(chrome, server, { hash: `#/data/Fee${hash}` });
+      const watched = await takeOver(server, `#/data/Fee${hash}`);
       const { page } = watched;
       await page.getByText(`${records} records`, { exact: true }).waitFor();
       await page.getByRole('button', { name: 'Export', exact: true }).click();
@@ -156,8 +153,7 @@ describe('files', () => {
       await submit(page);
       await page.getByText(`0 new records · ${records} already there`).waitFor();
       assert.deepEqual(await ids(), before);
-      await watched.clean();
-      await watched.context.close();
+      await handOver(watched);
     }
   });
 
@@ -200,8 +196,7 @@ describe('files', () => {
       await page.getByText('1 record', { exact: true }).waitFor();
       const filtered = await save();
       assert.ok(filtered.includes('bob@example.com') && !filtered.includes('London'), filtered);
-      await watched.clean();
-      await watched.context.close();
+      await handOver(watched);
     });
   }
 
@@ -211,7 +206,7 @@ describe('files', () => {
     await server.data('mutation ($data: [FormulaCreate!]!) { createFormulas(data: $data) { affectedCount } }', {
       data,
     });
-    const watched = await open(chrome, server, { hash: '#/data/Formula' });
+    const watched = await takeOver(server, '#/data/Formula');
     const { page } = watched;
     await page.getByRole('button', { name: 'Export', exact: true }).click();
     const save = async () => {
@@ -230,8 +225,7 @@ describe('files', () => {
     await shot(page, 'data-export');
     await page.getByLabel('Format').selectOption('CSV for programs');
     assert.deepEqual(await save(), [head, ...rowsOf(texts.with(4, '"\tb"'))]);
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('an embedded value keeps its hidden members when the others are changed', async () => {
@@ -246,14 +240,13 @@ describe('files', () => {
     await page.getByText(/^Committed 1 change/).waitFor();
     const exported = await (await fetch(`${server.url}/admin/export?collection=Person`)).text();
     assert.deepEqual(JSON.parse(exported).place, { city: 'York', zip: null, code: 's3' });
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('a text keeps its lines when it is changed in its cell or form, and Enter in a record creates no other', async () => {
     await server.data('mutation { createWord(data: { text: "one\\ntwo" }) { commit { version } } }');
     const texts = async () => (await server.data('{ words { nodes { text } } }')).words.nodes.map(({ text }) => text);
-    const watched = await open(chrome, server, { hash: '#/data/Word' });
+    const watched = await takeOver(server, '#/data/Word');
     const { page } = watched;
     await page.getByRole('gridcell', { name: 'one two' }).dblclick();
     await page.keyboard.press('Control+End');
@@ -275,8 +268,7 @@ describe('files', () => {
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.locator('.pending').waitFor({ state: 'detached' });
     assert.deepEqual(await texts(), ['one\ntwo!\nthree?']);
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('rows without a key are skipped when they come again, by whatever way, unless they are said to be new', async () => {
@@ -284,7 +276,7 @@ describe('files', () => {
     const file = join(server.folder, 'today.csv');
     writeFileSync(file, text);
     execFileSync(BINARY, ['import', '--url', server.url, '--collection', 'Fee', file], { stdio: 'ignore' });
-    const watched = await open(chrome, server, { hash: '#/data/Fee' });
+    const watched = await takeOver(server, '#/data/Fee');
     const { page } = watched;
     for (const [choice, outcome] of [
       ['Skip', '0 new records · 1 already there'],
@@ -299,7 +291,6 @@ describe('files', () => {
     }
     const { fees } = await server.data('{ fees(where: { amount: { eq: 70 } }) { totalCount } }');
     assert.equal(fees.totalCount, 2);
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 });

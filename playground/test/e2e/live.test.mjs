@@ -69,7 +69,7 @@ describe('live data and the past', () => {
   const remove = name => commit(`deletePlant(by: { name: "${name}" })`);
 
   test('a stream shows every change once over a stop and a restart; a live query flashes changed rows', async () => {
-    const watched = await open(chrome, server, { hash: '#/live' });
+    const watched = await open(chrome, server, { hash: '#/live', animates: true });
     const { page } = watched;
     await button(page, 'Changes').click();
     await state(page, 'connected');

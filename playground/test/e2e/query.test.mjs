@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, closePages } from './browser.mjs';
+import { browser, closePages, handOver, takeOver } from './browser.mjs';
 import { open, SCHEMES, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 12 }, (_, at) => ({
@@ -31,6 +31,15 @@ describe('query', () => {
     return watched;
   };
 
+  /** A new tab has no text, no variables and no result. */
+  const inNewTab = async () => {
+    const watched = await takeOver(server, '#/query');
+    await shows(watched.page, 'Operation', '{');
+    await watched.page.getByRole('button', { name: 'New tab' }).click();
+    await watched.page.locator('[role=tab][aria-selected=true]', { hasText: 'untitled' }).waitFor();
+    return watched;
+  };
+
   test('a first visit has something to run, and running it shows data, time and cost', async () => {
     const watched = await ready();
     const { page } = watched;
@@ -46,12 +55,11 @@ describe('query', () => {
     await page.getByRole('tab', { name: 'Table' }).click();
     assert.equal(await page.locator('table[aria-label="customers.nodes"] tbody tr').count(), 3);
     await shot(page, 'query-table-dark');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('fields are completed, hover tells them, and what does not fit the schema is underlined', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(page, 'Operation', '{ customers(first: 3) { nodes { ');
     await page.keyboard.press('Control+Space');
@@ -66,12 +74,11 @@ describe('query', () => {
     await write(page, 'Operation', '{ customers(first: 3) { nodes { email } } }');
     await page.locator('.cm-content[aria-label="Operation"] span', { hasText: /^email$/ }).hover();
     await page.locator('.cm-hover', { hasText: 'Customer.email: Email!' }).waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('all fields of a type are filled in by a key, a command and a completion, and taken back in one step', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     const fields = page.locator('.cm-content[aria-label="Operation"] .cm-line', { hasText: /^\s+(id|slug|title)$/ });
     const filled = () =>
@@ -101,12 +108,11 @@ describe('query', () => {
     await filled();
     await page.keyboard.press('Control+Enter');
     await shows(page, 'Result', '"nodes"');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('an error of the server is underlined at its place, listed, and leads there', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(
       page,
@@ -124,12 +130,11 @@ describe('query', () => {
       await page.locator('.cm-content[aria-label="Operation"] .cm-lintRange-error').first().waitFor();
     }
     await shot(page, 'query-error-dark');
-    await watched.clean('400');
-    await watched.context.close();
+    await handOver(watched, '400');
   });
 
   test('variables are completed and checked from the types of the operation', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(
       page,
@@ -145,12 +150,11 @@ describe('query', () => {
     await write(page, 'Variables', '{"first": 2, "where": { "loyaltyPoints": { "gte": 100 } }}');
     await page.keyboard.press('Control+Enter');
     await shows(page, 'Result', 'Customer 10');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('a plan is shown without running anything, also of a mutation', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(
       page,
@@ -169,12 +173,11 @@ describe('query', () => {
     await page.getByRole('button', { name: 'Estimate' }).click();
     await page.locator('.warn', { hasText: '⚠' }).first().waitFor();
     await shot(page, 'query-plan-dark');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('an index that a query misses is added at a click, and the query runs again', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(page, 'Operation', '{ customers(first: 2, where: { birthday: { lt: "1999-01-01" } }) { totalCount } }');
     await page.keyboard.press('Control+Enter');
@@ -192,12 +195,11 @@ describe('query', () => {
     });
     const { indexes } = (await response.json()).data;
     assert.ok(indexes.some(one => one.collection === 'Customer' && one.fields.join() === 'birthday' && one.ready));
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('an argument is completed with its braces, and what stands in them is offered at once', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(page, 'Operation', '{ customers');
     await page.keyboard.type('(wh');
@@ -207,8 +209,7 @@ describe('query', () => {
     await take('eq');
     await page.keyboard.type('c1@example.com');
     assert.equal(await textOf(page, 'Operation'), '{ customers(where: { email: { eq: "c1@example.com" } })');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('tabs, history and saved operations outlive a reload and never overwrite each other', async () => {
@@ -266,7 +267,7 @@ describe('query', () => {
   });
 
   test('what belongs to the editor works in every tab, also in one that came after another', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page, context } = watched;
     for (let tab = 1; tab <= 3; tab += 1) {
       await page.getByRole('button', { name: 'New tab' }).click();
@@ -321,7 +322,7 @@ describe('query', () => {
   });
 
   test('typing replaces a selection within the content security policy, and a bracket encloses it', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await write(page, 'Operation', 'query Old {\n  __typename\n}');
     await page.keyboard.press('Control+a');
@@ -332,12 +333,11 @@ describe('query', () => {
     await page.keyboard.press('Control+a');
     await page.keyboard.type('{');
     assert.equal(await textOf(page, 'Operation'), '{id}');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('everything is reached by keyboard: the palette, help, and the way out of the editor', async () => {
-    const watched = await ready();
+    const watched = await inNewTab();
     const { page } = watched;
     await page.locator('.cm-content[aria-label="Operation"]').click();
     await page.keyboard.press('Tab');

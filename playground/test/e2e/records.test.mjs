@@ -1,8 +1,8 @@
 //! The Data page writes only what was meant, and shows only what is true. Each test has collections of its own.
 
 import assert from 'node:assert/strict';
-import { after, afterEach, before, describe, test } from 'node:test';
-import { browser, closePages } from './browser.mjs';
+import { after, before, describe, test } from 'node:test';
+import { browser, closePages, handOver, takeOver } from './browser.mjs';
 import { open, Server, shot, write } from './stage.mjs';
 
 const FIELDS = 'id: ID! title: String! @unique body: String price: Float stock: Int data: JSON tags: [String!]';
@@ -56,10 +56,12 @@ describe('records', () => {
   before(async () => {
     server = await new Server(SCHEMA).start();
   });
-  afterEach(closePages);
-  after(() => server?.remove());
+  after(async () => {
+    await closePages();
+    await server?.remove();
+  });
 
-  const show = async (name, scheme) => open(await browser(), server, { hash: `#/data/${name}`, scheme });
+  const show = name => takeOver(server, `#/data/${name}`);
   const create = (name, data) =>
     server.data(`mutation ($data: [${name}Create!]!) { create${name}s(data: $data) { affectedCount } }`, { data });
   const all = async (plural, fields) => (await server.data(`{ ${plural} { nodes { ${fields} } } }`))[plural].nodes;
@@ -88,12 +90,12 @@ describe('records', () => {
     await page.getByText('Erased 4 records.').waitFor();
     await status(page, '1 record');
     assert.deepEqual(await server.data(`{ memberHistory(by: { id: "${ann.id}" }) { kind } }`), { memberHistory: [] });
-    await watched.clean();
+    await handOver(watched);
   });
 
   test('a form with an invalid field is not committed, says so at the field, and keeps all that is typed', async () => {
     await create('Note', [{ title: 'one', price: 1, stock: 1 }]);
-    const watched = await show('Note', 'light');
+    const watched = await open(await browser(), server, { hash: '#/data/Note', scheme: 'light' });
     const { page } = watched;
     const [price, stock, tags, body] = ['price', 'stock', 'tags', 'body'].map(name => page.locator(`#field-${name}`));
     await openRecord(page, 'one');
@@ -136,6 +138,7 @@ describe('records', () => {
     await price.waitFor({ state: 'detached' });
     assert.deepEqual(await server.data('{ note(by: { title: "two" }) { price } }'), { note: { price: 3 } });
     await watched.clean();
+    await watched.context.close();
   });
 
   test('a form sends the fields that were touched, and keeps what others wrote in the rest', async () => {
@@ -160,7 +163,7 @@ describe('records', () => {
     await status(page, '0 records');
     await page.waitForFunction(() => document.querySelector('#field-stock').value === '4');
     assert.deepEqual(await all('memos', 'body stock'), [{ body: 'theirs', stock: 4 }]);
-    await watched.clean();
+    await handOver(watched);
   });
 
   test('the picker links a whole name or a choice, tells namesakes apart, and shows what it linked', async () => {
@@ -211,7 +214,7 @@ describe('records', () => {
     assert.deepEqual(await all('albums', 'title artist { name }'), [
       { title: 'Ys', artist: { name: 'Joanna Newsom' } },
     ]);
-    await watched.clean();
+    await handOver(watched);
   });
 
   test('a string in a JSON field stays a string, in the form and in its cell', async () => {
@@ -233,7 +236,7 @@ describe('records', () => {
     assert.deepEqual(await all('cards', 'data'), [{ data: 1234 }]);
     await page.getByRole('tab', { name: 'Versions' }).click();
     await page.getByRole('article').getByText('data "1234" → 1234').waitFor();
-    await watched.clean();
+    await handOver(watched);
   });
 
   test('JSON is shown as JSON and a list by its elements, in the grid and in the table of Query, which omits no field', async () => {
@@ -278,7 +281,7 @@ describe('records', () => {
     await tabs.nth(1).click();
     await page.getByRole('row', { name: 's4 [{"a":1}]' }).waitFor();
     await shot(page, 'records-table');
-    await watched.clean();
+    await handOver(watched);
   });
 
   test('the count follows a commit, and rows go when their filter is refused', async () => {
@@ -300,7 +303,7 @@ describe('records', () => {
       await button(page, 'Clear').click();
       await status(page, '3 records');
     }
-    await watched.clean('status of 4');
+    await handOver(watched, 'status of 4');
   });
 
   test('a search reads all fields and means the same in a large collection, where it asks first', async () => {
@@ -342,7 +345,7 @@ describe('records', () => {
     await page.getByRole('option').click();
     await page.getByRole('option', { name: 'Miles Davis', selected: true }).waitFor();
     assert.equal(await page.getByRole('option').count(), 1, 'it is not offered to create it again');
-    await watched.clean();
+    await handOver(watched);
   });
 
   test('a restore counts what was deleted with the record, and restores that too on request', async () => {

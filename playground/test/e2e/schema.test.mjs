@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, closePages } from './browser.mjs';
+import { browser, closePages, handOver, takeOver } from './browser.mjs';
 import { open, SCHEMES, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const TEXT = '#/schema?view=text';
@@ -48,7 +48,7 @@ describe('schema', () => {
   });
 
   test('changes are marked by what they cost, errors stand in the text, and breaking ones need a word more', async () => {
-    const watched = await open(chrome, server, { hash: TEXT });
+    const watched = await takeOver(server, TEXT);
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     const sdl = await textOf(page, 'Schema');
@@ -81,12 +81,11 @@ describe('schema', () => {
     await page.getByRole('button', { name: /^Version 1/ }).click();
     await page.getByText('✗ breaking').first().waitFor();
     await page.getByRole('button', { name: 'Discard' }).click();
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('what is written and not applied stays beside an index that is added, and comes back after it was discarded', async () => {
-    const watched = await open(chrome, server, { hash: TEXT });
+    const watched = await takeOver(server, TEXT);
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     await write(page, 'Schema', `${await textOf(page, 'Schema')}\n${NOTE}`);
@@ -107,12 +106,11 @@ describe('schema', () => {
     assert.equal(await textOf(page, 'Schema'), written);
     await page.getByRole('button', { name: 'Discard' }).click();
     await page.getByText('No changes.').waitFor();
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('breaking changes are accepted one by one, and what has only another name keeps its data', async () => {
-    const watched = await open(chrome, server, { hash: TEXT });
+    const watched = await takeOver(server, TEXT);
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     const sdl = await textOf(page, 'Schema');
@@ -145,7 +143,7 @@ describe('schema', () => {
   });
 
   test('two people who change the schema are told of each other', async () => {
-    const watched = await open(chrome, server, { hash: TEXT });
+    const watched = await takeOver(server, TEXT);
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     const sdl = await textOf(page, 'Schema');
@@ -161,12 +159,11 @@ describe('schema', () => {
     await page.getByRole('button', { name: /Compare with version \d+/ }).waitFor({ state: 'detached' });
     await page.getByRole('button', { name: 'Discard' }).click();
     await shows(page, 'Schema', 'year: Int');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   test('directives and types are completed', async () => {
-    const watched = await open(chrome, server, { hash: TEXT });
+    const watched = await takeOver(server, TEXT);
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     await write(page, 'Schema', 'type Note @coll');
@@ -178,13 +175,12 @@ describe('schema', () => {
     assert.match(await textOf(page, 'Schema'), /type Note @collection \{\n {2}id: ID!\n {2}text: String/);
     await page.getByRole('button', { name: 'Discard' }).click();
     await shows(page, 'Schema', 'Artist');
-    await watched.clean();
-    await watched.context.close();
+    await handOver(watched);
   });
 
   for (const scheme of SCHEMES) {
     test(`axe finds nothing, ${scheme}`, async () => {
-      const watched = await open(chrome, server, { hash: TEXT, scheme });
+      const watched = await (scheme === 'dark' ? takeOver(server, TEXT) : open(chrome, server, { hash: TEXT, scheme }));
       const { page } = watched;
       await shows(page, 'Schema', 'Artist');
       await write(page, 'Schema', NOTE);

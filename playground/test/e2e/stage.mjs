@@ -135,6 +135,16 @@ const DISABLED_FEATURES = [
   'OptimizationHints,NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch',
 ];
 
+/**
+ * A test's page lives for seconds. V8's middle tier and its helper threads then cost more than they gain, as do processes
+ * for drawing and for the network. `make long` measures pages, so it has the browser as users have it.
+ */
+const SHORT_LIVED = [
+  '--js-flags=--no-maglev --single-threaded --no-flush-bytecode --min-semi-space-size=32',
+  '--in-process-gpu',
+  '--enable-features=NetworkServiceInProcess2,CDPScreenshotNewSurface',
+];
+
 export const launch = () =>
   chromium.launch({
     executablePath: CHROMIUM,
@@ -143,6 +153,7 @@ export const launch = () =>
       // Without a screen, the GPU is emulated.
       '--disable-gpu',
       '--disable-software-rasterizer',
+      ...(IS_LONG ? [] : SHORT_LIVED),
       ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
     ],
   });
@@ -187,13 +198,14 @@ export class Watched {
   }
 }
 
-/** Opens a page of the server. `prefix` is its `--path-prefix`. */
+/** Opens a page of the server. `prefix` is its `--path-prefix`. Without `animates`, only `make long` draws animations. */
 export async function open(
   chrome,
   server,
-  { prefix = '', hash = '', scheme = 'dark', width = 1440, height = 900, context } = {},
+  { prefix = '', hash = '', scheme = 'dark', width = 1440, height = 900, animates = IS_LONG, context } = {},
 ) {
-  const own = context ?? (await chrome.newContext({ colorScheme: scheme, viewport: { width, height } }));
+  const reducedMotion = animates ? 'no-preference' : 'reduce';
+  const own = context ?? (await chrome.newContext({ colorScheme: scheme, reducedMotion, viewport: { width, height } }));
   await own.grantPermissions(['clipboard-read', 'clipboard-write'], { origin: server.url });
   const page = await own.newPage();
   page.setDefaultTimeout(15_000);
