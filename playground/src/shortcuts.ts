@@ -21,6 +21,9 @@ export const SHORTCUTS = {
   apply: { key: 'Mod-Shift-Enter', name: 'Apply the schema', where: 'schema' },
   commit: { key: 'Mod-Shift-s', name: 'Commit the changes', where: 'data' },
   cell: { key: 'Enter, F2', name: 'Change the cell', where: 'data' },
+  right: { key: 'Tab', name: 'Keep the value and go right; with Shift, left', where: 'data' },
+  down: { key: 'Enter', name: 'Keep the value and go down; with Shift, up', where: 'data' },
+  buttons: { key: 'F2', name: 'Go to the buttons of the open cell, such as null', where: 'data' },
   range: { key: 'Shift-Arrows', name: 'Select cells', where: 'data' },
   row: { key: 'Space', name: 'Select the record', where: 'data' },
   copy: { key: 'Mod-c', name: 'Copy the cells', where: 'data' },
@@ -32,7 +35,7 @@ export const SHORTCUTS = {
   complete: { key: 'Ctrl-Space', name: 'Complete', where: 'editor' },
   docs: { key: 'Mod-Click', name: 'Show in the docs', where: 'editor' },
   find: { key: 'Mod-f', name: 'Find in the text', where: 'editor' },
-  leave: { key: 'Escape, Tab', name: 'Leave the editor', where: 'editor' },
+  leave: { key: 'Escape, Tab', name: 'Leave the editor, or the grid of Data', where: 'editor' },
 } as const satisfies Record<string, Shortcut>;
 
 const isMac = typeof navigator !== 'undefined' && /Mac|iPhone|iPad/.test(navigator.platform);

@@ -17,12 +17,14 @@ export class Leavings<T extends Stored> {
     this.#prefix = `unwritten.${scoped(kind)}.`;
   }
 
-  /** Leaves a record. Where the browser has no room for it, what was written before is what stays. */
-  leave(record: T): void {
+  /** Leaves a record. Where the browser has no room for it, what was written before stays, and it returns false. */
+  leave(record: T): boolean {
     try {
       globalThis[this.place].setItem(this.#prefix + record.id, JSON.stringify(record));
+      return true;
     } catch {
       // Full, or a browser that keeps nothing. A transaction that is begun as well may still be carried out.
+      return false;
     }
   }
 

@@ -108,7 +108,8 @@ describe('grid', () => {
     await inspect('live');
     await press('Enter');
     await button('Plant').getByText('120').waitFor();
-    assert.equal(await page.locator('td:focus').textContent(), 'Water');
+    assert.equal(await cell(16, 'note').textContent(), 'Water');
+    await cell(17, 'note').and(page.locator(':focus')).waitFor();
     assert.deepEqual(await stored(16, 'note'), { note: null }, 'a cell waits for the commit');
     await press('Control+Shift+s');
     await button('Undo').click();
@@ -133,7 +134,7 @@ describe('grid', () => {
     await page.keyboard.type('-1');
     await press('Enter', 'Control+Shift+s');
     await page.locator('.pending').getByText('Stock cannot be negative.').waitFor();
-    await press('5', 'Enter');
+    await press('ArrowUp', '5', 'Enter');
     await update(1, '{ stock: 77 }');
     await page.locator('.conflict').getByText('stock 1 → 77').waitFor();
     await inspect('conflict');
@@ -152,13 +153,13 @@ describe('grid', () => {
     await page.keyboard.type('a, b');
     await button('Add to tags').click();
     await page.keyboard.type('שלום!');
-    await press('Enter', 'ArrowRight', 'Enter', 'Enter');
+    await press('Enter', 'ArrowUp', 'ArrowRight', 'Enter', 'Enter');
     await page.keyboard.type('1,5');
     await press('Enter');
     await page.locator('.cell').getByText('pot.litres must be a number').waitFor();
     await inspect('embedded');
     await page.getByLabel('pot.litres').fill('1.50');
-    await press('Enter', 'ArrowRight', 'Enter');
+    await press('Enter', 'ArrowUp', 'ArrowRight', 'Enter');
     await page.locator('.cell input[type=date]').fill('2026-03-01', { force: true });
     await button('Done').click();
     await cell(2, 'light').press('Delete');
@@ -259,6 +260,75 @@ describe('grid', () => {
     assert.equal(await countOf('{ note: { eq: "Sold out" } }'), 50);
     await button('Remove the condition on light').click();
     assert.equal(new URLSearchParams(page.url().split('?')[1]).get('where'), '{ stock: { gte: 500 } }');
+    await button('Clear').click();
+  });
+
+  /** Types without waiting for anything; a tab and a line break are the keys Tab and Enter. */
+  const typeOn = async text => {
+    for (const part of text.split(/([\t\n])/)) await (part === '\t' ? press('Tab') : page.keyboard.type(part));
+  };
+  const isAt = (at, name) => cell(at, name).and(page.locator(':focus')).waitFor();
+
+  test('Tab and Enter take the value of every kind of editor, and go right and down', async () => {
+    await page.getByLabel('Search the records').fill('plant 10');
+    await status('10 records');
+    await cell(104, 'note').click();
+    await typeOn('a b\t44\tSU\tfern\t2.5\tsea green\t2026-03-01\tNorth\t\tnext row\t10\n20\n30');
+    await press('Shift+Enter');
+    await isAt(106, 'stock');
+    await press('2', '1', 'Shift+Tab');
+    await isAt(106, 'note');
+    await cell(105, 'bed').press('N');
+    await typeOn('orth\nSouth\n');
+    await isAt(107, 'bed');
+    // A name that leads to no record, and a text that is no value, stay in their cells.
+    await cell(106, 'bed').and(page.getByTitle('Choose from existing beds')).getByText('South').waitFor();
+    await typeOn('\t\t\tmany\tSU\t');
+    await cell(108, 'stock').and(page.getByTitle('must be a number')).getByText('many').waitFor();
+    await press('Control+z', 'Control+z');
+    await cell(106, 'bed').press('F2');
+    assert.equal(await page.locator('.cell input').inputValue(), 'South');
+    await press('Backspace', 'Tab');
+    await commit();
+    assert.deepEqual(await stored(104, 'note stock light tags pot { litres colour } sown bed { name }'), {
+      note: 'a b',
+      stock: 44,
+      light: 'SUN',
+      tags: ['fern'],
+      pot: { litres: 2.5, colour: 'sea green' },
+      sown: '2026-03-01',
+      bed: { name: 'North' },
+    });
+    assert.deepEqual(await Promise.all([105, 106, 107, 108].map(at => stored(at, 'note stock bed { name }'))), [
+      { note: 'next row', stock: 10, bed: { name: 'North' } },
+      { note: null, stock: 21, bed: null },
+      { note: null, stock: 30, bed: null },
+      { note: null, stock: 108, bed: null },
+    ]);
+    await press('Escape', 'Tab');
+    assert.equal(await page.locator('.grid :focus').count(), 0, 'Escape gives Tab back to the page');
+  });
+
+  test('null is reached by F2 and undone alone, and an input method keeps its keys', async () => {
+    const editor = page.locator('.cell textarea');
+    await cell(107, 'note').click();
+    await typeOn('One');
+    await press('Shift+Enter');
+    const browser = await watched.context.newCDPSession(page);
+    await browser.send('Input.imeSetComposition', { text: 'に', selectionStart: 1, selectionEnd: 1 });
+    for (const key of ['Enter', 'Tab', 'Escape'])
+      await browser.send('Input.dispatchKeyEvent', { type: 'rawKeyDown', key, windowsVirtualKeyCode: 229 });
+    await page.keyboard.insertText('二');
+    await press('F2', 'Space');
+    await page.locator('.pending').waitFor({ state: 'detached' });
+    await shot(page, 'grid-null');
+    await press('Control+z');
+    assert.equal(await editor.inputValue(), 'One\n二');
+    await press('Space', 'Space');
+    assert.equal(await editor.inputValue(), 'One\n二', 'a second press brings the text back');
+    await press('Escape', 'Control+z');
+    await commit();
+    assert.deepEqual(await stored(107, 'note'), { note: 'One\n二' });
     await button('Clear').click();
   });
 

@@ -6,9 +6,9 @@ import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection, Input } from '../../src/collection';
 import { declared, found } from '../../src/pages/data/browse';
 import { conflicts, forgetReread, keepMine, keepTheirs, merge } from '../../src/pages/data/conflicts';
-import { cancel, close, draft, openCell, type } from '../../src/pages/data/draft';
-import { commit, drop, EDITS_MAX, edits, put, putAll, transactionsOf, walk } from '../../src/pages/data/edits';
-import { fixed } from '../../src/pages/data/typing';
+import { awaitLookups, cancel, close, draft, openCell, type, typeName } from '../../src/pages/data/draft';
+import { asStep, commit, drop, EDITS_MAX, edits, put, putAll, transactionsOf, walk } from '../../src/pages/data/edits';
+import { fixed, type Typed } from '../../src/pages/data/typing';
 import { read } from '../../src/pages/data/values';
 import * as server from '../../src/state/server';
 import sdl from './shop.api.graphql?raw';
@@ -88,6 +88,41 @@ test('Escape takes back one cell, and undo one step after the other', () => {
   expect(edits.value[0]).not.toHaveProperty('data.birthday');
   walk('redo');
   expect(edits.value[0]).toHaveProperty('data.birthday', '2000-01-01');
+});
+
+test('a button, Escape and each opening of a cell are steps of their own', () => {
+  const birthday = () => (edits.value[0] as Typed | undefined)?.data.birthday;
+  enter('birthday', '2000-01-01');
+  openCell(customer, 'birthday', row);
+  type({ text: '2000-01-02', empty: false });
+  asStep(() => type({ text: '', empty: true }));
+  type({ text: '2000-01-03', empty: false });
+  cancel();
+  const undone = [birthday()];
+  for (let step = 0; step < 5; step += 1) {
+    walk('undo');
+    undone.push(birthday());
+  }
+  expect(undone).toEqual(['2000-01-01', '2000-01-03', null, '2000-01-02', '2000-01-01', undefined]);
+});
+
+test('a name that is left in the search of a relation is pending at once, and is linked unless it was undone', async () => {
+  const leave = () => {
+    openCell(customer, 'orders', row);
+    typeName('20001');
+    close();
+    expect(edits.value[0]?.typed?.orders?.name).toBe('20001');
+    expect(edits.value[0]?.faults).toHaveProperty('orders');
+  };
+  answer({ data: { list0: { nodes: [{ id: 'o', number: '20001' }] } } });
+  leave();
+  walk('undo');
+  await awaitLookups();
+  expect(edits.value).toEqual([]);
+  leave();
+  await awaitLookups();
+  expect(edits.value).toMatchObject([{ data: { orders: { connect: [{ id: 'o' }] } } }]);
+  expect(edits.value[0]?.faults).toEqual({});
 });
 
 test('undo does not bring back what was committed', async () => {

@@ -1,14 +1,16 @@
-//! The editor that lies over a cell while it is open.
+//! The editor that lies over a cell while it is open. Tab and Enter leave it as in a spreadsheet, so that what is typed
+//! next never meets a button: those are reached by F2.
 
 import type { TargetedFocusEvent, TargetedKeyboardEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { fieldNamed } from '../../collection';
 import { parseJson } from '../../json';
-import { collections } from '../../state/server';
 import { summary } from '../../ui/Grid';
-import { cancel, close, type Draft, draft, type } from './draft';
+import { focusButton, focusFirst, focusForTyping, focusNext } from './cell-focus';
+import { cancel, close, type Draft, draft, type, typeName } from './draft';
 import { editsById, isCommitting } from './edits';
 import { areLinked } from './Finder';
+import { type Direction, directionOf, isCharacter, isComposing } from './keys';
+import { targetOf } from './linking';
 import { RelationField } from './RelationField';
 import { cellOf, isNullable } from './typing';
 import { ValueEditor } from './ValueEditor';
@@ -16,101 +18,132 @@ import { ValueEditor } from './ValueEditor';
 const FAULT = 'cell-fault';
 const FINDER = 'cell-finder';
 
-export function CellEditor({ open }: { open: Draft }) {
-  const { collection, input, row, cell, before } = open;
+export function CellEditor({ open, go }: { open: Draft; go(direction: Direction): void }) {
+  const { input, row, cell, before } = open;
   const box = useRef<HTMLDivElement>(null);
   // A text is not called wrong while it is being typed.
   const [isTried, setTried] = useState(before.faults?.[input.name] !== undefined);
   const faultOf = () => editsById.value.get(row.id)?.faults?.[input.name];
   const fault = isTried ? faultOf() : undefined;
-  useLayoutEffect(() => {
-    const control = box.current?.querySelector<HTMLElement>('input, textarea, select, button');
-    control?.focus({ preventScroll: true });
-    if (!(control instanceof HTMLInputElement || control instanceof HTMLTextAreaElement)) return;
-    // A cell that was opened by typing holds that first letter.
-    if (open.isTouched) control.setSelectionRange(cell.text.length, cell.text.length);
-    else control.select();
-  }, []);
+  useLayoutEffect(() => focusFirst(box.current as HTMLElement), []);
   useLayoutEffect(() => {
     box.current?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
   }, [fault, cell]);
 
   const isOpen = () => draft.value?.before === before;
-  const leave = (act: () => void) => {
+  const leave = (direction?: Direction) => {
     box.current?.closest('td')?.focus({ preventScroll: true });
-    if (isOpen()) act();
+    if (isOpen()) close();
+    if (direction) go(direction);
   };
-  const done = async () => {
-    if (input.kind === 'relation' && !(await areLinked(FINDER))) return;
-    if (faultOf()) setTried(true);
-    else leave(close);
+  const done = (direction?: Direction) => {
+    // A name has a fault until it is looked up, which leaving does.
+    if (faultOf() && !draft.value?.name) setTried(true);
+    else leave(direction);
   };
-  const onKeyDown = (event: TargetedKeyboardEvent<HTMLElement>) => {
-    // What is chosen from a list is chosen by the same keys, and lines are broken by one of them.
-    if (event.defaultPrevented || event.isComposing || !['Enter', 'Escape'].includes(event.key)) return;
-    if (event.key === 'Enter' && (event.shiftKey || event.target instanceof HTMLButtonElement)) return;
-    event.preventDefault();
-    // A key that is held down opened the cell: it does not close it too.
-    if (event.repeat) return;
-    if (event.key === 'Enter') return void done();
+  const discard = () => {
     cancel();
-    leave(close);
+    leave();
   };
-  const onFocusOut = async ({ currentTarget, relatedTarget }: TargetedFocusEvent<HTMLElement>) => {
+  const onKeyDown = useKeys({ leave, done, discard });
+  const onFocusOut = ({ currentTarget, relatedTarget }: TargetedFocusEvent<HTMLElement>) => {
     // Without a target the window lost the focus, or a control within was replaced.
-    if (!relatedTarget || currentTarget.contains(relatedTarget as Node)) return;
-    if ((input.kind !== 'relation' || (await areLinked(FINDER))) && isOpen()) close();
+    if (relatedTarget && !currentTarget.contains(relatedTarget as Node) && isOpen()) close();
   };
 
-  const label = `${input.name} of ${before.kind === 'create' ? 'a new record' : summary(row)}`;
-  const target = collections.value.find(one => one.name === fieldNamed(collection, input.name)?.type);
   return (
-    <div ref={box} class="cell" tabIndex={-1} onKeyDown={onKeyDown} onFocusOut={event => void onFocusOut(event)}>
-      {input.kind === 'relation' && target ? (
-        <div role="group" aria-label={label}>
-          <RelationField
-            id={FINDER}
-            input={input}
-            target={target}
-            of={before.kind === 'update' ? { collection, id: row.id } : undefined}
-            isLocked={isCommitting.value}
-            value={cell.empty ? undefined : parseJson(cell.text)}
-            onChange={value => type(cellOf(input, value))}
-          />
-        </div>
-      ) : (
-        <ValueEditor
-          input={input}
-          cell={cell}
-          label={label}
-          hint={before.kind === 'update' ? 'null' : input.required ? 'required' : 'default'}
-          isOptional={before.kind === 'update' ? isNullable(collection, input.name) : !input.required}
-          faultId={fault && FAULT}
-          isLocked={isCommitting.value}
-          onChange={type}
-        />
-      )}
+    <div ref={box} class="cell" tabIndex={-1} onKeyDown={onKeyDown} onFocusOut={onFocusOut}>
+      <Control open={open} faultId={fault && FAULT} />
       {fault && (
         <p id={FAULT} class="bad" role="alert">
           {fault}
         </p>
       )}
       <div class="buttons">
-        <span class="grow muted">Pending until you commit</span>
-        <button
-          type="button"
-          class="ghost"
-          onClick={() => {
-            cancel();
-            leave(close);
-          }}
-        >
+        <span class="grow muted">
+          Pending until you commit
+          <span class="optional">
+            <kbd>F2</kbd> goes to the buttons
+          </span>
+        </span>
+        <button type="button" class="ghost" onClick={discard}>
           Cancel
         </button>
-        <button type="button" class="plain" onClick={() => void done()}>
+        <button type="button" class="plain" onClick={async () => (await areLinked(FINDER)) && done()}>
           Done
         </button>
       </div>
     </div>
+  );
+}
+
+interface Exits {
+  /** Keeps a text that is no value too, marked. */
+  leave(direction: Direction): void;
+  /** Stays at a text that is no value, and says why. */
+  done(direction: Direction): void;
+  discard(): void;
+}
+
+function useKeys({ leave, done, discard }: Exits) {
+  /** What Tab stops at. */
+  const stops = useRef<'fields' | 'controls'>('fields');
+  return (event: TargetedKeyboardEvent<HTMLElement>) => {
+    // What is chosen from a list is chosen by the same keys.
+    if (event.defaultPrevented || isComposing(event)) return;
+    const { key, target, currentTarget: editor } = event;
+    const direction = directionOf(event);
+    const isOnButton = target instanceof HTMLButtonElement;
+    if (isCharacter(event)) {
+      stops.current = 'fields';
+      if (isOnButton || target === editor) focusForTyping(editor);
+      return;
+    }
+    const breaksLine = direction === 'up' && target instanceof HTMLTextAreaElement;
+    if (breaksLine || (direction === 'down' && isOnButton) || !(direction || key === 'Escape' || key === 'F2')) return;
+    event.preventDefault();
+    // A key that is held down opened the cell: it does not close it too.
+    if (event.repeat) return;
+    if (direction === 'left' || direction === 'right') {
+      if (!focusNext(editor, stops.current, direction)) leave(direction);
+    } else if (direction) done(direction);
+    else if (key === 'Escape') discard();
+    else {
+      stops.current = 'controls';
+      focusButton(editor);
+    }
+  };
+}
+
+function Control({ open, faultId }: { open: Draft; faultId?: string }) {
+  const { collection, input, row, cell, before } = open;
+  const label = `${input.name} of ${before.kind === 'create' ? 'a new record' : summary(row)}`;
+  const target = targetOf(collection, input);
+  if (target)
+    return (
+      <div role="group" aria-label={label}>
+        <RelationField
+          id={FINDER}
+          input={input}
+          target={target}
+          of={before.kind === 'update' ? { collection, id: row.id } : undefined}
+          isLocked={isCommitting.value}
+          value={cell.empty ? undefined : parseJson(cell.text)}
+          inCell={{ name: cell.name ?? '', onName: typeName }}
+          onChange={value => type(cellOf(input, value))}
+        />
+      </div>
+    );
+  return (
+    <ValueEditor
+      input={input}
+      cell={cell}
+      label={label}
+      hint={before.kind === 'update' ? 'null' : input.required ? 'required' : 'default'}
+      isOptional={before.kind === 'update' ? isNullable(collection, input.name) : !input.required}
+      faultId={faultId}
+      isLocked={isCommitting.value}
+      onChange={type}
+    />
   );
 }

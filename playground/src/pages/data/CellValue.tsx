@@ -31,7 +31,7 @@ export function cellValue({ collection, field, row }: Props) {
   const edit = pendingOf(row);
   const isRelation = kind === 'reference' || kind === 'many';
   if (edit && edit.kind !== 'delete') {
-    if (edit.faults?.[name]) return <Value value={(!isRelation && edit.typed?.[name]?.text) || '✗'} />;
+    if (edit.faults?.[name]) return <Value value={edit.typed?.[name]?.[isRelation ? 'name' : 'text'] || '✗'} />;
     if (name in edit.data) return isRelation ? links(field, edit.data[name]) : typed(field, edit.data[name]);
     if (edit.kind === 'create') return null;
   }

@@ -6,10 +6,17 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isCancelled, messageOf } from '../../api/errors';
 import type { Collection, Input } from '../../collection';
 import { count, recordsOf } from '../../words';
+import { isComposing } from './keys';
 import { findByName, linkOf, type Matches, newRecord, resolve, scannable } from './linking';
 import { SCAN_RECORDS_MAX } from './read';
 
 type Key = Record<string, unknown>;
+
+/** A cell keeps the name that is typed, and looks it up when it is left. */
+export interface InCell {
+  name: string;
+  onName(name: string): void;
+}
 
 interface Props {
   id: string;
@@ -17,6 +24,7 @@ interface Props {
   /** The collection that is searched. */
   target: Collection;
   placeholder: string;
+  inCell?: InCell;
   /** A record is chosen, by a key. */
   connect(key: Key): void;
   /** A record is to be created with these values. */
@@ -37,17 +45,20 @@ export async function areLinked(id?: string): Promise<boolean> {
   return (await Promise.all(wanted.map(([, settle]) => settle()))).every(Boolean);
 }
 
+/** A value as the API takes it, not a name. */
+const LITERAL = /^[[{]/;
+
 /** Enough to gather the letters that are typed together. */
 const SEARCH_AFTER_MS = 120;
 
-export function Finder({ id, input, target, placeholder, connect, create, onValue }: Props) {
-  const [text, setText] = useState('');
+export function Finder({ id, input, target, placeholder, inCell, connect, create, onValue }: Props) {
+  const [text, setText] = useState(inCell?.name ?? '');
   const [fault, setFault] = useState('');
   const { matches, of, at, setAt, isOpen, setOpen, searchAll } = useSearch({ target, input }, text, setFault);
   const isGone = useRef(false);
   /** The text as it is, drawn or not, and the search for it until there is an answer. */
-  const latest = useRef<{ typed: string; search?: Promise<boolean> }>({ typed: '' });
-  useEffect(
+  const latest = useRef<{ typed: string; search?: Promise<boolean> }>({ typed: text });
+  useLayoutEffect(
     () => () => {
       isGone.current = true;
     },
@@ -58,6 +69,7 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
     setText('');
     setFault('');
     setOpen(false);
+    inCell?.onName('');
     act();
   };
 
@@ -81,7 +93,7 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
   const link = async (mine: typeof latest.current): Promise<boolean> => {
     const { typed } = mine;
     try {
-      if (/^[[{]/.test(typed)) {
+      if (LITERAL.test(typed)) {
         const value = linkOf(input, typed);
         done(() => onValue(value));
       } else {
@@ -109,10 +121,15 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
     return () => void (settlers.get(id) === settle && settlers.delete(id));
   });
   const onKeyDown = (event: TargetedKeyboardEvent<HTMLInputElement>) => {
-    // While a name is looked for, the next Enter belongs to what is around the field, and waits there.
-    if (event.key === 'Enter' && latest.current.search) return;
+    // While a name is looked for, the next Enter belongs to what is around the field.
+    if (isComposing(event) || (event.key === 'Enter' && latest.current.search)) return;
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     const chosen = options[at];
+    // These keys go on to the cell, which they leave. For many records, Enter stays for the next name.
+    if (inCell && (event.key === 'Tab' || (event.key === 'Enter' && !input.many && chosen?.choose !== searchAll))) {
+      if (isOpen && chosen?.choose !== searchAll) chosen?.choose();
+      return;
+    }
     if (step && options.length > 0) {
       setOpen(true);
       setAt(at < 0 && step < 0 ? options.length - 1 : (at + step + options.length) % options.length);
@@ -137,6 +154,7 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
         value={text}
         onInput={event => {
           latest.current = { typed: event.currentTarget.value.trim() };
+          inCell?.onName(latest.current.typed);
           setFault('');
           // What is found for fewer letters is not what is meant.
           setAt(-1);
@@ -146,7 +164,7 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
         onFocus={() => setOpen(true)}
         onBlur={() => {
           setOpen(false);
-          void settle();
+          if (!inCell || LITERAL.test(latest.current.typed)) void settle();
         }}
         onKeyDown={onKeyDown}
       />

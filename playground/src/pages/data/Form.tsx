@@ -4,7 +4,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Collection, Input } from '../../collection';
 import { parseJson } from '../../json';
-import { collections } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
@@ -14,6 +13,7 @@ import { declared } from './browse';
 import { editOf, TO_BE_DELETED } from './draft';
 import { type Cell, editsById, isCommitting, obstacleTo, put } from './edits';
 import { areLinked } from './Finder';
+import { targetOf } from './linking';
 import { RelationField } from './RelationField';
 import { defaultsOf, encryptedFields } from './rules';
 import { cellIn, cellOf, isNullable, isPartly, type Typed, untouched, withCell } from './typing';
@@ -158,11 +158,6 @@ interface FieldInputProps {
   onChange(cell: Cell): void;
 }
 
-const targetOf = ({ fields }: Collection, { name, kind }: Input): Collection | undefined =>
-  kind === 'relation'
-    ? collections.value.find(one => one.name === fields.find(field => field.name === name)?.type)
-    : undefined;
-
 /** Drawn again only when what it shows has changed: a form may have hundreds. */
 function FieldInput(props: FieldInputProps) {
   const { input, cell, fault, of, hint, isFixed, isEncrypted, isLocked } = props;
@@ -174,7 +169,7 @@ function FieldInput(props: FieldInputProps) {
   );
 }
 
-function Field(props: FieldInputProps) {
+export function Field(props: FieldInputProps) {
   const { input, cell, fault, of, target, hint, isOptional, isFixed, isEncrypted, isLocked, onChange } = props;
   const id = idOf(input);
   const named = target?.name ?? (input.kind === 'value' ? input.type.replace(/Input$/, '') : input.type);

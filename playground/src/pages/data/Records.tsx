@@ -123,7 +123,11 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
             {mark && mark !== true && mark.has(name) && <span key={row._meta?.version} class="fresh" />}
             {cellValue({ collection, field, row })}
             {editor && editor.row.id === row.id && editor.input.name === name ? (
-              <CellEditor key="editor" open={editor} />
+              <CellEditor
+                key="editor"
+                open={editor}
+                go={direction => cells.go({ row: index, column: at }, direction)}
+              />
             ) : (
               cells.kept[0]?.row === index && cells.kept[0].column === at && <MenuButton />
             )}
@@ -135,9 +139,9 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
   const columns = [...fields.map(columnOf), ...hiddenColumns(collection).map(one => ({ ...one, width: HIDDEN_WIDTH }))];
 
   const actions: Actions = {
-    open({ row, column }, key) {
+    open({ row, column }) {
       const [record, name] = [rows[row], columns[column]?.name];
-      if (record && name) edit(collection, name, record, key);
+      if (record && name) edit(collection, name, record);
     },
     menu(place, area, at) {
       const field = fields[place.column]?.name;

@@ -5,7 +5,8 @@ import { messageOf } from '../../api/errors';
 import type { Collection, Input } from '../../collection';
 import { count, recordsOf } from '../../words';
 import { inverses } from './browse';
-import { Finder } from './Finder';
+import { asStep } from './edits';
+import { Finder, type InCell } from './Finder';
 import { type Linked, type Links, linkedTo, linksOf, nameOfKey, relationOf } from './linking';
 
 interface Props {
@@ -18,10 +19,11 @@ interface Props {
   isLocked?: boolean;
   /** As the API takes it. */
   value: unknown;
+  inCell?: InCell;
   onChange(value: unknown): void;
 }
 
-export function RelationField({ id, input, target, of, isLocked, value, onChange }: Props) {
+export function RelationField({ id, input, target, of, isLocked, value, inCell, onChange }: Props) {
   const [present, setPresent] = useState<{ linked: Linked[]; total: number }>({ linked: [], total: 0 });
   const [fault, setFault] = useState('');
   useEffect(() => {
@@ -78,6 +80,7 @@ export function RelationField({ id, input, target, of, isLocked, value, onChange
         create={record =>
           change(input.many ? { create: [...links.create, record] } : { create: [record], connect: [] })
         }
+        inCell={inCell}
         onValue={onChange}
       />
       {fault && (
@@ -101,7 +104,7 @@ function Chip({ name, isNew, drop }: { name: string; isNew?: boolean; drop?(): v
     <span class={isNew ? 'chip new' : 'chip'}>
       {name}
       {drop && (
-        <button type="button" aria-label={`Remove ${name}`} onClick={drop}>
+        <button type="button" aria-label={`Remove ${name}`} onClick={() => asStep(drop)}>
           ×
         </button>
       )}

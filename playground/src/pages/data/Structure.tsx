@@ -4,7 +4,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Input } from '../../collection';
 import { parseJson } from '../../json';
-import type { Cell } from './edits';
+import { asStep, type Cell } from './edits';
 import { cellOf, without } from './typing';
 import { type EditorProps, ValueEditor } from './ValueEditor';
 import { choicesOf, elementOf, isJson, isObject, JSON_SCALARS, membersOf, read, write } from './values';
@@ -96,7 +96,7 @@ export function Structure(props: EditorProps) {
               class="ghost icon"
               aria-label={`Remove ${input.name} ${at + 1}`}
               disabled={isLocked}
-              onClick={() => set(list.toSpliced(at, 1), list.length)}
+              onClick={() => asStep(() => set(list.toSpliced(at, 1), list.length))}
             >
               ×
             </button>

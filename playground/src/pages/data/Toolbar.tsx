@@ -184,7 +184,7 @@ function Search({ collection, value }: { collection: Collection; value: string }
         clearTimeout(timer.current);
         timer.current = setTimeout(() => search(word), SEARCH_AFTER_MS);
       }}
-      onKeyDown={event => event.key === 'Enter' && search(event.currentTarget.value)}
+      onKeyDown={event => event.key === 'Enter' && !event.isComposing && search(event.currentTarget.value)}
     />
   );
 }

@@ -1,12 +1,13 @@
 //! The editor of a value, by its type, in cells, forms and filters. It holds text: what is no value stays as it was typed.
 
 import type { TargetedKeyboardEvent } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { Input } from '../../collection';
 import { indent, parseJson } from '../../json';
 import { localTime, parseMoment } from '../../moment';
 import { TextArea } from '../../ui/TextArea';
-import type { Cell } from './edits';
+import { asStep, type Cell } from './edits';
+import { isComposing } from './keys';
 import { isStructured, Structure } from './Structure';
 import { cellOf, EMPTY } from './typing';
 import { choicesOf, isJson } from './values';
@@ -32,7 +33,7 @@ export interface EditorProps {
 /** Enter does what it does in a field of one line; Shift and Enter break the line. */
 function submit(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
   const { form } = event.currentTarget;
-  if (event.key !== 'Enter' || event.shiftKey || event.isComposing || !form) return;
+  if (event.key !== 'Enter' || event.shiftKey || isComposing(event) || !form) return;
   event.preventDefault();
   form.requestSubmit();
 }
@@ -62,7 +63,6 @@ export function ValueEditor(props: EditorProps) {
   };
   const choices = choicesOf(input);
   const hasStructure = isStructured(input, cell);
-  const toggleNull = () => onChange(cell.empty ? { text: '', empty: false } : EMPTY);
   return (
     <div class="value-editor">
       {choices.length > 0 ? (
@@ -114,26 +114,40 @@ export function ValueEditor(props: EditorProps) {
             type="button"
             class="ghost"
             aria-label={`Format ${input.name}`}
-            onClick={() => set(indent(cell.text))}
+            onClick={() => asStep(() => set(indent(cell.text)))}
           >
             Format
           </button>
         )}
-        {isOptional && choices.length === 0 && (
-          <button
-            type="button"
-            class="ghost"
-            aria-label={hint === 'null' ? `Set ${input.name} to null` : `Leave ${input.name} unset`}
-            aria-pressed={cell.empty}
-            title={cell.empty && isString ? 'Press for an empty string' : undefined}
-            disabled={isLocked || (cell.empty && !isString)}
-            onClick={toggleNull}
-          >
-            {hint === 'null' ? 'null' : 'unset'}
-          </button>
-        )}
+        {isOptional && choices.length === 0 && <NullButton {...props} />}
       </span>
     </div>
+  );
+}
+
+/** A second press brings back what the first one took. Where it took nothing, a text becomes the empty string. */
+function NullButton({ input, cell, hint, isLocked, onChange }: EditorProps) {
+  const [taken, setTaken] = useState<Cell>();
+  useEffect(() => {
+    if (!cell.empty) setTaken(undefined);
+  }, [cell.empty]);
+  const other = taken ?? (input.type === 'String' && !input.list ? { text: '', empty: false } : undefined);
+  const toggle = () => {
+    setTaken(cell.empty || cell.text === '' ? undefined : cell);
+    onChange((cell.empty && other) || EMPTY);
+  };
+  return (
+    <button
+      type="button"
+      class="ghost"
+      aria-label={hint === 'null' ? `Set ${input.name} to null` : `Leave ${input.name} unset`}
+      aria-pressed={cell.empty}
+      title={cell.empty && other ? `Press for ${taken ? 'the value before' : 'an empty string'}` : undefined}
+      disabled={isLocked || (cell.empty && !other)}
+      onClick={() => asStep(toggle)}
+    >
+      {hint === 'null' ? 'null' : 'unset'}
+    </button>
   );
 }
 

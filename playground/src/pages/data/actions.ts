@@ -3,19 +3,19 @@
 import { messageOf } from '../../api/errors';
 import type { Collection, Field } from '../../collection';
 import { asOf, READ_ONLY } from '../../state/past';
+import { atOnce } from '../../ui/atOnce';
 import { copyText } from '../../ui/copy';
 import type { Row } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { found, listUpTo } from './browse';
 import { pendingOf } from './CellValue';
 import { readTable, type Table, textOfCell, writeTable } from './clipboard';
-import { draft, editOf, inputOf, openCell, TO_BE_DELETED, type } from './draft';
+import { editOf, inputOf, openCell, TO_BE_DELETED } from './draft';
 import { EDITS_MAX, putAll } from './edits';
 import { linksOf, nameOfKey } from './linking';
 import { pasted, tellPasted } from './paste';
 import { cellOf, EMPTY, isNullable, type Typed, withCell } from './typing';
 import type { Area } from './useCells';
-import { choicesOf, isJson } from './values';
 
 /** The grid as it is shown. */
 export interface Sheet {
@@ -30,12 +30,12 @@ const partOf = ({ collection, rows, fields }: Sheet, { top, bottom, left, right 
   fields: fields.slice(left, right),
 });
 
-/** Opens the editor of a cell. A typed key replaces a plain value, as in a spreadsheet. */
-export function edit(collection: Collection, name: string, row: Row, key?: string): void {
-  const why = openCell(collection, name, row);
-  if (why) return toast(why);
-  const input = draft.value?.input;
-  if (key && input && !isJson(input) && choicesOf(input).length === 0) type({ text: key, empty: false });
+/** Opens the editor of a cell, in time for the next key. */
+export function edit(collection: Collection, name: string, row: Row): void {
+  atOnce(() => {
+    const why = openCell(collection, name, row);
+    if (why) toast(why);
+  });
 }
 
 /** What the cell shows, be it pending. */

@@ -9,7 +9,7 @@ import { toast, withdraw } from '../../ui/Toast';
 import { count, counted } from '../../words';
 import { again, readByIds } from './browse';
 import { conflicts, forgetReread, merge } from './conflicts';
-import { close, editOf } from './draft';
+import { awaitLookups, close, editOf } from './draft';
 import { checkEdits, commit, type Edit, edits, putAll, refused } from './edits';
 import { areLinked } from './Finder';
 import { approve } from './PendingPreview';
@@ -17,6 +17,7 @@ import { cellIn, type Typed, untouched, withCell } from './typing';
 
 /** Whether all that is typed is part of the edits. If not, `refused` says so. */
 export async function isAllTaken(): Promise<boolean> {
+  await awaitLookups();
   if (await areLinked()) return checkEdits();
   refused.value = [{ message: 'Nothing was saved. Choose the related record, or clear its search.' }];
   return false;

@@ -1,12 +1,15 @@
 //! The cell whose editor is open. What is typed there is part of its record's pending change at once, as in a form.
 
 import { signal } from '@preact/signals';
+import { messageOf } from '../../api/errors';
 import type { Collection, Input } from '../../collection';
+import { parseJson } from '../../json';
 import { asOf, READ_ONLY } from '../../state/past';
 import type { Row } from '../../ui/Grid';
 import { followed } from './conflicts';
-import { type Cell, editsById, obstacleTo, put } from './edits';
-import { cellIn, fixed, type Typed, untouched, withCell } from './typing';
+import { type Cell, editsById, endStep, obstacleTo, put } from './edits';
+import { resolve, targetOf, withLink } from './linking';
+import { cellIn, cellOf, fixed, type Typed, untouched, withCell } from './typing';
 
 export interface Draft {
   collection: Collection;
@@ -17,6 +20,8 @@ export interface Draft {
   before: Typed;
   cell: Cell;
   isTouched?: boolean;
+  /** Of a relation: what stands in its search. */
+  name?: string;
 }
 
 /** There is at most one. */
@@ -41,13 +46,17 @@ export function inputOf({ collection, kind }: Pick<Typed, 'collection' | 'kind'>
 /** Opens a cell. Answers why it cannot, as a sentence. */
 export function openCell(collection: Collection, name: string, row: Row): string | undefined {
   if (asOf.value) return READ_ONLY;
+  close();
   const before = editOf(collection, row);
   if (!before) return TO_BE_DELETED;
   const input = inputOf(before, name);
   if (typeof input === 'string') return input;
   const why = obstacleTo(row.id);
-  if (!why) draft.value = { collection, input, row, before, cell: cellIn(before, input) };
-  return why;
+  if (why) return why;
+  const cell = cellIn(before, input);
+  endStep();
+  draft.value = { collection, input, row, before, cell, name: cell.name };
+  return undefined;
 }
 
 const stepOf = ({ row, input }: Draft): string => `${row.id}.${input.name}`;
@@ -59,14 +68,59 @@ export function type(cell: Cell): void {
     draft.value = { ...open, cell, isTouched: true };
 }
 
-/** Closes the cell, and keeps what was typed. */
-export function close(): void {
-  draft.value = undefined;
+/** Takes what stands in the search of a relation, in place of a name that was left there earlier. */
+export function typeName(name: string): void {
+  const cell = draft.value?.cell;
+  if (cell?.name) type({ ...cell, name: undefined });
+  if (draft.value) draft.value = { ...draft.value, name };
 }
 
-/** Closes the cell, and takes back what was typed. */
+/** Shows in the open cell what an undo has left of it. */
+export function followUndo(): void {
+  const open = draft.value;
+  if (!open) return;
+  const isGone = open.before.kind === 'create' && !editsById.value.has(open.row.id);
+  const edit = isGone ? undefined : editOf(open.collection, open.row);
+  draft.value = edit && { ...open, cell: cellIn(edit, open.input) };
+}
+
+/** Closes the cell, and keeps what was typed. */
+export function close(): void {
+  const open = draft.value;
+  draft.value = undefined;
+  if (!open?.name) return;
+  const lookup = link(open, open.name).finally(() => lookups.delete(lookup));
+  lookups.add(lookup);
+}
+
+/** Closes the cell, and takes back what was typed. An undo brings it back. */
 export function cancel(): void {
   const open = draft.value;
-  if (open?.isTouched) put(open.before, stepOf(open));
-  close();
+  draft.value = undefined;
+  if (open?.isTouched) put(open.before);
+}
+
+const lookups = new Set<Promise<void>>();
+
+/** Waits for the names that closed cells are looking up. */
+export const awaitLookups = (): Promise<unknown> => Promise.all(lookups);
+
+/** Looks up a name while the typing goes on in other cells. Until it has led to a record, it is pending as a fault. */
+async function link(closed: Draft, name: string): Promise<void> {
+  const { collection, input, row, cell } = closed;
+  const change = (next: (edit: Typed) => Typed) => {
+    const edit = editOf(collection, row);
+    if (edit) put(next(edit), stepOf(closed));
+  };
+  // It may be undone, discarded or replaced meanwhile.
+  const isWanted = () => editsById.value.get(row.id)?.typed?.[input.name]?.name === name;
+  change(edit => withCell(edit, input, { ...cell, name }));
+  try {
+    const key = await resolve(targetOf(collection, input) as Collection, input, name);
+    const value = withLink(cell.empty ? undefined : parseJson(cell.text), input, key);
+    if (isWanted()) change(edit => withCell(edit, input, cellOf(input, value)));
+  } catch (error) {
+    const fault = `${input.name} cannot be ${JSON.stringify(name)}. ${messageOf(error)}`;
+    if (isWanted()) change(edit => ({ ...edit, faults: { ...edit.faults, [input.name]: fault } }));
+  }
 }

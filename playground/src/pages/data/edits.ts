@@ -17,6 +17,8 @@ export interface Cell {
   text: string;
   /** Nothing is given: null when it is changed, the default when it is created. */
   empty: boolean;
+  /** Of a relation: a name that was typed, and has not led to a record. */
+  name?: string;
 }
 
 interface Of {
@@ -101,6 +103,18 @@ function change(next: readonly Edit[], step = ''): void {
   steps.undone = [];
   edits.value = next;
   refused.value = [];
+}
+
+/** The next change is a step of its own. */
+export function endStep(): void {
+  steps.last = '';
+}
+
+/** What a button does to a value is undone apart from what was typed before and after it. */
+export function asStep(act: () => void): void {
+  endStep();
+  act();
+  endStep();
 }
 
 /** Goes one step back or forth in the pending changes. Answers why it cannot, as a sentence. */

@@ -1,7 +1,8 @@
 //! Related records as a form links them: found by their names, and written as the API takes a relation.
 
 import { ask, execute } from '../../api/http';
-import { type Collection, type Input, isNumeric } from '../../collection';
+import { type Collection, fieldNamed, type Input, isNumeric } from '../../collection';
+import { collections } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { recordsOf } from '../../words';
 import { nameFieldOf } from './read';
@@ -54,6 +55,20 @@ export function relationOf({ connect = [], disconnect = [], create = [] }: Parti
   const lists = Object.entries({ connect, disconnect, create }).filter(([, keys]) => keys.length > 0);
   return lists.length > 0 ? Object.fromEntries(lists) : undefined;
 }
+
+/** The value of the API with one more record, or with another one. A record that was let go of is as it was. */
+export function withLink(value: unknown, { many }: Input, key: Key): unknown {
+  if (!many) return { connect: key };
+  const links = linksOf(value, []);
+  const without = (keys: Key[]) => keys.filter(one => one.id !== key.id);
+  const disconnect = without(links.disconnect);
+  const isBack = disconnect.length < links.disconnect.length;
+  return relationOf({ ...links, disconnect, connect: isBack ? links.connect : [...without(links.connect), key] }, many);
+}
+
+/** The collection that an input leads to, if it is a relation. */
+export const targetOf = (collection: Collection, { name, kind }: Input): Collection | undefined =>
+  kind === 'relation' ? collections.value.find(one => one.name === fieldNamed(collection, name)?.type) : undefined;
 
 /** A new record that has a name and nothing else. Nothing where the relation or its collection asks for more. */
 export function newRecord(target: Collection, input: Input, text: string): Key | undefined {

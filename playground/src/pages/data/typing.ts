@@ -101,6 +101,7 @@ export function withCell(edit: Typed, input: Input, cell: Cell): Typed {
   const original = originalOf(edit, input);
   const was = cellOf(input, original);
   try {
+    if (cell.name) throw new Error(`${name} has no record for ${JSON.stringify(cell.name)} yet. Choose one.`);
     if (edit.kind === 'create' && cell.empty && input.required) throw new Error(`${name} is required.`);
     if (cell.text !== was.text || cell.empty !== was.empty) {
       if (cell.empty && !isNullable(edit.collection, name)) throw new Error(`${name} is required.`);

@@ -12,7 +12,7 @@ import type { Row } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { declared, loadDeclared } from './browse';
-import { editOf } from './draft';
+import { close, draft, editOf } from './draft';
 import { type Cell, edits, pack, put, unpack } from './edits';
 import { names } from './linking';
 import { touchesEncrypted } from './rules';
@@ -82,18 +82,29 @@ export function takeUp(): void {
   // A new `@encrypted` does not change the generated schema, and may be applied while Data is closed.
   computed(() => health.value?.schema.version).subscribe(() => void loadDeclared());
   addEventListener('beforeunload', event => {
+    // A name in the search of an open cell is pending only from now on.
+    if (draft.value?.name) close();
+    const isKept = leaveAll();
     // The page of one caller must not stay open with the credential of another.
-    if (!isCredentialChanged && (areEditsSecret() || areFormsSecret())) event.preventDefault();
+    if (!isCredentialChanged && (!isKept || areEditsSecret() || areFormsSecret())) event.preventDefault();
   });
-  whenLeaving(() => {
-    for (const [id, cells] of unfinished) {
-      if (isSecret(id)) forms.settle(id);
-      else forms.leave({ id, cells });
-    }
-    if (areEditsSecret()) return pending.settle(PENDING);
-    const text = pack();
-    if (text) pending.leave({ id: PENDING, text, names: [...names].filter(([id]) => text.includes(id)) });
-  });
+  whenLeaving(leaveAll);
+}
+
+/** Stores what is not secret. Returns whether the browser had room for it. */
+function leaveAll(): boolean {
+  let isKept = true;
+  for (const [id, cells] of unfinished) {
+    if (isSecret(id)) forms.settle(id);
+    else if (!forms.leave({ id, cells })) isKept = false;
+  }
+  if (areEditsSecret()) {
+    pending.settle(PENDING);
+    return isKept;
+  }
+  const text = pack();
+  if (!text) return isKept;
+  return pending.leave({ id: PENDING, text, names: [...names].filter(([id]) => text.includes(id)) }) && isKept;
 }
 
 function takeUpCell({ id, collection: name, field, row, text }: Unsaved): void {

@@ -1,10 +1,13 @@
 //! The cursor of the grid and the range that is selected from it, by keyboard, mouse and finger. Both hold on to their
-//! records and columns, wherever those move. One cell is reached by Tab, the others by arrows.
+//! records and columns, wherever those move. One cell is reached by Tab, the others by arrows. Once a cell was clicked
+//! or a key pressed, Tab goes from cell to cell as in a spreadsheet, until Escape.
 
 import type { TargetedEvent, TargetedKeyboardEvent, TargetedMouseEvent, TargetedPointerEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Cells, type Column, type Place, ROW_PIXELS, type Row } from '../../ui/Grid';
 import type { Anchor } from '../../ui/Popover';
+import { focusForTyping } from './cell-focus';
+import { type Direction, directionOf, isCharacter } from './keys';
 
 /** Cells by their indexes; the ends are exclusive. */
 export interface Area {
@@ -15,8 +18,7 @@ export interface Area {
 }
 
 export interface Actions {
-  /** `text` is the key that was typed over the cell. */
-  open(place: Place, text?: string): void;
+  open(place: Place): void;
   menu(place: Place, area: Area, at: Anchor): void;
   select(area: Area): void;
   selectAll(): void;
@@ -59,7 +61,23 @@ function stepOf({ key, ctrlKey, metaKey }: KeyboardEvent, { row, column }: Place
   }[key];
 }
 
-export function useCells(rows: readonly Row[], columns: readonly Column[], actions: Actions, open?: Place): Cells {
+/** Where Tab or Enter leads. Tab stops only at cells that can be written, and goes on in the next row. */
+function neighbourOf({ row, column }: Place, direction: Direction, columns: readonly Column[]): Place {
+  if (direction === 'up' || direction === 'down') return { row: row + (direction === 'up' ? -1 : 1), column };
+  const stops = columns.flatMap((one, at) => (one.readOnly ? [] : [at]));
+  const next = direction === 'right' ? stops.find(at => at > column) : stops.findLast(at => at < column);
+  if (next !== undefined) return { row, column: next };
+  return direction === 'right'
+    ? { row: row + 1, column: stops[0] ?? -1 }
+    : { row: row - 1, column: stops.at(-1) ?? -1 };
+}
+
+interface Cursor extends Cells {
+  /** Moves on from a cell. Returns whether there was a cell to go to. */
+  go(from: Place, direction: Direction): boolean;
+}
+
+export function useCells(rows: readonly Row[], columns: readonly Column[], actions: Actions, open?: Place): Cursor {
   const table = useRef<HTMLTableElement>(null);
   const [held, setHeld] = useState<{ cursor: Held; corner?: Held }>({ cursor: { row: 0, column: 0 } });
   const within = ({ row, column }: Place): Place => ({
@@ -109,10 +127,27 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
     paste: text => actions.paste(area, text),
   });
 
+  const go = (from: Place, direction: Direction) => {
+    const place = neighbourOf(from, direction, columns);
+    if (!rows[place.row] || !columns[place.column]) return false;
+    isMoved.current = true;
+    setHeld({ cursor: hold(place) });
+    return true;
+  };
+  const takesTab = useRef(false);
   const onKeyDown = (event: TargetedKeyboardEvent<HTMLElement>) => {
     const cell = cellAround(event.target);
-    if (!cell || event.altKey || event.defaultPrevented) return;
     const { key, shiftKey } = event;
+    if (key !== 'Tab' && key !== 'Shift') takesTab.current = key !== 'Escape' || !cell;
+    if (!cell || event.defaultPrevented) return;
+    if (cursor.row >= 0 && key !== '?' && isCharacter(event)) {
+      actions.open(cursor);
+      const editor = cell.querySelector('.cell');
+      return editor ? focusForTyping(editor) : event.preventDefault();
+    }
+    if (event.altKey) return;
+    if (key === 'Tab' && takesTab.current && cursor.row >= 0 && go(cursor, directionOf(event) as Direction))
+      return event.preventDefault();
     const isCommand = event.ctrlKey || event.metaKey;
     const page = Math.max(1, Math.floor((table.current?.parentElement?.clientHeight ?? 0) / ROW_PIXELS) - 2);
     const step = stepOf(event, shiftKey ? corner : cursor, page);
@@ -134,7 +169,6 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
     else if (key === 'Enter' || key === 'F2') actions.open(cursor);
     else if (key === ' ') actions.select(area);
     else if (key === 'Delete' || key === 'Backspace') actions.clear(area);
-    else if (key.length === 1 && key !== '?') actions.open(cursor, key);
     else return;
     event.preventDefault();
   };
@@ -143,6 +177,7 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
   const onPointerDown = ({ target, pointerType, button }: TargetedPointerEvent<HTMLElement>) => {
     const cell = plainCell(target);
     const isTap = pointerType === 'touch';
+    takesTab.current = true;
     pressed.current = {
       tapped: isTap && cell && cell === document.activeElement ? cell : undefined,
       isDragging: !isTap && button === 0 && cell?.tagName === 'TD',
@@ -186,7 +221,11 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
     const cell = cellAround(target);
     if (cell && (!isSame(placeOf(cell), cursor) || !held.cursor.name)) setHeld({ cursor: hold(placeOf(cell)) });
   };
+  const onFocusOut = ({ relatedTarget }: FocusEvent) => {
+    if (relatedTarget && !table.current?.contains(relatedTarget as Node)) takesTab.current = false;
+  };
   return {
+    go,
     kept: [cursor, corner, ...(open ? [open] : [])],
     table: {
       ref: table,
@@ -199,6 +238,7 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
       onPointerOver,
       onClick,
       onFocusIn,
+      onFocusOut,
       onDblClick: ({ target }: MouseEvent) => openAt(plainCell(target)),
       onContextMenu: (event: MouseEvent) =>
         openMenu(event, { left: event.clientX, top: event.clientY, bottom: event.clientY }),
