@@ -8,7 +8,9 @@ import { open, Server, shot } from './stage.mjs';
 describe('search', () => {
   let server;
   before(async () => {
-    server = await new Server('type Post @collection { id: ID! title: String! }').start();
+    server = await new Server(
+      'type Post @collection { id: ID! title: String! code: Int @unique slug: String @unique }',
+    ).start();
   });
   after(async () => {
     await closePages();
@@ -21,6 +23,7 @@ describe('search', () => {
     const hash = '#/data/Post?search=wav';
     const watched = await open(await browser(), server, { hash });
     const { page } = watched;
+    await page.getByText('This search reads id, title, code and slug.').waitFor();
     await page.getByRole('button', { name: 'Add search index' }).click();
     await page.getByRole('button', { name: /^Apply/ }).click();
     await page.getByText('Version 2 is live.').first().waitFor();
@@ -34,6 +37,13 @@ describe('search', () => {
     await marks.getByText('Wavy').waitFor();
     await shot(page, 'search');
     await watched.accessible('matches');
+
+    await page.getByText('This search finds the words of title and slug, and a whole code, slug or id.').waitFor();
+    await server.data('mutation { createPost(data: { title: "Keyed", code: 417 }) { post { id } } }');
+    await create('Route 417');
+    await page.getByLabel('Search the records').fill('417');
+    await page.getByRole('gridcell', { name: 'Keyed' }).waitFor();
+    assert.deepEqual(await page.locator('.grid tbody td:nth-child(2)').allTextContents(), ['Keyed', 'Route 417']);
     await watched.clean();
   });
 });

@@ -19,11 +19,12 @@ import { toast } from '../../ui/Toast';
 import { FirstSteps } from '../FirstSteps';
 import { NothingReadable } from '../Hidden';
 import { TimeTravelBar } from '../past/TimeTravel';
-import { again, browse, found, loadDeclared, trouble } from './browse';
+import { again, browse, found, loadDeclared, resolved, trouble } from './browse';
 import { Collections } from './Collections';
 import { ColumnsDialog } from './Columns';
 import { commitAndTell, focusRecords, withdrawUndo } from './commit';
 import { DeleteDialog } from './Delete';
+import { followUndo } from './draft';
 import { Export } from './Export';
 import { type Edit, editsById, walk } from './edits';
 import { loadCurrent } from './history';
@@ -148,7 +149,8 @@ function useView(collection: Collection, parameters: URLSearchParams) {
     if (isAdmin.value) askIndexes().then(setIndexes, () => setIndexes([]));
     void loadDeclared();
   }, [schema.value, returned.value]);
-  return { query, view, indexes: indexes.filter(index => index.kind === 'VALUE') };
+  const read = resolved.value?.asked === view ? resolved.value.view : view;
+  return { query, view: read, indexes: indexes.filter(index => index.kind === 'VALUE') };
 }
 
 /** The record that is open beside the grid. Closing it gives the focus back to where it was opened. */
@@ -211,6 +213,7 @@ function useKeys(): void {
       event.preventDefault();
       const why = asOf.value ? READ_ONLY : step ? walk(step) : void commitAndTell();
       if (why) toast(why);
+      else if (step) followUndo();
     };
     addEventListener('keydown', onKeyDown);
     return () => removeEventListener('keydown', onKeyDown);

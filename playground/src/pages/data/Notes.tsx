@@ -9,6 +9,7 @@ import { again, browse, declared, found, served, trouble, type View, waiting } f
 import { someOf } from './question';
 import { firstFieldOf, isNarrowed, tellScan } from './read';
 import { encryptedFields } from './rules';
+import { filteredFields, indexedFields, keyFields } from './search';
 import { missingIndex, suggestDirective, suggestIndex, suggestSearch } from './suggest-index';
 import { type Query, show } from './view';
 
@@ -76,7 +77,7 @@ export function Notes({ collection, query, view, indexes }: Props) {
           )}
         </p>
       )}
-      {mayAdd && query.search.trim() !== '' && !trouble.value && <SearchOffer collection={collection} />}
+      {query.search.trim() !== '' && !trouble.value && <SearchNote collection={collection} />}
     </>
   );
 }
@@ -87,20 +88,45 @@ function trigramAdvice(warning: string | undefined, { name, plural }: Collection
   return directive?.includes('TRIGRAM') ? directive : undefined;
 }
 
-/** Under "View as", the API does not show all that is indexed. */
-function SearchOffer({ collection }: { collection: Collection }) {
-  if (collection.isSearchable || !isUnrestricted.value || !declared.value) return null;
+const ALL = new Intl.ListFormat('en-GB', { type: 'conjunction' });
+const ANY = new Intl.ListFormat('en-GB', { type: 'disjunction' });
+/** More names do not fit into a line or two. */
+const NAMED_MAX = 20;
+
+/** Which fields a search reads, as a sentence. */
+function tellSearched(collection: Collection): string {
+  if (collection.isSearchable) {
+    const keys = ANY.format([...keyFields(collection), 'id']);
+    // At a moment before the index, the search is a filter.
+    const past = asOf.value ? ' Before their index existed, it reads all texts and numbers.' : '';
+    return `This search finds the words of ${ALL.format(indexedFields(collection))}, and a whole ${keys}.${past}`;
+  }
+  const fields = filteredFields(collection);
+  const rest = fields.length > NAMED_MAX ? [`${fields.length - NAMED_MAX} more`] : [];
+  return `This search reads ${ALL.format([...fields.slice(0, NAMED_MAX), ...rest])}.`;
+}
+
+/** The texts that an index could be added to. Under "View as", the API does not show all that is indexed. */
+function indexable(collection: Collection): string[] {
+  if (collection.isSearchable || !isAdmin.value || !isUnrestricted.value || asOf.value || !declared.value) return [];
   const encrypted = encryptedFields(declared.value, collection.name);
-  const texts = collection.fields.filter(one => one.type === 'String' && !encrypted.has(one.name)).map(one => one.name);
-  if (texts.length === 0) return null;
+  return collection.fields.filter(one => one.type === 'String' && !encrypted.has(one.name)).map(one => one.name);
+}
+
+function SearchNote({ collection }: { collection: Collection }) {
+  const texts = indexable(collection);
   return (
     <p class="note">
       <span class="grow muted">
-        This search has no index. With one, it ranks records by the words of {someOf(texts)}, and reads no other field.
+        {tellSearched(collection)}
+        {texts.length > 0 &&
+          ` With an index, it ranks records by the words of ${someOf(texts)}, and reads only those and unique keys.`}
       </span>
-      <button type="button" class="plain" onClick={() => void suggestSearch(collection.name, texts)}>
-        Add search index
-      </button>
+      {texts.length > 0 && (
+        <button type="button" class="plain" onClick={() => void suggestSearch(collection.name, texts)}>
+          Add search index
+        </button>
+      )}
     </p>
   );
 }

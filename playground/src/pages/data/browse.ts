@@ -13,10 +13,20 @@ import { isAdmin } from '../../state/session';
 import type { Row } from '../../ui/Grid';
 import { readAsOf } from '../past/as-of';
 import { type Page, type Range, rangeAfter, rangeOf, variablesOf, withPage } from './range';
-import { filterFault, isNarrowed, type Listing, PAGE, PAGE_MAX, rangeOperation, selectionOf } from './read';
+import {
+  filterFault,
+  isNarrowed,
+  type Listing,
+  PAGE,
+  PAGE_MAX,
+  rangeOperation,
+  searchArgument,
+  selectionOf,
+} from './read';
 import { inversesOf } from './rules';
 import { isLargeScan } from './scan';
-import { viewOf } from './view';
+import { keyFilter, keyOrWordsFilter } from './search';
+import { narrowed, viewOf } from './view';
 
 export interface View extends Listing {
   collection: string;
@@ -57,6 +67,8 @@ export const trouble = signal('');
 export const served = signal<{ warning?: string; index?: string }>({});
 /** The view that waits for a yes, because it reads everything. */
 export const waiting = signal<View | undefined>(undefined);
+/** The view that was asked for last, and what is read for it. */
+export const resolved = signal<{ asked: View; view: View } | undefined>(undefined);
 /** Set while the rows are read and no other read runs. */
 export const settled = signal<Source | undefined>(undefined);
 /** The indexes of the rows that are drawn. */
@@ -122,6 +134,9 @@ export async function browse(view: View, agreed = false): Promise<void> {
     const fault = filterFault(view.filter);
     if (fault) throw new Error(fault);
     source.view = await viewAt(source, signal);
+    source.view = await withKeys(source, signal);
+    signal.throwIfAborted();
+    resolved.value = { asked: view, view: source.view };
     // Only admins get plans.
     const body: Body = isAdmin.value
       ? (await readAsOf(operationOf('query', source, range), source.moment, { explain: 'plan', signal })).body
@@ -145,6 +160,18 @@ async function viewAt({ view, collection, moment }: Source, signal: AbortSignal)
   const { body } = await readAsOf({ query }, moment, { signal });
   const isUnknown = body.errors?.[0]?.extensions?.code === 'GRAPHQL_VALIDATION_FAILED';
   return isUnknown ? viewOf({ ...collection, isSearchable: false }, { where, search, sort }) : view;
+}
+
+/** The argument `search` reads no unique keys. Where it would miss the record of one, a filter takes its place. */
+async function withKeys({ view, collection, moment }: Source, signal: AbortSignal): Promise<View> {
+  const { filter, search, sort } = view;
+  const keys = search && keyFilter(collection, search);
+  if (!keys) return view;
+  const list = (more: string) => `${collection.plural}(where: ${narrowed(filter, keys)}${more}) { totalCount }`;
+  const query = `{ keyed: ${list('')} ranked: ${list(`, ${searchArgument(search)}`)} }`;
+  const { keyed, ranked } = dataOf(await readAsOf({ query }, moment, { signal }));
+  if (keyed.totalCount === ranked.totalCount) return view;
+  return { collection: view.collection, filter: narrowed(filter, keyOrWordsFilter(collection, search)), sort };
 }
 
 /** The rows of another view must not stay under the reason for which this one is not shown. */

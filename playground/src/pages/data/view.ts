@@ -30,9 +30,13 @@ export function viewOf(collection: Collection, { where, search, sort }: Query): 
   const word = search.trim();
   if (word && collection.isSearchable && !ID.test(word))
     return { collection: collection.name, filter: where, search: word, sort };
-  const own = word ? clausesOf(where) : undefined;
-  const filter = own ? whereOf([...own, ...(clausesOf(searchFilter(collection, word)) ?? [])]) : where;
-  return { collection: collection.name, filter, sort };
+  return { collection: collection.name, filter: word ? narrowed(where, searchFilter(collection, word)) : where, sort };
+}
+
+/** A filter with one more condition, unless it does not parse. */
+export function narrowed(where: string, condition: string): string {
+  const own = clausesOf(where);
+  return own ? whereOf([...own, ...(clausesOf(condition) ?? [])]) : where;
 }
 
 const currentQuery = (): Query => queryOf(parse(location.hash).parameters);
