@@ -359,6 +359,40 @@ describe('access', () => {
     await watched.clean();
   });
 
+  test('a user is added with what its record needs, gets another password, and the server sees neither', async t => {
+    const club = await new Server(`type Member @collection @account(login: "mail", verified: "verifiedAt") {
+      id: ID! name: String! mail: Email! @unique motto: String verifiedAt: DateTime }`).start();
+    t.after(() => club.remove());
+    const watched = await open(chrome, club, { hash: '#/access/users' });
+    const { page } = watched;
+    const sent = [];
+    page.on('request', request => sent.push(request.postData()));
+    const signIn = async password => (await club.send('/auth/sign-in', { email: 'cy@example.com', password })).status;
+    await button(page, 'Add a user…').click();
+    await page.getByLabel('mail Email!').fill('Cy@example.com');
+    await page.getByLabel('Password').fill('short');
+    await confirm(page, 'Add user');
+    await page.getByText('name is required.').waitFor();
+    await page.getByLabel('name String!').fill('Cy');
+    await confirm(page, 'Add user');
+    await page.getByText('A password must have 8 to 1,024 characters.').waitFor();
+    await shot(page, 'access-add-user');
+    await watched.accessible('a new user');
+    await page.getByLabel('Password').fill('fougère 🌿 first');
+    await confirm(page, 'Add user');
+    await row(page, /cy@example.com.*password.*active/).waitFor();
+    assert.equal(await signIn('fougère 🌿 first'), 200);
+
+    await button(page, 'Set password of cy@example.com').click();
+    await page.getByLabel('New password').fill('fougère second');
+    await shot(page, 'access-set-password');
+    await confirm(page, 'Set password');
+    await page.getByText('cy@example.com has a new password').waitFor();
+    assert.deepEqual([await signIn('fougère 🌿 first'), await signIn('fougère second')], [401, 200]);
+    assert.doesNotMatch(sent.join(), /fougère/);
+    await watched.clean();
+  });
+
   test('each database has its own schema draft, and its admin key opens no other', async () => {
     await server.admin('mutation { createDatabase(name: "music") { name } }');
     const watched = await asAdmin();

@@ -1,12 +1,17 @@
-//! The application's users: view as one, end its sessions, block or unblock it.
+//! The application's users: add one, set its password, view as it, end its sessions, block or unblock it.
 
 import { useState } from 'preact/hooks';
 import { changeUser, loadUsers, type User, type UserChange } from '../../api/access';
+import { isUnrestricted, session } from '../../state/session';
 import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
+import { onDemand } from '../../ui/onDemand';
 import { ShortId } from '../../ui/ShortId';
 import { toast } from '../../ui/Toast';
 import { Listing, usePages } from './Listing';
 import { viewData } from './view-data';
+
+const AddUser = onDemand(() => import('./AddUser'));
+const SetPassword = onDemand(() => import('./SetPassword'));
 
 const COLUMNS = ['login', 'id', 'signs in with', 'sessions', 'state', 'actions'];
 
@@ -35,6 +40,9 @@ const nameOf = (user: User) => user.login ?? user.id;
 export function Users() {
   const { rows, error, reload, pager } = usePages(loadUsers);
   const [request, setRequest] = useState<Request>();
+  const [dialog, setDialog] = useState<'add' | { passwordOf?: string }>();
+  const hasPasswords = session.value?.accounts;
+  const ends = { onDone: reload, onClose: () => setDialog(undefined) };
   const button = (change: UserChange, user?: User) => (
     <button
       type="button"
@@ -49,6 +57,16 @@ export function Users() {
   return (
     <>
       <div class="bar wraps">
+        {hasPasswords && isUnrestricted.value && (
+          <button type="button" class="plain" onClick={() => setDialog('add')}>
+            Add a user…
+          </button>
+        )}
+        {hasPasswords && (
+          <button type="button" class="plain" onClick={() => setDialog({})}>
+            Set a password…
+          </button>
+        )}
         {button('signOutUser')}
         {button('blockUser')}
         {button('unblockUser')}
@@ -80,6 +98,16 @@ export function Users() {
               >
                 View as
               </button>
+              {hasPasswords && user.login && (
+                <button
+                  type="button"
+                  class="ghost"
+                  aria-label={`Set password of ${user.login}`}
+                  onClick={() => setDialog({ passwordOf: nameOf(user) })}
+                >
+                  Set password
+                </button>
+              )}
               {button('signOutUser', user)}
               {button(user.blocked ? 'unblockUser' : 'blockUser', user)}
             </td>
@@ -87,6 +115,8 @@ export function Users() {
         ))}
       </Listing>
       {pager}
+      {dialog === 'add' && <AddUser {...ends} />}
+      {typeof dialog === 'object' && <SetPassword login={dialog.passwordOf} {...ends} />}
       {request && <ChangeDialog {...request} onDone={reload} onClose={() => setRequest(undefined)} />}
     </>
   );

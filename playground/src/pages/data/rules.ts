@@ -162,6 +162,23 @@ export function columnsOf(sdl: string, type: string): ReadonlyMap<string, Holds>
   return new Map(found(type)?.fields?.map(field => [field.name.value, holds(field)]));
 }
 
+/** The collection of users, and the fields that its `@account` names. */
+export interface Account {
+  collection: string;
+  login?: string;
+  role?: string;
+  verified?: string;
+}
+
+export function accountOf(sdl: string): Account | undefined {
+  for (const { name, directives } of typesOf(sdl)) {
+    const account = directives?.find(one => one.name.value === 'account');
+    const [login, role, verified] = ['login', 'role', 'verified'].map(field => argument(account, field));
+    if (account) return { collection: name.value, login, role, verified };
+  }
+  return undefined;
+}
+
 /** A collection's `@ttl`. */
 export interface Ttl {
   field: string;
