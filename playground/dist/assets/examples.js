@@ -1,11 +1,11 @@
-import{a as e,it as t}from"./graphql.js";import{Bt as n,O as r,Yn as i,_n as a,j as o,k as s}from"./app.js";import{_t as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
-    by: { email: "${u[e]}" }
+import{a as e,it as t}from"./graphql.js";import{Bt as n,O as r,Yn as i,_n as a,j as o,k as s,qn as c,wn as l}from"./app.js";import{B as u}from"./Query.js";var d=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,f={Ada:`ada@example.com`,Bob:`bob@example.com`},p=`water the fern`,m=20095,h=`annika.behrens@example.com`,g=(e,t)=>({name:e,field:`updateOrder(by: { number: ${m} }, data: { status: ${t} })`,selection:`{ order { id } }`}),_=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
+    by: { email: "${f[e]}" }
     create: {
-      email: "${u[e]}"
+      email: "${f[e]}"
       todos: { create: [${t.map(e=>`\n        { text: "${e}" }`).join(``)}
       ] }
     }
-  ) { created }`,f=[{id:`relation`,tour:`shop`,name:`A relation`,text:`One query follows relations in any direction: here from orders to their customers, lines and products.`,query:`query LatestOrders {
+  ) { created }`,v=[{id:`relation`,tour:`shop`,name:`A relation`,text:`One query follows relations in any direction: here from orders to their customers, lines and products.`,query:`query LatestOrders {
   orders(
     orderBy: { placedAt: DESC }
     first: 3
@@ -38,9 +38,54 @@ import{a as e,it as t}from"./graphql.js";import{Bt as n,O as r,Yn as i,_n as a,j
     stock
   }
 }
-`},{id:`users`,tour:`todos`,name:`Two users`,text:`The database todos has accounts and access rules. This mutation adds two users with their to-dos: the next step needs them.`,query:`mutation AddTwoUsers {
-${d(`Ada`,[`Water the fern`,`Repot the ZZ plant`])}
-${d(`Bob`,[`Order tulip bulbs`])}
+`},{id:`search`,tour:`shop`,name:`Search`,needs:`search`,text:`With @search on a field, a list ranks records by their words. It knows the forms of a word, and forgives a typo.`,query:`query FindPlants {
+  products(
+    search: { text: "bostn ferns" }
+    first: 3
+  ) {
+    totalCount
+    edges {
+      score
+      node { title description }
+    }
+  }
+}
+`},{id:`function`,tour:`shop`,name:`A function`,needs:`functions`,text:`placeOrder is JavaScript that runs in one transaction: it checks the stock, takes from it, and sets the price.`,confirm:`Place the order`,query:`mutation PlaceOrder {
+  placeOrder(
+    email: "${h}"
+    sku: "SNK-12"
+    quantity: 2
+  ) {
+    number
+    total
+    lines {
+      nodes {
+        quantity
+        product { title stock }
+      }
+    }
+  }
+}
+`},{id:`trigger`,tour:`shop`,name:`A trigger`,needs:`functions`,text:`A trigger adds to a write, whoever makes it. Cancel order ${m}, and its products return to stock in the same commit.`,writes:[g(`Cancel the order`,`CANCELLED`),g(`Reopen it`,`NEW`)],query:`subscription OrderedProducts {
+  products(where: {
+    lines: { some: {
+      order: { number: { eq: ${m} } }
+    } }
+  }) {
+    nodes { title stock }
+  }
+}
+`},{id:`job`,tour:`shop`,name:`A job`,needs:`functions`,text:`placeOrder also queues a job, which cancels the order unless it is paid in time. Order with 5 seconds to pay, and watch its status.`,writes:[{name:`Order and do not pay`,field:`placeOrder(email: "${h}", sku: "SNK-12", timeToPay: "PT5S")`,selection:`{ id }`}],query:`subscription NewestOrders {
+  orders(
+    orderBy: { number: DESC }
+    first: 3
+  ) {
+    nodes { number status total }
+  }
+}
+`},{id:`users`,tour:`todos`,name:`Two users`,text:`The database todos has accounts and access rules. The button adds two users with their to-dos, and sets their password to “${p}”: with it they can sign in to the app in examples/todos.`,confirm:`Add Ada and Bob`,query:`mutation AddTwoUsers {
+${_(`Ada`,[`Water the fern`,`Repot the ZZ plant`])}
+${_(`Bob`,[`Order tulip bulbs`])}
 }
 `},{id:`view`,tour:`todos`,name:`View as`,text:`This query has no filter, so an admin gets all to-dos. Run it as Ada or Bob: a rule in the schema gives each user only their own.`,query:`query MyTodos {
   todos {
@@ -51,4 +96,4 @@ ${d(`Bob`,[`Order tulip bulbs`])}
     }
   }
 }
-`}];async function p(l,u){let d=c(u);if(!l||!d||!n.value?.clusterAdmin)return[];if(d===`todos`){let n=f.find(e=>e.id===`view`)?.query;return(e(l,t(n)).length===0?await s(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?f:[]}let p=f.filter(e=>e.tour===`shop`);if(p.some(n=>e(l,t(n.query)).length>0)||!(await a(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let m=(await o()).some(e=>e.name===`todos`&&r(e));return i===`main`&&m?f:p}export{p as i,f as n,u as r,l as t};
+`}];async function y(c,l){let d=u(l);if(!c||!d||!n.value?.clusterAdmin)return[];if(d===`todos`){let n=v.find(e=>e.id===`view`)?.query;return(e(c,t(n)).length===0?await s(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?await b():[]}let f=n=>n.tour!==`shop`||e(c,t(n.query)).length===0;if(v.some(e=>!e.needs&&!f(e)))return[];let p=c.getMutationType()?.getFields().placeOrder!==void 0,m=v.filter(e=>f(e)&&(p||e.needs!==`functions`)),h=m.filter(e=>e.tour===`shop`);if(!(await a(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let g=(await o()).some(e=>e.name===`todos`&&r(e));return i===`main`&&g?m:h}async function b(){let e={"content-type":`application/json`},t=JSON.stringify({query:`{ search: __type(name: "ProductSearch") { name } root: __type(name: "Mutation") { fields { name } } }`}),{data:n}=await(await l(`/graphql`,{database:c,method:`POST`,headers:e,body:t})).json(),r={search:!!n?.search,functions:!!n?.root?.fields.some(e=>e.name===`placeOrder`)};return v.filter(({needs:e})=>!e||r[e])}export{y as a,f as i,d as n,v as r,p as t};

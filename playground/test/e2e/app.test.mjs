@@ -49,7 +49,7 @@ for (const { scheme, width } of LOOKS) {
       if (always || IS_LONG) await watched.accessible(name);
     };
 
-    test('the demo opens with a tour: a relation, a live query, the past', async () => {
+    test('the demo opens with a tour: a relation, a live query, the past, search, a function, a trigger, a job', async () => {
       const tour = page.getByRole('region', { name: 'Tour' });
       await shows(page, 'Result', '"quantity"');
       await inspect('tour-relation', { always: true });
@@ -63,6 +63,24 @@ for (const { scheme, width } of LOOKS) {
       await button('Now', tour).click();
       await shows(page, 'Result', '"stock": 30');
       await inspect('tour-past');
+      await button('Next →', tour).click();
+      await shows(page, 'Result', 'Boston fern');
+      await inspect('tour-search');
+      await button('Next →', tour).click();
+      await shows(page, 'Operation', 'PlaceOrder');
+      await button('Place the order', tour).click();
+      await shows(page, 'Result', '"stock": 25');
+      await inspect('tour-function');
+      await button('Next →', tour).click();
+      const { stock } = (await server.data('{ product(by: { sku: "ALO-VER-12" }) { stock } }')).product;
+      await cell(String(stock)).waitFor();
+      await button('Cancel the order', tour).click();
+      await cell(String(stock + 2)).waitFor();
+      await inspect('tour-trigger');
+      await button('Next →', tour).click();
+      await button('Order and do not pay', tour).click();
+      await page.getByRole('row', { name: /20102.*CANCELLED/ }).waitFor();
+      await inspect('tour-job');
       assert.equal(await page.locator('[aria-label="Open operations"] [role=tab]').count(), 1);
       await button('End the tour').click();
       await tour.waitFor({ state: 'detached' });
@@ -152,6 +170,14 @@ for (const { scheme, width } of LOOKS) {
       await page.getByLabel('Search the records').fill('bostn fer');
       await page.locator('mark', { hasText: 'Boston' }).first().waitFor();
       await inspect('product-search');
+      await page.getByLabel('Search the records').fill('snk-12');
+      await page.getByRole('gridcell', { name: 'Snake plant' }).waitFor();
+      await inspect('product-key');
+      await button('Use in my app').click();
+      assert.equal(JSON.parse(await shell(await shown('curl'))).data.products.nodes[0].sku, 'SNK-12');
+      await page.keyboard.press('Escape');
+      await page.getByLabel('Search the records').fill('bostn fer');
+      await page.locator('mark', { hasText: 'Boston' }).first().waitFor();
       await button('Use in my app').click();
       assert.equal(JSON.parse(await shell(await shown('REST'))).nodes[0].title, 'Boston fern');
       await go('#/sql');
@@ -238,6 +264,10 @@ for (const { scheme, width } of LOOKS) {
       await page.locator('.tour :focus').waitFor();
       await button('Add Ada and Bob').click();
       await shows(page, 'Result', '"created": true');
+      await page.getByText('Ada and Bob can sign in with “water the fern”.').waitFor();
+      await inspect('tour-users');
+      for (const email of ['ada@example.com', 'bob@example.com'])
+        assert.ok((await server.send('/db/todos/auth/sign-in', { email, password: 'water the fern' })).ok, email);
       await button('Next →').click();
       await shows(page, 'Result', 'tulip');
       await button('As Ada').click();

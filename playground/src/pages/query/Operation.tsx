@@ -36,7 +36,7 @@ const LOW_PIXELS_MIN = 31;
 const OPTIONS = ['Variables', 'Headers'];
 
 export interface Actions {
-  run(): void;
+  run(): Promise<void>;
   format(): void;
   fill(): void;
   save(): void;

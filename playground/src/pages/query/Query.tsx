@@ -80,7 +80,7 @@ export default function Query() {
     run: () => {
       setPane('Result');
       if (view === 'Plan') setView('Result');
-      void run(cursor.current);
+      return run(cursor.current);
     },
     format: () => {
       try {

@@ -16,13 +16,13 @@ import { activeTab, edit, openTab, replaced, selectTab, tabs } from '../../state
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
 import { serverNow } from '../past/as-of';
-import { loadSteps, SALE, STEPS, type Step, USERS } from './examples';
+import { loadSteps, PASSWORD, SALE, STEPS, type Step, USERS } from './examples';
 import { forget, outcomes } from './run';
 import { tourOf, wantedStep } from './tours';
 import './tour.css';
 
 interface Props {
-  run(): void;
+  run(): Promise<void>;
   showSnippets(): void;
 }
 
@@ -73,8 +73,9 @@ export default function Tour({ run, showSnippets }: Props) {
 
   const leave = (next: string | null) => {
     // A browser runs only a few subscriptions at a time.
-    const live = tabs.value.find(tab => tab.query === steps.find(one => one.id === 'live')?.query);
-    if (live && next !== 'live' && outcomes.value.get(live.id)?.feed) forget(live.id);
+    for (const tab of tabs.value)
+      if (steps.some(one => one.id !== next && one.query === tab.query) && outcomes.value.get(tab.id)?.feed)
+        forget(tab.id);
     if (next) sessionStorage.setItem(STEP_SLOT, next);
     else sessionStorage.removeItem(STEP_SLOT);
     keepSetting(SEEN, 'true');
@@ -88,7 +89,7 @@ export default function Tour({ run, showSnippets }: Props) {
     leave(step.id);
     travelTo(undefined);
     openExample(step, variables).then(
-      () => step.id !== 'users' && activeTab()?.query === step.query && latest.current(),
+      () => void (!step.confirm && activeTab()?.query === step.query && latest.current()),
       error => toast(messageOf(error)),
     );
   };
@@ -97,7 +98,7 @@ export default function Tour({ run, showSnippets }: Props) {
     if (!first) return;
     const resumed = steps.find(one => one.id === id && one.query === activeTab()?.query);
     if (wantedStep.value !== undefined) show(steps.find(one => one.id === wantedStep.value) ?? first);
-    else if (resumed && resumed.id !== 'users' && !outcomes.value.has(activeTab()?.id ?? '')) latest.current();
+    else if (resumed && !resumed.confirm && !outcomes.value.has(activeTab()?.id ?? '')) void latest.current();
     else if (here === 'shop' && !setting(SEEN) && isUntouched()) show(first);
     wantedStep.value = undefined;
   }, [steps.length, wantedStep.value]);
@@ -146,14 +147,8 @@ export default function Tour({ run, showSnippets }: Props) {
   );
 }
 
-function Actions({ step, run, show }: { step: Step; run(): void; show(variables?: string): void }) {
-  if (step.id === 'users') {
-    return (
-      <button type="button" class="run" disabled={activeTab()?.query !== step.query} onClick={run}>
-        Add Ada and Bob
-      </button>
-    );
-  }
+function Actions({ step, run, show }: { step: Step; run(): Promise<void>; show(variables?: string): void }) {
+  if (step.confirm || step.writes) return <Writes step={step} run={run} />;
   if (step.id === 'live') return <Sale />;
   if (step.id === 'view') return <Views />;
   if (step.id !== 'past') return null;
@@ -169,6 +164,47 @@ function Actions({ step, run, show }: { step: Step; run(): void; show(variables?
       </button>
     </>
   );
+}
+
+function Writes({ step, run }: { step: Step; run(): Promise<void> }) {
+  const { id, confirm, query, writes = [] } = step;
+  const tell = (error: unknown) => toast(messageOf(error));
+  return (
+    <>
+      {confirm && (
+        <button
+          type="button"
+          class="run"
+          disabled={activeTab()?.query !== query}
+          onClick={() => (id === 'users' ? addUsers(run) : run()).catch(tell)}
+        >
+          {confirm}
+        </button>
+      )}
+      {writes[0] && <code>{writes[0].field}</code>}
+      {writes.map(({ name, field, selection }) => (
+        <button
+          key={name}
+          type="button"
+          class="plain"
+          onClick={() => ask(`mutation { ${field} ${selection} }`).catch(tell)}
+        >
+          {name}
+        </button>
+      ))}
+      {step.needs === 'functions' && <a href={href('functions')}>See the code</a>}
+    </>
+  );
+}
+
+/** No mutation of a database's own API sets a password. */
+async function addUsers(run: () => Promise<void>): Promise<void> {
+  await run();
+  if (!outcomes.value.get(activeTab()?.id ?? '')?.reply?.body.data) return;
+  const { hashPassword, setPasswordHash } = await import('../../api/password');
+  const hash = await hashPassword(PASSWORD);
+  for (const email of Object.values(USERS)) await setPasswordHash(email, hash);
+  toast(`Ada and Bob can sign in with “${PASSWORD}”.`);
 }
 
 function Sale({ onSold }: { onSold?(): void }) {
@@ -202,7 +238,9 @@ function Views() {
           class="plain"
           aria-pressed={viewAs?.name === email}
           onClick={() =>
-            view(email).catch(error => toast(isRefusal(error) ? 'Add Ada and Bob first, in step 4.' : messageOf(error)))
+            view(email).catch(error =>
+              toast(isRefusal(error) ? 'Add Ada and Bob first, in the step before.' : messageOf(error)),
+            )
           }
         >
           As {name}

@@ -4,20 +4,38 @@ import { type GraphQLSchema, parse, validate } from 'graphql';
 import { database, MAIN } from '../../api/connection';
 import { isActive, loadCollections, loadDatabases } from '../../api/databases';
 import { ask } from '../../api/http';
+import { requestOk } from '../../api/request';
 import type { Collection } from '../../collection';
 import { privileges } from '../../state/session';
 import { type TourName, tourOf } from './tours';
 
 export interface Step {
-  id: 'relation' | 'live' | 'past' | 'users' | 'view';
+  id: 'relation' | 'live' | 'past' | 'search' | 'function' | 'trigger' | 'job' | 'users' | 'view';
   tour: TourName;
   name: string;
   text: string;
   query: string;
+  /** The button that runs the query, if that writes. */
+  confirm?: string;
+  /** Buttons for writes that the query then shows. */
+  writes?: { name: string; field: string; selection: string }[];
+  /** What the shop of an earlier release may lack. */
+  needs?: Feature;
 }
+
+type Feature = 'search' | 'functions';
 
 export const SALE = 'updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })';
 export const USERS = { Ada: 'ada@example.com', Bob: 'bob@example.com' };
+export const PASSWORD = 'water the fern';
+
+const ORDER = 20095;
+const BUYER = 'annika.behrens@example.com';
+const setStatus = (name: string, status: string) => ({
+  name,
+  field: `updateOrder(by: { number: ${ORDER} }, data: { status: ${status} })`,
+  selection: '{ order { id } }',
+});
 
 const user = (name: keyof typeof USERS, todos: string[]) => `  ${name.toLowerCase()}: upsertUser(
     by: { email: "${USERS[name]}" }
@@ -84,10 +102,97 @@ export const STEPS: Step[] = [
 `,
   },
   {
+    id: 'search',
+    tour: 'shop',
+    name: 'Search',
+    needs: 'search',
+    text: 'With @search on a field, a list ranks records by their words. It knows the forms of a word, and forgives a typo.',
+    query: `query FindPlants {
+  products(
+    search: { text: "bostn ferns" }
+    first: 3
+  ) {
+    totalCount
+    edges {
+      score
+      node { title description }
+    }
+  }
+}
+`,
+  },
+  {
+    id: 'function',
+    tour: 'shop',
+    name: 'A function',
+    needs: 'functions',
+    text: 'placeOrder is JavaScript that runs in one transaction: it checks the stock, takes from it, and sets the price.',
+    confirm: 'Place the order',
+    query: `mutation PlaceOrder {
+  placeOrder(
+    email: "${BUYER}"
+    sku: "SNK-12"
+    quantity: 2
+  ) {
+    number
+    total
+    lines {
+      nodes {
+        quantity
+        product { title stock }
+      }
+    }
+  }
+}
+`,
+  },
+  {
+    id: 'trigger',
+    tour: 'shop',
+    name: 'A trigger',
+    needs: 'functions',
+    text: `A trigger adds to a write, whoever makes it. Cancel order ${ORDER}, and its products return to stock in the same commit.`,
+    writes: [setStatus('Cancel the order', 'CANCELLED'), setStatus('Reopen it', 'NEW')],
+    query: `subscription OrderedProducts {
+  products(where: {
+    lines: { some: {
+      order: { number: { eq: ${ORDER} } }
+    } }
+  }) {
+    nodes { title stock }
+  }
+}
+`,
+  },
+  {
+    id: 'job',
+    tour: 'shop',
+    name: 'A job',
+    needs: 'functions',
+    text: 'placeOrder also queues a job, which cancels the order unless it is paid in time. Order with 5 seconds to pay, and watch its status.',
+    writes: [
+      {
+        name: 'Order and do not pay',
+        field: `placeOrder(email: "${BUYER}", sku: "SNK-12", timeToPay: "PT5S")`,
+        selection: '{ id }',
+      },
+    ],
+    query: `subscription NewestOrders {
+  orders(
+    orderBy: { number: DESC }
+    first: 3
+  ) {
+    nodes { number status total }
+  }
+}
+`,
+  },
+  {
     id: 'users',
     tour: 'todos',
     name: 'Two users',
-    text: 'The database todos has accounts and access rules. This mutation adds two users with their to-dos: the next step needs them.',
+    text: `The database todos has accounts and access rules. The button adds two users with their to-dos, and sets their password to “${PASSWORD}”: with it they can sign in to the app in examples/todos.`,
+    confirm: 'Add Ada and Bob',
     query: `mutation AddTwoUsers {
 ${user('Ada', ['Water the fern', 'Repot the ZZ plant'])}
 ${user('Bob', ['Order tulip bulbs'])}
@@ -121,11 +226,27 @@ export async function loadSteps(schema: GraphQLSchema | undefined, all: readonly
     const query = STEPS.find(step => step.id === 'view')?.query as string;
     const isValid = validate(schema, parse(query)).length === 0;
     const shop = isValid ? await loadCollections(MAIN, { withSizes: false }) : [];
-    return shop.some(one => one.name === 'OrderLine') ? STEPS : [];
+    return shop.some(one => one.name === 'OrderLine') ? await supportedSteps() : [];
   }
-  const own = STEPS.filter(step => step.tour === 'shop');
-  if (own.some(step => validate(schema, parse(step.query)).length > 0)) return [];
+  const fits = (step: Step) => step.tour !== 'shop' || validate(schema, parse(step.query)).length === 0;
+  if (STEPS.some(step => !step.needs && !fits(step))) return [];
+  const hasFunctions = schema.getMutationType()?.getFields().placeOrder !== undefined;
+  const steps = STEPS.filter(step => fits(step) && (hasFunctions || step.needs !== 'functions'));
+  const own = steps.filter(step => step.tour === 'shop');
   if (!(await ask('{ product(by: { sku: "ZZ-14" }) { id } }')).product) return [];
   const hasTodos = (await loadDatabases()).some(one => one.name === 'todos' && isActive(one));
-  return database === MAIN && hasTodos ? STEPS : own;
+  return database === MAIN && hasTodos ? steps : own;
+}
+
+/** From the other database: the steps for which the shop has what they need. */
+async function supportedSteps(): Promise<Step[]> {
+  const query = '{ search: __type(name: "ProductSearch") { name } root: __type(name: "Mutation") { fields { name } } }';
+  const headers = { 'content-type': 'application/json' };
+  const body = JSON.stringify({ query });
+  const { data } = await (await requestOk('/graphql', { database: MAIN, method: 'POST', headers, body })).json();
+  const has: Record<Feature, boolean> = {
+    search: Boolean(data?.search),
+    functions: Boolean(data?.root?.fields.some((field: { name: string }) => field.name === 'placeOrder')),
+  };
+  return STEPS.filter(({ needs }) => !needs || has[needs]);
 }
