@@ -1,0 +1,125 @@
+// A copy of the template, and the commands that its user runs in it.
+
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify, stripVTControlCharacters } from 'node:util';
+import { until } from '../../test/deployment.mjs';
+
+export const TEMPLATE = fileURLToPath(new URL('..', import.meta.url));
+export const PASSWORD = 'correct horse battery';
+const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('VIVARIUM_BINARY is not set: use check.sh');
+const SOURCES = ['index.html', 'package.json', 'tsconfig.json', 'vite.config.ts', 'src', 'vivarium'];
+
+export class Project {
+  #stops = [];
+
+  /** The copy is below `test/` or `test/long/`, and uses the packages of the folders above it. It ends with the test. */
+  constructor(t, { parent = 'test', sources = SOURCES } = {}) {
+    const build = join(TEMPLATE, parent, 'build');
+    mkdirSync(build, { recursive: true });
+    this.folder = mkdtempSync(join(build, 'project-'));
+    const filter = path => !path.endsWith('.dev');
+    for (const name of sources) cpSync(join(TEMPLATE, name), this.path(name), { recursive: true, filter });
+    mkdirSync(this.path('bin'));
+    symlinkSync(BINARY, this.path('bin/vivarium'));
+    // The tests must not reach a developer's own server, or take its settings.
+    const inherited = Object.entries(process.env).filter(([name]) => !/^(VITE_)?VIVARIUM_/.test(name));
+    const programs = [parent, '.'].map(folder => join(TEMPLATE, folder, 'node_modules/.bin'));
+    this.env = {
+      ...Object.fromEntries(inherited),
+      PATH: [this.path('bin'), ...programs, process.env.PATH].join(delimiter),
+      VIVARIUM_LISTEN: '127.0.0.1:0',
+    };
+    t.after(async () => {
+      await Promise.all(this.#stops.map(stop => stop()));
+      rmSync(this.folder, { recursive: true, maxRetries: 3 });
+    });
+  }
+
+  path(name) {
+    return join(this.folder, name);
+  }
+
+  read(name) {
+    return readFileSync(this.path(name), 'utf8');
+  }
+
+  write(name, text) {
+    writeFileSync(this.path(name), text);
+  }
+
+  edit(name, from, to) {
+    assert.ok(this.read(name).includes(from), `${name} has ${from}`);
+    this.write(name, this.read(name).replace(from, to));
+  }
+
+  /** The output of a command that succeeds. */
+  async run(program, ...args) {
+    const result = await promisify(execFile)(program, args, { cwd: this.folder, env: this.env }).catch(error => {
+      throw new Error(error.message + error.stdout);
+    });
+    return result.stdout;
+  }
+
+  /** Starts a command that keeps running. `printed` waits for a pattern in its output, and returns the first group. */
+  start(program, ...args) {
+    const child = spawn(program, args, { cwd: this.folder, env: this.env, detached: true, stdio: 'pipe' });
+    let output = '';
+    let hasEnded = false;
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.on('data', chunk => {
+        output += chunk;
+      });
+    }
+    const closed = once(child, 'close').then(() => {
+      hasEnded = true;
+    });
+    // Its whole group, as Ctrl-C in a terminal does.
+    const interrupt = () => hasEnded || process.kill(-child.pid, 'SIGINT');
+    const stop = () => interrupt() && closed;
+    process.on('exit', interrupt);
+    this.#stops.push(stop);
+    const printed = pattern =>
+      until(`${pattern} from ${program}`, () => {
+        assert.ok(!hasEnded, output);
+        return pattern.exec(stripVTControlCharacters(output))?.[1];
+      });
+    return { printed, stop };
+  }
+
+  /** Starts a command that serves the database. Later commands go to that server, and a later server takes its address. */
+  async serve(program, ...args) {
+    const server = this.start(program, ...args);
+    this.url = await server.printed(/listening on (http:\S+)\n/);
+    const VIVARIUM_LISTEN = new URL(this.url).host;
+    Object.assign(this.env, { VIVARIUM_LISTEN, VIVARIUM_URL: this.url, VITE_VIVARIUM_URL: this.url });
+    return server;
+  }
+
+  /** The JSON of the response. */
+  async post(path, body, token) {
+    const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) };
+    return (await fetch(this.url + path, { method: 'POST', headers, body: JSON.stringify(body) })).json();
+  }
+
+  /** The data of an operation of the admin. */
+  async admin(query, variables) {
+    const { data, errors } = await this.post(
+      '/graphql',
+      { query, variables },
+      this.read('vivarium/.dev/admin-key').trim(),
+    );
+    assert.equal(errors, undefined);
+    return data;
+  }
+
+  signUp(name) {
+    return this.post('/auth/sign-up', { email: emailOf(name), password: PASSWORD, data: { name } });
+  }
+}
+
+export const emailOf = name => `${name.toLowerCase()}@example.com`;

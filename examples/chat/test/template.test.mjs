@@ -1,0 +1,119 @@
+// The template under `npm run dev`: its generated files, its rules, and its types after a change of the schema.
+
+import assert from 'node:assert/strict';
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { until } from '../../test/deployment.mjs';
+import { emailOf, Project, TEMPLATE } from './project.mjs';
+
+const SCHEMA = 'vivarium/schema.graphql';
+const GENERATED = ['vivarium/api.graphql', 'vivarium/graphql.ts'];
+
+const beat = id => `mutation { createPresence(data: { user: { connect: { id: "${id}" } } }) { presence { id } } }`;
+const setPicture = bytes =>
+  `mutation { updateUser(by: { id: "$user.id" }, data: { picture: "${Buffer.alloc(bytes).toString('base64')}" }) { user { id } } }`;
+
+/** For each rule: an operation of Ada or of a visitor, what must come of it, and an edit of the schema that breaks it. */
+const rulesFor = (ada, bob) => [
+  {
+    name: "no user reads another's address",
+    caller: ada,
+    query: '{ users { nodes { email } } }',
+    outcome: { users: { nodes: [{ email: null }, { email: emailOf('Ada') }, { email: null }] } },
+    bug: [' @access(to: [READ], where: { _is: "me" })', ''],
+  },
+  {
+    name: 'no user renames another',
+    caller: ada,
+    query: `mutation { updateUser(by: { id: "${bob.user.id}" }, data: { name: "Bob" }) { user { id } } }`,
+    outcome: 'FORBIDDEN',
+    bug: ['[CREATE, UPDATE], where: { _is: "me" }', '[CREATE, UPDATE], role: "user"'],
+  },
+  {
+    name: 'no user shows another as online',
+    caller: ada,
+    query: beat(bob.user.id),
+    outcome: 'FORBIDDEN',
+    bug: ['where: { user: { _is: "me" } }', 'role: "user"'],
+  },
+  {
+    name: 'a picture has a limit',
+    caller: ada,
+    query: setPicture(5001),
+    outcome: 'CHECK_VIOLATION',
+    bug: ['lte: 5000', 'lte: 5001'],
+  },
+  {
+    name: 'a visitor reads no channel',
+    query: '{ channels { totalCount } }',
+    outcome: 'GRAPHQL_VALIDATION_FAILED',
+    bug: ['[READ, CREATE], role: "user"', '[READ, CREATE], role: "public"'],
+  },
+  {
+    name: 'no user chooses the author of a message',
+    caller: ada,
+    query: `mutation { createMessage(data: {
+      text: "forged", channel: { connect: { name: "general" } }, author: { connect: { id: "${bob.user.id}" } }
+    }) { message { id } } }`,
+    outcome: 'GRAPHQL_VALIDATION_FAILED',
+    bug: ['@default(value: "$user.id") @readOnly', '@default(value: "$user.id")'],
+  },
+];
+
+async function check(project, { caller, query, outcome }) {
+  const { data, errors } = await project.post('/graphql', { query }, caller?.token);
+  assert.deepEqual(errors?.[0].extensions.code ?? data, outcome);
+}
+
+async function agentsPage(project) {
+  const page = readFileSync(join(TEMPLATE, 'AGENTS.md'), 'utf8');
+  const blocks = language =>
+    [...page.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].map(match => match[1]);
+  project.write(SCHEMA, project.read(SCHEMA) + blocks('graphql').join(''));
+  await until('the types of the saved schema', () => project.read('vivarium/graphql.ts').includes('createNote'));
+  const output = await project.run('bash', '-ec', blocks('sh').join('').replaceAll('npx ', ''));
+  assert.match(output, /gecko@example\.com.*Note +user/s);
+}
+
+async function changeOfSchema(project) {
+  project.edit(SCHEMA, 'text: String!', 'body: String! @rename(from: "text")');
+  await project.run('vivarium', 'schema', 'apply', 'vivarium/', '--accept', 'Message.body');
+  await until('the new types', () => project.read('vivarium/graphql.ts').includes("'body'"));
+  const { message } = await project.run('tsc').then(assert.fail, error => error);
+  const lines = [...message.matchAll(/^(\S+)\((\d+),\d+\): error/gm)].map(
+    ([, file, line]) => `${file}: ${project.read(file).split('\n')[line - 1].trim()}`,
+  );
+  assert.deepEqual(lines, ['src/Messages.tsx: <p>{text}</p>']);
+}
+
+test('npm run dev', async t => {
+  const project = new Project(t);
+  for (const name of GENERATED) rmSync(project.path(name));
+  const dev = await project.serve('npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', '0');
+  const site = await dev.printed(/Local: +(http:\S+)\/\n/);
+  const rules = rulesFor(await project.signUp('Ada'), await project.signUp('Bob'));
+
+  await t.test('the committed generated files are current', () => {
+    for (const name of GENERATED) {
+      const advice = `${name} is outdated: run "vivarium dev -- true" in examples/chat`;
+      assert.ok(project.read(name) === readFileSync(join(TEMPLATE, name), 'utf8'), advice);
+    }
+  });
+  await t.test("Vite gives the app the database's URL, and nobody its admin key", async () => {
+    assert.ok((await (await fetch(`${site}/src/db.ts`)).text()).includes(project.url));
+    assert.equal((await fetch(`${site}/vivarium/.dev/admin-key`)).status, 403);
+  });
+  for (const rule of rules) await t.test(rule.name, () => check(project, rule));
+  await t.test('the examples of AGENTS.md work', () => agentsPage(project));
+  if (process.env.LONG_TESTS) {
+    for (const rule of rules) {
+      await t.test(`planted bug: ${rule.name}`, async () => {
+        project.edit(SCHEMA, ...rule.bug);
+        await project.run('vivarium', 'schema', 'apply', 'vivarium/');
+        await assert.rejects(check(project, rule), assert.AssertionError);
+      });
+    }
+  }
+  await t.test('after a field is renamed, tsc fails at the line that uses it', () => changeOfSchema(project));
+});
