@@ -9,8 +9,8 @@ Each page has its own working folder. Its requests go to the server that it star
 
     graphql       an operation; a line `# Variables: {...}` holds its variables.
                   Or a schema, which is applied to a new, empty server. One that begins with `extend` adds to the last.
-    graphql from FILE
-                  a quotation of that file of the repository, which is not run.
+    LANGUAGE from FILE
+                  a quotation of that file of the repository, which is not run. Indentation is ignored.
     LANGUAGE file FILE, LANGUAGE append FILE
                   text that the reader saves as that file, or adds to it.
     sh            commands that must succeed. `cargo run -- ...` starts a server, in place of the last one that it started.
@@ -56,6 +56,7 @@ PAGES_WITH_EXAMPLES = [
 ]
 FENCE = re.compile(r"^ *```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 PLACEHOLDER = re.compile(r"<([a-z][a-z-]*)>")
+QUOTED = re.compile(r"\w+ from (\S+)")
 SAVED = re.compile(r"\w+ (file|append) (\S+)")
 SCHEMA = re.compile(r"^(type|interface|enum|union|extend) ", re.MULTILINE)
 # Ends a process that hangs, and with it the wait for its output.
@@ -132,8 +133,8 @@ class Reader:
     def follow(self, block: Block) -> None:
         text = PLACEHOLDER.sub(lambda name: self.values.get(name[1], name[0]), block.text)
         match block.kind:
-            case kind if kind.startswith("graphql from "):
-                if text not in (ROOT / kind.split()[2]).read_text():
+            case kind if quoted := QUOTED.fullmatch(kind):
+                if unindented(text) not in unindented((ROOT / quoted[1]).read_text()):
                     raise CheckError("the file has no such text")
             case kind if saved := SAVED.fullmatch(kind):
                 with (self.folder / saved[2]).open("w" if saved[1] == "file" else "a") as file:
@@ -230,6 +231,10 @@ class Reader:
         self.values.update(zip(parts[1::2], match.groups(), strict=True))
 
 
+def unindented(text: str) -> str:
+    return re.sub(r"^ +", "", text, flags=re.MULTILINE)
+
+
 def lines(process: "subprocess.Popen[str]") -> Iterator[str]:
     return (line for line in process.stdout or () if line.strip())
 
@@ -237,7 +242,8 @@ def lines(process: "subprocess.Popen[str]") -> Iterator[str]:
 def is_example(block: Block) -> bool:
     """A block without a language counts, and fails, so that no example is skipped by accident."""
     language = block.kind.partition(" ")[0]
-    is_run = language in ("", "graphql", "sh") or block.kind == "json stream" or bool(SAVED.fullmatch(block.kind))
+    names_file = bool(SAVED.fullmatch(block.kind) or QUOTED.fullmatch(block.kind))
+    is_run = language in ("", "graphql", "sh") or block.kind == "json stream" or names_file
     return is_run and not block.kind.endswith(" ignore")
 
 

@@ -9,7 +9,8 @@ import { pathToFileURL } from 'node:url';
 import { type ApolloClient, gql, type TypedDocumentNode } from '@apollo/client';
 import type { Client as UrqlClient } from '@urql/core';
 import Relay from 'relay-runtime';
-import { vivarium } from '../../../server/tests/clients/src/server.js';
+import WebSocket from 'ws';
+import { until, vivarium } from '../../../server/tests/clients/src/server.js';
 import { direct, startServer } from './notes.js';
 import { FaultyProxy } from './proxy.js';
 
@@ -53,6 +54,7 @@ vivarium('import', `${SHOP}/Category.jsonl`, `${SHOP}/Product.jsonl`, '--url', s
 const ADD_STOCK = `mutation StockMutation {
   updateProduct(by: { sku: "POT-TER-14" }, increment: { stock: 1 }) { product { id stock price } }
 }`;
+const LIVE_STOCK = 'subscription { product(by: { sku: "POT-TER-14" }) { id stock } }';
 const PAGE = `query ($after: String) {
   products(first: 2, after: $after, orderBy: { title: ASC }) {
     edges { cursor node { id parcel { grams } } }
@@ -60,6 +62,16 @@ const PAGE = `query ($after: String) {
     aggregate { count }
   }
 }`;
+
+interface Manual {
+  apollo: ApolloClient;
+  urql: UrqlClient;
+  relay: Relay.Environment;
+}
+
+interface Stock {
+  product: { stock: number };
+}
 
 interface Page {
   products: { edges: unknown[]; pageInfo: { endCursor: string } };
@@ -70,12 +82,16 @@ async function stock(): Promise<number> {
   return (await direct(server).request<{ product: { stock: number } }>(query)).product.stock;
 }
 
+function load(t: TestContext, url: string): Promise<Manual> {
+  process.env.VIVARIUM_URL = url;
+  return import(`${pathToFileURL(join(project, 'manual.js'))}?${t.name}`);
+}
+
 /** The manual's clients, behind a proxy that loses their first answer. */
-async function clients(t: TestContext): Promise<{ apollo: ApolloClient; urql: UrqlClient; relay: Relay.Environment }> {
+async function clients(t: TestContext): Promise<Manual> {
   const proxy = await FaultyProxy.start(t, server);
   proxy.faults.push('lose');
-  process.env.VIVARIUM_URL = proxy.url;
-  return import(`${pathToFileURL(join(project, 'manual.js'))}?${t.name}`);
+  return load(t, proxy.url);
 }
 
 test('the package has the version of the server', () => {
@@ -130,4 +146,38 @@ test('Relay compiles with the types of scalars, and commits once', async t => {
     Relay.commitMutation(relay, { mutation, variables: {}, onCompleted, onError }),
   );
   assert.equal(await stock(), before + 1);
+});
+
+test('Apollo Client and urql share a socket, and their operations outlast a restart', async t => {
+  const sends = t.mock.method(WebSocket.prototype, 'send');
+  Object.assign(globalThis, { WebSocket });
+  t.after(() => Reflect.deleteProperty(globalThis, 'WebSocket'));
+  const { apollo, urql } = await load(t, server.origin);
+  const before = await stock();
+  const live: unknown[] = [];
+  const follow = (index: number) => (result: { data?: Stock | undefined; error?: unknown }) => {
+    live[index] = result.error ?? result.data?.product.stock;
+  };
+  for (const subscription of [
+    apollo.subscribe<Stock>({ query: gql(LIVE_STOCK) }).subscribe(follow(0)),
+    urql.subscription<Stock>(LIVE_STOCK, {}).subscribe(follow(1)),
+  ]) {
+    t.after(() => subscription.unsubscribe());
+  }
+  const bothShow = (value: number) => until(`a stock of ${value}`, () => live[0] === value && live[1] === value);
+  await bothShow(before);
+  assert.equal(new Set(sends.mock.calls.map(call => call.this)).size, 1);
+
+  const { host } = new URL(server.origin);
+  await server.stop();
+  const results = Promise.all([
+    apollo.query({ query: gql(PAGE) }),
+    apollo.mutate({ mutation: gql(ADD_STOCK) }),
+    urql.query(PAGE, {}).toPromise(),
+    urql.mutation(ADD_STOCK, {}).toPromise(),
+  ]);
+  await server.start(host);
+  for (const { data, error } of await results) assert.ok(data, String(error));
+  await bothShow(before + 2);
+  assert.equal(await stock(), before + 2);
 });

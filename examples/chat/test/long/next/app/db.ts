@@ -1,0 +1,14 @@
+import { connect } from '@vivarium-db/client';
+import { cookies, headers } from 'next/headers';
+
+export const url = process.env.VIVARIUM_URL as string;
+
+export const sessionToken = async () => (await cookies()).get('session')?.value;
+
+/** A client for this request alone. One that requests shared would mix up their users. */
+export async function requestDb() {
+  // The last entry is the one that your own proxy has added.
+  const address = (await headers()).get('x-forwarded-for')?.split(',').at(-1)?.trim() ?? '';
+  const forward = { key: process.env.VIVARIUM_FORWARD_KEY as string, address };
+  return connect({ url, token: await sessionToken(), forward });
+}
