@@ -8,7 +8,7 @@ directive @step(
   flow: String
   "How often the flow runs, relative to the others. It stands on the first step."
   weight: Int! = 1
-  "The role of the caller. It stands on the first step."
+  "The role of the caller, and after it any claims, as in \`user org=acme\`. It stands on the first step."
   as: String! = "admin"
   "An expression over the flow's values. Unless it is true, the flow ends before this step."
   if: String
@@ -39,7 +39,7 @@ directive @draw(
 directive @invariant(
   "An expression over the answer. Null counts as false."
   expr: String!
-  "The role of the caller. The invariant must hold for each of its users."
+  "The role of the caller, and after it any claims. The invariant must hold for each of its users."
   as: String! = "admin"
 ) on QUERY
 
