@@ -32,7 +32,7 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
   [ ! -d "$1/next" ] || { next=(--migrate "$1/next/schema.graphql"); fixed_next=(--migrate "$1/fixed/next/schema.graphql"); }
   [ ! -f "$1/app.js" ] || { next+=(--functions "$1/app.js"); fixed_next+=(--functions "$1/fixed/app.js"); }
   if [ "$only" != mends ]; then
-    exits 1 run "$1"/*.graphql "${next[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
+    exits 1 run "$1"/*.graphql "${next[@]}" "${length[@]}" --seeds "$2" --jobs 1 --failures "$1/failures" --junit sim.xml
     cat out
     says 'minimised to [0-2] flows? and (no fault|1 kind of fault)' "${@:4}"
     junit "$3"
@@ -42,12 +42,12 @@ example() { # example FOLDER SEEDS CASE PATTERNS...: it fails within that many s
     exits 0 replay "$1"/failures/*.toml "$1"/fixed/*.graphql "${fixed_next[@]}"
   fi
   # So few seeds may all switch a flow off, which is no fault of the mend.
-  exits 0 run "$1"/fixed/*.graphql "${fixed_next[@]}" --from "$from" --seeds "$seeds" "${excuses[@]}" --junit sim.xml
+  exits 0 run "$1"/fixed/*.graphql "${fixed_next[@]}" --from "$from" --seeds "$seeds" "${length[@]}" "${excuses[@]}" --junit sim.xml
   tail -n 1 out
   junit ""
 }
 
-excuses=()
+excuses=() length=()
 example stock 3 StockAddsUp '^FAIL StockAddsUp \(stock/workload.graphql:11\)' 'Buy .*lost update: product.stock was'
 example views 3 lost-update '^FAIL lost-update:Count .*upsertPage.page.views was'
 example payment 10 ChargedOnce 'committed, but ' 'sent again.*duplicate: '
@@ -55,7 +55,11 @@ only=mends example voucher
 example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' 'answer +to user'
 example tenants 3 OwnOrgOnly 'as user [0-9] org=.* Write .*breaks OwnOrgOnly' 'answer +to user [0-9] org='
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
-example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +writes Show +breaks SeatsAddUp'
+example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +release .*writes Show; breaks SeatsAddUp'
+example hold 3 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .*breaks SoldOnce'
+[ "$only" = mends ] || length=(--time 3s)
+example charge 3 ChargedOnce 'job +chase .*queues request 2' 'payments +request [12] .*equals request [12]; breaks ChargedOnce'
+length=()
 example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
 example phone 3 migration '^FAIL migration:'
@@ -179,6 +183,21 @@ END
 echo 'export function noted(changes) { changes[1].kind; }' > trigger.js
 exits 1 run trigger.graphql --functions trigger.js "${calm[@]}" --minimise-s 0 --failures thrown
 says '^FAIL exception:noted \(trigger.js:1\): TypeError'
+
+# Without an invariant, `duplicate` finds the second charge. Equal requests of two steps, or after an answer, are only counted.
+head -n 1 charge/workload.graphql > subscribe.graphql
+exits 1 replay charge/failures/*.toml charge/schema.graphql subscribe.graphql
+says '^FAIL duplicate:payments .*--allow duplicate:payments' 'equals request [12]; fails duplicate'
+cat > poll.js << 'END'
+const ask = (tx, last) => tx.send("payments", { json: { cents: 5 }, then: last ? undefined : "again" });
+export function subscribe(_, tx) { ask(tx); ask(tx); return true; }
+export function again(_, tx) { ask(tx, true); }
+END
+exits 0 run charge/schema.graphql subscribe.graphql --functions poll.js "${calm[@]}" --allow coverage:read-only
+says 'payments got 24 requests' 'payments accepted 23 requests after an equal one'
+sed 's/ref: String!$/order: String!/; /^query/,$d' charge/workload.graphql > misfit.graphql
+exits 1 replay charge/failures/*.toml charge/schema.graphql misfit.graphql
+says '^FAIL expect:payments .*does not fit its collection'
 
 exits 0 init payment/schema.graphql
 says '^mutation '
