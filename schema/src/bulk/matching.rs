@@ -4,7 +4,8 @@ use super::batch::BulkRow;
 use super::run::Place;
 use super::write::BatchImport;
 use super::{row, source};
-use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement};
+use super::order::is_needed;
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, IndexElement};
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::{ApiError, GlobalId, Input, TransactionError};
@@ -120,7 +121,7 @@ impl<'a> BatchImport<'a> {
             let made = made.map(|id| Found { id, by_source: true, begun: false });
             found.push(named.chain(made).find(|found| !expired.contains(&found.id)));
         }
-        if self.collection.fields.iter().any(can_wait) {
+        if self.collection.fields.iter().any(|field| can_wait(self.catalog, self.collection, field)) {
             let mark = |found: &Found| source::begun_key(database.0, database.1, found.id);
             let begun = self.cells(Space::Meta, found.iter().flatten().map(mark).collect()).await?;
             found.iter_mut().flatten().for_each(|found| found.begun = begun.contains_key(&mark(found)));
@@ -197,6 +198,6 @@ impl<'a> BatchImport<'a> {
 }
 
 /// Whether a field is a relation that can be written after its record.
-pub(super) fn can_wait(field: &Field) -> bool {
-    field.relation().is_some() && (!field.required || field.is_to_many())
+pub(super) fn can_wait(catalog: &Catalog, collection: &Collection, field: &Field) -> bool {
+    field.relation().is_some() && (field.is_to_many() || !is_needed(catalog, collection, field))
 }

@@ -13,7 +13,7 @@ pub fn in_import_order(catalog: &Catalog) -> Vec<&Collection> {
         let is_there = |id: CollectionId| ordered.iter().any(|collection| collection.id == id);
         let ready = |required_only: bool| {
             waiting.iter().position(|collection| {
-                let needs = collection.fields.iter().filter(|field| field.required || !required_only);
+                let needs = collection.fields.iter().filter(|field| !required_only || is_needed(catalog, collection, field));
                 needs.filter_map(refers_to).all(|target| target == collection.id || is_there(target))
             })
         };
@@ -21,6 +21,11 @@ pub fn in_import_order(catalog: &Catalog) -> Vec<&Collection> {
         ordered.push(waiting.remove(next));
     }
     ordered
+}
+
+/// Whether a record may be refused without this field.
+pub(super) fn is_needed(catalog: &Catalog, collection: &Collection, field: &Field) -> bool {
+    field.required || collection.is_checked_at(catalog, &[field.id])
 }
 
 /// The collection that a field refers to, if the exported line includes the field.

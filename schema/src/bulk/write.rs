@@ -333,7 +333,8 @@ impl<'a> BatchImport<'a> {
         let document = Document::trusted(&cell.value);
         let mut differences = comparison.differences(collection, found.id, document, &row.input).await?;
         // The pending relations belong to an earlier row.
-        differences.retain(|name| !(found.begun && collection.field_named(name).is_some_and(can_wait)));
+        let is_pending = |field| found.begun && can_wait(catalog, collection, field);
+        differences.retain(|name| !collection.field_named(name).is_some_and(is_pending));
         // The records that a long list omits are only known once all of it is written.
         if differences.is_empty() && !(continues && self.batch.on_conflict == OnConflict::Update) {
             self.written.there += 1;
@@ -433,7 +434,8 @@ impl<'a> BatchImport<'a> {
     fn part(&self, input: &Input, part: Part) -> Input {
         let Input::Object(fields) = input else { return input.clone() };
         let is_part = |(name, _): &&(String, Input)| {
-            self.collection.field_named(name).is_some_and(can_wait) == (part == Part::Relations)
+            let field = self.collection.field_named(name);
+            field.is_some_and(|field| can_wait(self.catalog, self.collection, field)) == (part == Part::Relations)
         };
         Input::Object(fields.iter().filter(is_part).cloned().collect())
     }

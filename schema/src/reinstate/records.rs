@@ -132,6 +132,10 @@ impl Copier<'_> {
                     return Ok(Outcome::Lost(cause.with_detail(advice)));
                 }
                 match self.position.round.patience {
+                    // The check might refuse the record without it.
+                    Patience::All | Patience::Required if may_come && collection.is_checked_at(today, &key.path) => {
+                        waits = true;
+                    }
                     // The task for values sets a late one, or reports it.
                     _ if key.on_delete == OnDelete::SetNull => cleared.extend((!is_late).then(|| (name(), cause))),
                     _ if !may_come && (is_required || !mutant("restore-keeps-an-orphan")) => {

@@ -587,6 +587,22 @@ fn a_list_that_is_too_long_for_one_batch_leads_to_later_records() {
 }
 
 #[test]
+fn a_reference_that_a_check_needs_is_written_with_its_record() {
+    let test_dir = TestDir::new();
+    let schema = r#"
+        type Comment @collection @check(expr: { post: { isNull: false } }) {
+          id: ID! slug: String! @unique post: Post @relation quotes: Comment @relation }
+        type Post @collection { id: ID! slug: String! @unique pinned: Comment @relation }"#;
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &test_dir.write("s.graphql", schema)]);
+    let comment = |slug, quotes| json!({ "slug": slug, "post": { "slug": "p" }, "quotes": { "slug": quotes } });
+    let comments = test_dir.write("Comment.jsonl", &format!("{}\n{}\n", comment("a", "b"), comment("b", "a")));
+    let posts = test_dir.write("Post.jsonl", r#"{"slug":"p","pinned":{"slug":"b"}}"#);
+    succeed(&["import", "--url", &server.url, &comments, &posts]);
+    let post = server.data("{ post(by: { slug: \"p\" }) { pinned { quotes { slug post { slug } } } } }", json!({}));
+    assert_eq!(post["post"]["pinned"]["quotes"], json!({ "slug": "a", "post": { "slug": "p" } }));
+}
+
+#[test]
 fn a_table_and_json_keep_every_value() {
     let test_dir = TestDir::new();
     let server = linked(&test_dir);

@@ -1,6 +1,7 @@
 //! Catalog lookups by name, id and path.
 
-use super::{AbstractType, Catalog, Collection, Embedded, EnumType, Field, FieldKind, Index, IndexElement, TypeId};
+use super::{AbstractType, Catalog, Check, Collection, Embedded, EnumType, Field, FieldKind, Index, IndexElement, TypeId};
+use crate::Input;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
 impl Catalog {
@@ -47,6 +48,16 @@ impl Collection {
     pub fn is_encrypted_at(&self, catalog: &Catalog, path: &[FieldId]) -> bool {
         fields_along(self, catalog, path).any(|field| field.encrypted)
     }
+    /// Whether a check tests the field at a path: one of the collection, or of an embedded type on the way.
+    pub fn is_checked_at(&self, catalog: &Catalog, path: &[FieldId]) -> bool {
+        let names = self.path_names(catalog, path);
+        let test = |checks: &[Check], depth: usize| checks.iter().any(|check| tests(&check.predicate, &names[depth..]));
+        test(&self.checks, 0)
+            || fields_along(self, catalog, path).enumerate().any(|(at, field)| match field.kind {
+                FieldKind::Embedded(id) => catalog.embedded(id).is_some_and(|embedded| test(&embedded.checks, at + 1)),
+                _ => false,
+            })
+    }
     /// An index element in its declared form: `address.city`, `preferences.theme`.
     pub fn element_name(&self, catalog: &Catalog, element: &IndexElement) -> String {
         let names = self.path_names(catalog, &element.path);
@@ -83,4 +94,17 @@ fn fields_along<'a>(
         };
         Some(field)
     })
+}
+
+/// Whether a filter has a condition on the field at the end of these names.
+fn tests(filter: &Input, names: &[&str]) -> bool {
+    const CONNECTIVES: [&str; 6] = ["and", "or", "not", "some", "every", "none"];
+    let Some((first, rest)) = names.split_first() else { return true };
+    match filter {
+        Input::List(parts) => parts.iter().any(|part| tests(part, names)),
+        Input::Object(members) => members.iter().any(|(name, inner)| {
+            name == first && tests(inner, rest) || CONNECTIVES.contains(&name.as_str()) && tests(inner, names)
+        }),
+        _ => false,
+    }
 }

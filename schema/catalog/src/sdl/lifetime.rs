@@ -5,7 +5,7 @@ use super::ids::Ids;
 use super::index::{Element, IndexDeclaration};
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, ObjectShape, Shape, Shapes};
-use crate::catalog::{Catalog, FieldKind, History, OnDelete, Scalar, Ttl};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, History, OnDelete, Scalar, Ttl};
 use crate::suggest::did_you_mean;
 use crate::{Input, scalar};
 use vivarium_storage::{FieldId, IndexId, Value};
@@ -72,7 +72,7 @@ pub(super) fn ttl(
     Some(TtlDeclaration { field, index: index_over(field, name, indexes), after_micros })
 }
 
-/// Reports both directives on embedded types, and `RESTRICT` against records that expire.
+/// Reports both directives on embedded types, and references that would keep an expired record.
 pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
     for (at, shape) in shapes.objects.iter().enumerate() {
         let own = shape.collection.as_ref().map(|_| ids.collection(at));
@@ -92,6 +92,9 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
                 FieldKind::ToOne { target, on_delete: OnDelete::Restrict, .. } => {
                     (Some(target), "give it @relation(onDelete: CASCADE), or SET_NULL if it is optional")
                 }
+                FieldKind::ToOne { target, on_delete: OnDelete::SetNull, .. } if is_checked(catalog, field) => {
+                    (Some(target), "a @check tests whether it is null, so give it @relation(onDelete: CASCADE)")
+                }
                 // In a two-sided relation `onDelete` governs the field's own records.
                 FieldKind::ManyToMany { target, inverse, on_delete: OnDelete::Restrict, .. } => {
                     (if inverse.is_some() { own } else { Some(target) }, "remove its onDelete")
@@ -110,6 +113,17 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
             }
         }
     }
+}
+
+/// Whether a check tests this reference, in any collection that stores it. An index has each of its paths.
+fn is_checked(catalog: &Catalog, reference: &Field) -> bool {
+    let is_checked_in = |collection: &Collection| {
+        let paths = collection.indexes.iter().flat_map(|index| &index.elements).map(|element| &element.path);
+        paths
+            .filter(|path| collection.field_at(catalog, path).is_some_and(|field| std::ptr::eq(field, reference)))
+            .any(|path| collection.is_checked_at(catalog, path))
+    };
+    catalog.collections.iter().any(is_checked_in)
 }
 
 /// The position of an index that lists every record once, in the order of the field.

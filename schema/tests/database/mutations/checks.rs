@@ -109,3 +109,14 @@ fn a_check_cannot_test_the_side_that_stores_no_reference() {
     let errors = format!("{:?}", sdl::declare(schema, None).err());
     assert!(errors.contains("the other side of this relation stores the reference"), "{errors}");
 }
+
+#[test]
+fn a_check_cannot_keep_an_expired_record() {
+    let expiring = REACTIONS.replace("type Message @collection {", r#"type Message @collection @ttl(field: "ends") { ends: DateTime"#);
+    let errors = format!("{:?}", sdl::declare(&expiring, None).err());
+    for reference in ["Reaction.message", "Quote.of"] {
+        assert!(errors.contains(&format!("{reference} restricts the deletion of Message")), "{errors}");
+    }
+    let mended = expiring.replacen("SET_NULL", "CASCADE", 1).replace("@check(expr: { of: { isNull: false } })", "");
+    sdl::declare(&mended, None).unwrap();
+}

@@ -92,6 +92,32 @@ async fn cycles_return_and_a_loss_reaches_all_that_depend_on_it() {
 }
 
 #[tokio::test]
+async fn a_record_waits_for_a_reference_that_a_check_needs() {
+    const THREADS: &str = r#"
+        type User @collection { id: ID! name: String! @unique }
+        type Reply @collection @check(expr: { or: [{ author: { isNull: false } }, { to: { isNull: false } }] }) {
+          id: ID! name: String! @unique author: User @relation to: Reply @relation(onDelete: SET_NULL) }"#;
+    let host = Host::open(THREADS).await;
+    let db = &host.main;
+    create(db, "User", "bob", "").await;
+    for name in ["third", "second", "first"] {
+        create(db, "Reply", name, r#"author: { connect: { name: "bob" } }"#).await;
+    }
+    for (name, to) in [("third", "second"), ("second", "first")] {
+        update(db, "Reply", name, &format!("author: {{ disconnect: true }} to: {{ connect: {{ name: {to:?} }} }}")).await;
+    }
+    let mut backup = Backup::of(&host).await;
+    for name in ["third", "second", "first"] {
+        delete(db, "Reply", name).await;
+    }
+
+    let report = backup.restore(db, &["Reply"]).await;
+    assert!(losses(&report).is_empty(), "{:?}", losses(&report));
+    let replies = read(db, "{ replies(orderBy: { name: ASC }) { nodes { name to { name } } } }").await;
+    assert_eq!(replies, "first null second first third second");
+}
+
+#[tokio::test]
 async fn a_page_that_is_sent_again_changes_nothing() {
     let (host, admin) = (Host::open(BLOG).await, &Session::admin());
     let db = &host.main;
