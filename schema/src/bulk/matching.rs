@@ -1,10 +1,10 @@
 //! Matches imported rows to existing records: by id, by unique key, or by source.
 
 use super::batch::BulkRow;
+use super::order::is_needed;
 use super::run::Place;
 use super::write::BatchImport;
 use super::{row, source};
-use super::order::is_needed;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index, IndexElement};
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;

@@ -13,7 +13,8 @@ pub fn in_import_order(catalog: &Catalog) -> Vec<&Collection> {
         let is_there = |id: CollectionId| ordered.iter().any(|collection| collection.id == id);
         let ready = |required_only: bool| {
             waiting.iter().position(|collection| {
-                let needs = collection.fields.iter().filter(|field| !required_only || is_needed(catalog, collection, field));
+                let needs =
+                    collection.fields.iter().filter(|field| !required_only || is_needed(catalog, collection, field));
                 needs.filter_map(refers_to).all(|target| target == collection.id || is_there(target))
             })
         };

@@ -19,7 +19,7 @@ pub const UNCOUNTED_BYTES: usize = 256 << 10;
 const BUDGET_PARTS: usize = 2;
 /// They get this part of their share even if others have used up the budget.
 const GUARANTEED_PARTS: usize = 4;
-/// Bodies may take this part of a share, so that the requests that have been read can run.
+/// The bodies of one kind of sender may take this part of a share, so that the requests that have been read can run.
 const BODY_PARTS: usize = 2;
 /// How often a waiting request looks whether its client has left.
 const RECHECK: Duration = Duration::from_millis(100);
@@ -32,8 +32,8 @@ tokio::task_local! {
 pub struct RequestMemory {
     ledger: Mutex<Ledger>,
     changed: Notify,
-    /// Held by the body that is next, so that bodies wait in the order of their arrival. The second is for visitors.
-    body_queues: [tokio::sync::Mutex<()>; 2],
+    /// Held by the body that is next, so that bodies wait in the order of their arrival. One for each [`Sender`].
+    body_queues: [tokio::sync::Mutex<()>; SENDERS],
 }
 
 struct Ledger {
@@ -41,14 +41,14 @@ struct Ledger {
     tickets: u64,
     visitors: Class,
     others: Class,
+    /// The part of their bytes that is for the bodies of each [`Sender`].
+    body_bytes: [usize; SENDERS],
 }
 
 /// The claims of one kind of caller.
 #[derive(Default)]
 struct Class {
     bytes: usize,
-    /// The part of them that is for bodies.
-    body_bytes: usize,
     waiting: BTreeSet<u64>,
     /// The ticket that was served last, until its request ends.
     served: Option<u64>,
@@ -87,18 +87,50 @@ pub struct Claim {
     ticket: Option<u64>,
 }
 
+/// Who sends a body. Each kind has its own room for bodies, so that slow senders delay only their like.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sender {
+    /// With the percentage of [`Claim::of_visitor`].
+    Visitor(usize),
+    /// Has signed in, which anybody may be able to do.
+    User,
+    /// An admin, or another caller with a key.
+    Program,
+}
+
+const SENDERS: usize = 3;
+
+impl Sender {
+    fn number(self) -> usize {
+        match self {
+            Sender::Visitor(_) => 0,
+            Sender::User => 1,
+            Sender::Program => 2,
+        }
+    }
+
+    fn visitor_percent(self) -> Option<usize> {
+        if let Sender::Visitor(percent) = self { Some(percent) } else { None }
+    }
+}
+
 /// The memory of a request's body, which outlasts the claims of its operations. It is released on drop.
 pub struct BodyClaim {
     memory: Arc<RequestMemory>,
-    visitor_percent: Option<usize>,
+    sender: Sender,
     bytes: usize,
 }
 
 impl RequestMemory {
     /// The memory of requests in a node's budget.
     pub fn new(node: &MemoryBudget) -> RequestMemory {
-        let ledger =
-            Ledger { reservation: node.reserve(), tickets: 0, visitors: Class::default(), others: Class::default() };
+        let ledger = Ledger {
+            reservation: node.reserve(),
+            tickets: 0,
+            visitors: Class::default(),
+            others: Class::default(),
+            body_bytes: [0; SENDERS],
+        };
         RequestMemory { ledger: Mutex::new(ledger), changed: Notify::new(), body_queues: Default::default() }
     }
 
@@ -108,14 +140,13 @@ impl RequestMemory {
         Claim { memory: self.clone(), deadline, bytes_max, visitor_percent: None, needed, granted: 0, ticket: None }
     }
 
-    /// Waits until there is room for a body. The percentage is as for [`Claim::of_visitor`]. Its request must hold nothing
-    /// that others wait for.
-    pub async fn claim_body(self: &Arc<Self>, bytes: usize, visitor_percent: Option<usize>) -> BodyClaim {
-        let _next = self.body_queues[usize::from(visitor_percent.is_some())].lock().await;
+    /// Waits until there is room for a body. Its request must hold nothing that others wait for.
+    pub async fn claim_body(self: &Arc<Self>, bytes: usize, sender: Sender) -> BodyClaim {
+        let _next = self.body_queues[sender.number()].lock().await;
         loop {
             let changed = self.changed.notified();
-            if self.ledger().has_room_for_body(visitor_percent) {
-                let mut claim = BodyClaim { memory: self.clone(), visitor_percent, bytes: 0 };
+            if self.ledger().has_room_for_body(sender) {
+                let mut claim = BodyClaim { memory: self.clone(), sender, bytes: 0 };
                 claim.set(bytes);
                 return claim;
             }
@@ -143,9 +174,8 @@ impl Ledger {
         self.class(visitor_percent).bytes < if is_short { share / GUARANTEED_PARTS } else { share }
     }
 
-    fn has_room_for_body(&mut self, visitor_percent: Option<usize>) -> bool {
-        let share = self.share(visitor_percent);
-        self.class(visitor_percent).body_bytes <= share / BODY_PARTS
+    fn has_room_for_body(&self, sender: Sender) -> bool {
+        self.body_bytes[sender.number()] <= self.share(sender.visitor_percent()) / BODY_PARTS
     }
 
     fn resize(&mut self, visitor_percent: Option<usize>, old_bytes: usize, bytes: usize) {
@@ -159,9 +189,9 @@ impl BodyClaim {
     /// Changes its size at once.
     pub fn set(&mut self, bytes: usize) {
         let mut ledger = self.memory.ledger();
-        let class = ledger.class(self.visitor_percent);
-        class.body_bytes = class.body_bytes - self.bytes + bytes;
-        ledger.resize(self.visitor_percent, self.bytes, bytes);
+        let of_sender = &mut ledger.body_bytes[self.sender.number()];
+        *of_sender = *of_sender - self.bytes + bytes;
+        ledger.resize(self.sender.visitor_percent(), self.bytes, bytes);
         if bytes < self.bytes {
             self.memory.changed.notify_waiters();
         }

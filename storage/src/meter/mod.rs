@@ -6,7 +6,9 @@
 
 mod claim;
 
-pub use claim::{BodyClaim, Claim, Holding, RequestMemory, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking};
+pub use claim::{
+    BodyClaim, Claim, Holding, RequestMemory, Sender, UNCOUNTED_BYTES, exceeds_limit, hold, wait_unless_blocking,
+};
 
 use crate::runtime::{self, Instant, mutant, turns};
 use std::cell::Cell;

@@ -1,6 +1,8 @@
 //! Catalog lookups by name, id and path.
 
-use super::{AbstractType, Catalog, Check, Collection, Embedded, EnumType, Field, FieldKind, Index, IndexElement, TypeId};
+use super::{
+    AbstractType, Catalog, Check, Collection, Embedded, EnumType, Field, FieldKind, Index, IndexElement, TypeId,
+};
 use crate::Input;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 

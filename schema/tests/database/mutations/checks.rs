@@ -112,7 +112,8 @@ fn a_check_cannot_test_the_side_that_stores_no_reference() {
 
 #[test]
 fn a_check_cannot_keep_an_expired_record() {
-    let expiring = REACTIONS.replace("type Message @collection {", r#"type Message @collection @ttl(field: "ends") { ends: DateTime"#);
+    let expiring = REACTIONS
+        .replace("type Message @collection {", r#"type Message @collection @ttl(field: "ends") { ends: DateTime"#);
     let errors = format!("{:?}", sdl::declare(&expiring, None).err());
     for reference in ["Reaction.message", "Quote.of"] {
         assert!(errors.contains(&format!("{reference} restricts the deletion of Message")), "{errors}");

@@ -104,7 +104,8 @@ async fn a_record_waits_for_a_reference_that_a_check_needs() {
         create(db, "Reply", name, r#"author: { connect: { name: "bob" } }"#).await;
     }
     for (name, to) in [("third", "second"), ("second", "first")] {
-        update(db, "Reply", name, &format!("author: {{ disconnect: true }} to: {{ connect: {{ name: {to:?} }} }}")).await;
+        update(db, "Reply", name, &format!("author: {{ disconnect: true }} to: {{ connect: {{ name: {to:?} }} }}"))
+            .await;
     }
     let mut backup = Backup::of(&host).await;
     for name in ["third", "second", "first"] {

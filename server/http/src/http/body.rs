@@ -13,12 +13,13 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
-use vivarium_storage::meter::BodyClaim;
+use vivarium_schema::access::USER;
+use vivarium_storage::meter::{BodyClaim, Sender};
 use vivarium_storage::runtime::mutant;
 
 /// A body up to this size never waits: the number of requests bounds the total.
 const UNCOUNTED_BYTES: usize = 16 << 10;
-/// A body that takes longer than this keeps no others waiting while it arrives, unless it is a visitor's.
+/// A program's body that takes longer than this keeps no others waiting while it arrives.
 const SLOW: Duration = Duration::from_secs(1);
 
 /// Why reading the body failed.
@@ -106,8 +107,13 @@ async fn read_large(
 
     let main = service.state().databases().main();
     let allowance = Allowance::of(service, caller, main);
+    let sender = match allowance.visitor_percent {
+        Some(percent) => Sender::Visitor(percent),
+        None if caller.principal.roles.contains(USER) && !mutant("slow-body-of-a-user-is-not-counted") => Sender::User,
+        None => Sender::Program,
+    };
     let began = Instant::now();
-    let claim = main.request_memory().claim_body(announced.unwrap_or(bytes_max), allowance.visitor_percent);
+    let claim = main.request_memory().claim_body(announced.unwrap_or(bytes_max), sender);
     let mut claim = timeout(allowance.timeout, claim).await.map_err(|_| BodyError::NoMemory)?;
     let waited = began.elapsed();
 
@@ -116,7 +122,7 @@ async fn read_large(
         match timeout(SLOW, &mut rest).await {
             Ok(arrived) => arrived,
             Err(_) => {
-                if allowance.visitor_percent.is_none() && !mutant("slow-body-keeps-its-memory") {
+                if sender == Sender::Program && !mutant("slow-body-keeps-its-memory") {
                     claim.set(0);
                 }
                 rest.await

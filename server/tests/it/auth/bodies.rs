@@ -57,6 +57,19 @@ fn a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does() {
 }
 
 #[test]
+fn a_slow_body_of_a_user_keeps_its_memory_and_delays_no_admin() {
+    let app = App::start(&format!("{SMALL_NODE}\nlimits.timeout_ms = 3000"));
+    let user = sign_up(&app, ADA);
+    let slow = begin_upload(&app, &[("authorization", &format!("Bearer {user}"))]);
+
+    let large = padded(100_000);
+    refused(&app.post("/graphql", Some(&user), &large), 503, "UNAVAILABLE");
+    data(&app.post("/graphql", Some(&app.admin), &large));
+    drop(slow);
+    until("the memory is free", || (app.post("/graphql", Some(&user), &large).status == 200).then_some(()));
+}
+
+#[test]
 fn a_slow_body_of_an_admin_delays_the_next_and_both_are_answered() {
     let app = App::start(&format!("{SMALL_NODE}\nlimits.timeout_ms = 10000"));
     let began = Instant::now();
@@ -75,6 +88,7 @@ fn a_slow_body_of_an_admin_delays_the_next_and_both_are_answered() {
 fn the_planted_bugs_of_bodies_are_detected() {
     for (bug, test) in [
         ("bodies-are-not-counted", "a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does"),
+        ("slow-body-of-a-user-is-not-counted", "a_slow_body_of_a_user_keeps_its_memory_and_delays_no_admin"),
         ("slow-body-keeps-its-memory", "a_slow_body_of_an_admin_delays_the_next_and_both_are_answered"),
     ] {
         assert_killed(bug, &format!("auth::bodies::{test}"));
