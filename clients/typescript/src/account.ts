@@ -23,7 +23,7 @@ export class Account extends Cell<SignedIn | undefined> {
   generation = 0;
   /** Is called before any watcher, which could otherwise read the previous user's results. */
   onUserChange: (() => void) | undefined;
-  private stored: string | null = null;
+  private stored: string | null | undefined;
 
   constructor(
     private readonly storage: SessionStorage | undefined,
@@ -36,7 +36,7 @@ export class Account extends Cell<SignedIn | undefined> {
 
   /** The current token. An event of another tab may arrive late, or never in a page that was frozen. */
   read(): string | undefined {
-    const text = this.storage?.getItem(this.key) ?? null;
+    const text = this.storage?.getItem(this.key);
     if (text !== this.stored) {
       this.stored = text;
       this.adopt(parseSession(text));
@@ -52,7 +52,7 @@ export class Account extends Cell<SignedIn | undefined> {
     } catch {
       // The session then lasts as long as the page.
     }
-    this.stored = this.storage?.getItem(this.key) ?? null;
+    this.stored = this.storage?.getItem(this.key);
     this.adopt(session);
   }
 
@@ -74,7 +74,7 @@ export class Account extends Cell<SignedIn | undefined> {
   }
 }
 
-export function parseSession(text: string | null): SignedIn | undefined {
+export function parseSession(text: string | null | undefined): SignedIn | undefined {
   try {
     const session = JSON.parse(text ?? '');
     return typeof session.token === 'string' && typeof session.user.id === 'string' ? session : undefined;

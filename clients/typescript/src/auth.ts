@@ -2,7 +2,7 @@
 
 import { parseSession, type SignedIn } from './account.js';
 import { errorOf, isUnauthenticated, OutcomeUnknownError } from './errors.js';
-import { post } from './post.js';
+import { post } from './fetch.js';
 import type { Session, Token } from './session.js';
 
 export interface Credentials {

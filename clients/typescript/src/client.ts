@@ -3,7 +3,7 @@
 import { type Auth, authOf } from './auth.js';
 import { type Document, textOf } from './document.js';
 import { errorOf, parseResult } from './errors.js';
-import { retryingFetch } from './fetch.js';
+import { post, retryingFetch } from './fetch.js';
 import { listStore, queryStore, type Stores, showChanges, storesOf } from './live-stores.js';
 import type {
   ListResult,
@@ -18,7 +18,6 @@ import type {
 } from './live-types.js';
 import type { Message } from './message.js';
 import { type Observable, type Operation, observable } from './observable.js';
-import { post } from './post.js';
 import { type Options, Session, type SessionState } from './session.js';
 import { sessionStore } from './session-store.js';
 import type { Store } from './store.js';

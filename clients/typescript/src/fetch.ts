@@ -4,6 +4,8 @@
 
 import { Attempt, askedDelayMs, isTransient } from './attempt.js';
 import { errorOf, NetworkError, OutcomeUnknownError, parseResult } from './errors.js';
+import { stringify } from './json.js';
+import { type Interruption, interruptionOf, refusalOf } from './message.js';
 import { type Answer, judge, type Write } from './outcome.js';
 import { type PendingWrite, pendingWrite } from './pending-write.js';
 import { decodeUtf8, isBrowser, onAbort, randomKey, resolveUrl, throwIfAborted, untilAborted } from './platform.js';
@@ -50,6 +52,11 @@ export interface CallOptions {
   follow?: (() => Progress) | undefined;
 }
 
+interface PostOptions extends CallOptions {
+  headers?: HeadersInit | undefined;
+  signal?: AbortSignal | undefined;
+}
+
 export async function retryingFetch(
   session: Session,
   input: RequestInfo | URL,
@@ -82,6 +89,26 @@ export async function retryingFetch(
   return pending && ordered ? untilAborted(run(), target.signal) : run();
 }
 
+/** Returns the response and its text. */
+export async function post(session: Session, path: string, body: object, options: PostOptions) {
+  const headers = new Headers(options.headers);
+  headers.set('content-type', 'application/json');
+  const init = { method: 'POST', headers, body: stringify(body), signal: options.signal ?? null };
+  const response = await retryingFetch(session, session.node + path, init, options);
+  return [response, await response.text()] as const;
+}
+
+/**
+ * Sends once the cheapest request that every caller may make, and returns its failure, if any. That updates the
+ * status, and checks the session.
+ */
+export function probe(session: Session, signal?: AbortSignal): Promise<Interruption | undefined> {
+  return post(session, '/graphql', { query: '{__typename}' }, { signal, isRepeatable: false }).then(
+    ([response, text]) => (response.ok && parseResult(text) ? undefined : refusalOf(response, text)),
+    interruptionOf,
+  );
+}
+
 async function conclude(session: Session, call: Call): Promise<Answer> {
   const doubts: Doubts = new Set();
   let result: Answer;
@@ -101,6 +128,7 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
   const began = performance.now();
   const ordered = call.pending?.limit;
   let error: Error | undefined;
+  let wasReachable = false;
   for (let failures = 0, retries = 0; ; failures++) {
     throwIfAborted(call.signal);
     const token = await session.token();
@@ -134,7 +162,7 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
 
     if (!answer || answer.response.status >= 500 || verdict === 'unknown') session.avoid(attempt.node);
     else if (answer.response.headers.has('vivarium-avoid')) session.spare(attempt.node);
-    const waits = ordered && isOffline;
+    const waits = ordered !== undefined && isOffline;
     const isFinal = answer && !waits && !isTransient(answer.response.status, answer.errors);
     if (answer && (verdict === 'committed' || isFinal)) return answer;
     error = outcome instanceof NetworkError ? outcome : errorOf(outcome.response, outcome.text);
@@ -144,9 +172,21 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
       if (answer) return answer;
       throw error;
     }
-    if (!waits) retries++;
+    // If the server responds just before and after an attempt, the failure is the write's own, and no time offline.
+    const isReachableNow = waits && (await isReachable(session, call.signal));
+    if (!waits || (wasReachable && isReachableNow)) retries++;
     await session.pause(delayMs, call.signal, error);
+    wasReachable = isReachableNow && (await isReachable(session, call.signal));
   }
+}
+
+/** Whether any node responds. Each failure switches to the next one, so that the one that responds stays in use. */
+async function isReachable(session: Session, signal: AbortSignal | undefined): Promise<boolean> {
+  for (const _ of session.nodes) {
+    const failure = await probe(session, signal);
+    if (!failure) return true;
+  }
+  return false;
 }
 
 function targetOf(session: Session, input: RequestInfo | URL, init: RequestInit | undefined): Target {
@@ -157,7 +197,7 @@ function targetOf(session: Session, input: RequestInfo | URL, init: RequestInit 
   if (node === undefined) throw new TypeError(`${request.url} is not under ${session.nodes.join(' or ')}.`);
   const isRead = ['GET', 'HEAD', 'OPTIONS'].includes(request.method);
   // `request` has no signal: it would follow the caller's only until it is garbage collected.
-  return { request, path: request.url.slice(node.length), isRead, signal: init?.signal ?? given?.signal ?? undefined };
+  return { request, path: request.url.slice(node.length), isRead, signal: init?.signal ?? given?.signal };
 }
 
 async function prepare(target: Target, init: RequestInit | undefined): Promise<Call> {

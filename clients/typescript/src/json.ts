@@ -1,6 +1,8 @@
 // JSON whose long numbers keep their digits when they are written back.
 // Invariant: parsed values are ordinary numbers. The digits are kept beside the object or array that holds them.
 
+import { randomKey } from './platform.js';
+
 const LONG_NUMBER = /[:,[]-?[\d.]{16}/;
 /** Strings are matched too, so that digits within them are skipped. */
 const STRING_OR_LONG_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.]{15,}(?:[eE][+-]?\d+)?/g;
@@ -9,7 +11,8 @@ const digits = new WeakMap<object, Map<string, string>>();
 
 export function parse(text: string): unknown {
   if (!LONG_NUMBER.test(text)) return JSON.parse(text);
-  const marker = newMarker();
+  // Random, so that no string in the data starts with it.
+  const marker = randomKey();
   const marked = text.replace(STRING_OR_LONG_NUMBER, token =>
     token.startsWith('"') || String(Number(token)) === token ? token : `"${marker}${token}"`,
   );
@@ -24,7 +27,7 @@ export function parse(text: string): unknown {
 
 /** A `bigint` becomes a string, which is the form of the scalar `BigInt`. */
 export function stringify(value: unknown, arrange = (member: unknown) => member): string {
-  const marker = newMarker();
+  const marker = randomKey();
   let isMarked = false;
   const text = JSON.stringify(value, function (this: object, name, member) {
     if (typeof member !== 'number') return typeof member === 'bigint' ? String(member) : arrange(member);
@@ -45,9 +48,4 @@ export function canonical(value: unknown): string {
     const sorted = Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)));
     return digits.has(member) ? member : sorted;
   });
-}
-
-/** Random, so that no string in the data starts with it. */
-function newMarker(): string {
-  return `#${Math.random().toString(36).slice(2)}${Math.random().toString(36).slice(2)}#`;
 }

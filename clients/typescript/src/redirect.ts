@@ -7,7 +7,10 @@ import type { Attempt } from './attempt.js';
 const REDIRECTS_MAX = 20;
 const KEEPING_STATUSES = [307, 308];
 
-/** Sends a write that has an idempotency key. As `fetch` does, it removes the credential for another origin. */
+/**
+ * Sends a write that has an idempotency key, and `redirect: 'manual'` like every write. As `fetch` does, it removes the
+ * credential for another origin.
+ */
 export async function sendFollowing(
   attempt: Attempt,
   path: string,
@@ -15,7 +18,7 @@ export async function sendFollowing(
 ): Promise<Response> {
   let url = attempt.node + path;
   for (let redirects = 0; ; redirects++) {
-    const response = await attempt.sendTo(url, { ...init, redirect: 'manual' });
+    const response = await attempt.sendTo(url, init);
     // A browser hides the status and the target. If the write becomes a GET, that has no operation, and is refused.
     if (response.type === 'opaqueredirect' && path === '/graphql') {
       attempt.wasRedirected = true;

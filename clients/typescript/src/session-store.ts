@@ -1,6 +1,6 @@
 // The user, the connection's status and the number of pending writes, as a store.
 
-import { probe } from './post.js';
+import { probe } from './fetch.js';
 import type { Session, SessionState } from './session.js';
 import { isolate, type Store } from './store.js';
 
@@ -14,7 +14,7 @@ export function sessionStore(session: Session): Store<SessionState> {
     for (let failures = 0; isInDoubt(); failures++) {
       // A subscription or a request of the page usually finds out first.
       await session.pause(session.delayMs(failures));
-      if (isInDoubt()) await probe(session).catch(() => {});
+      if (isInDoubt()) await probe(session);
     }
     isProbing = false;
   };

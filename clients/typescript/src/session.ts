@@ -10,7 +10,7 @@ export interface Options {
   url: string | readonly string[];
   /** The database, unless it is `main` or `url` ends in `/db/NAME`. */
   database?: string | undefined;
-  /** An API key, a session or a JWT. A function is called before every attempt. */
+  /** An API key, a session or a JWT. A function is called before every attempt, and must await no ordered write. */
   token?: string | (() => Token | Promise<Token>) | undefined;
   /** Where `auth` keeps the session, such as `localStorage`. By default it is kept in memory. */
   session?: SessionStorage | undefined;
@@ -88,9 +88,9 @@ export class Session {
     if (forward && ![forward.key, forward.address].every(part => /^[\w.:%[\]-]+$/.test(part ?? ''))) {
       throw new TypeError('`forward` must have a key and one IP address.');
     }
-    const [first, ...others] = [options.url ?? []].flat().map(url => baseUrl(url, options.database));
+    const [first, ...others] = new Set([options.url ?? []].flat().map(url => baseUrl(url, options.database)));
     if (first === undefined) throw new TypeError('`url` is missing or empty.');
-    this.nodes = [first, ...new Set(others.filter(url => url !== first))];
+    this.nodes = [first, ...others];
     this.node = first;
     this.timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX);
     // A socket would bypass the app's `fetch`, and has no header for `forward`.

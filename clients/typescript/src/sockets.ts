@@ -2,10 +2,10 @@
 // Invariant: an outage is not taken for a lack of sockets, since six HTTP streams use up a browser's connections.
 
 import type { Attempt } from './attempt.js';
-import { localError, NetworkError, parseResult, VivariumError } from './errors.js';
-import { type Interruption, interruptionOf, type Message, messageOf, refusalOf } from './message.js';
+import { localError, NetworkError, VivariumError } from './errors.js';
+import { probe } from './fetch.js';
+import { type Interruption, interruptionOf, type Message, messageOf } from './message.js';
 import { deferred, onAbort, untilAborted } from './platform.js';
-import { probe } from './post.js';
 import type { Session, Token } from './session.js';
 import { type Frame, openSocket, type Socket } from './socket.js';
 
@@ -61,12 +61,7 @@ async function open(session: Session, node: string, token: Token, forget: () => 
       return undefined;
     }
   };
-  const request = () =>
-    probe(session).then(
-      ([response, text]) => (response.ok && parseResult(text) ? undefined : refusalOf(response, text)),
-      interruptionOf,
-    );
-  const outcome = (await dial()) ?? (await request()) ?? (await dial());
+  const outcome = (await dial()) ?? (await probe(session)) ?? (await dial());
   if (!outcome) session.socketsBlockedUntil = performance.now() + BLOCKED_MS;
   if (!outcome || 'error' in outcome) forget();
   else session.reconnected.set(undefined);

@@ -21,6 +21,8 @@ export class FaultyProxy {
   readonly requests: IncomingHttpHeaders[] = [];
   /** Each request takes the first. */
   readonly faults: Fault[] = [];
+  /** What happens to each request with a larger body. */
+  limit: { bytes: number; fault: Fault } | undefined;
   private readonly listener = createServer((incoming, outgoing) => this.forward(incoming, outgoing));
 
   private constructor(private readonly server: Server) {}
@@ -44,7 +46,9 @@ export class FaultyProxy {
 
   private forward(incoming: IncomingMessage, outgoing: ServerResponse): void {
     this.requests.push(incoming.headers);
-    const fault = this.faults.shift() ?? (this.server.isRunning ? { cutAfter: Infinity } : { status: 502 });
+    const isTooLarge = this.limit && Number(incoming.headers['content-length']) > this.limit.bytes;
+    const planned = isTooLarge ? this.limit?.fault : this.faults.shift();
+    const fault = planned ?? (this.server.isRunning ? { cutAfter: Infinity } : { status: 502 });
     if (typeof fault === 'object' && 'status' in fault) {
       outgoing.writeHead(fault.status, fault.headers).end(fault.body ?? 'from the proxy');
       return;

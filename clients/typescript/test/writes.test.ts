@@ -4,6 +4,7 @@ import { type Options, OutcomeUnknownError } from '@vivarium-db/client';
 import { until } from '../../../server/tests/clients/src/server.js';
 import { NO_BACKOFF, patchedPackage } from './patched.js';
 import { dispatch, Network, record, Send, startChat } from './posts.js';
+import { FaultyProxy } from './proxy.js';
 
 const { server, open, stored } = await startChat();
 after(() => server.stop());
@@ -108,6 +109,60 @@ test("the server's own refusals use up the retries, and retries: 0 waits for not
   const impatient = offline({ retries: 0 });
   await assert.rejects(impatient.db.request(Send, { room: 'none', text: 'a' }), { name: OutcomeUnknownError.name });
   assert.equal(impatient.network.failures, 1);
+});
+
+/** A browser reports a response without CORS headers as a failure of the network. */
+const withoutCors: typeof fetch = async (url, init) => {
+  const response = await fetch(url, init);
+  if (response.status === 413) throw new TypeError('Failed to fetch');
+  return response;
+};
+
+for (const [status, deadNodes] of [
+  [500, []],
+  [413, []],
+  [502, [`${server.origin}/dead`]],
+] as const) {
+  test(`a write that a proxy always fails with ${status} uses up its retries, and later ones go on`, async t => {
+    const proxy = await FaultyProxy.start(t, server);
+    proxy.limit = { bytes: 2000, fault: { status } };
+    const fetch: typeof withoutCors = (url, init) =>
+      String(url).includes('/dead/') ? Promise.reject(new TypeError('Failed to fetch')) : withoutCors(url, init);
+    const { db } = offline({ url: [proxy.url, ...deadNodes], fetch, retries: 3, retryWindowMs: 30_000 });
+    const room = `limit ${status}`;
+    const large = db.request(Send, { room, text: 'a'.repeat(2000) });
+    const small = db.request(Send, { room, text: 'small' });
+    await assert.rejects(large, { name: OutcomeUnknownError.name });
+    await small;
+    assert.deepEqual(await stored(room), ['small']);
+    // No probe precedes the first attempt, so its retry is free.
+    assert.equal(proxy.sent('content-length').filter(bytes => Number(bytes) > 2000).length, 5);
+  });
+}
+
+test('a network that is down just before or just after each attempt uses up no retries', async () => {
+  // Whether each request passes, in the order: attempt, probe, and after a probe that passes another one.
+  const downBefore = [false, true, false];
+  const downAfter = [false, true, true, false, false];
+  const passes = [downBefore, downBefore, downBefore, downAfter, downAfter, downAfter].flat();
+  const flapping: typeof fetch = (url, init) =>
+    passes.shift() === false ? Promise.reject(new TypeError('Failed to fetch')) : fetch(url, init);
+  await offline({ fetch: flapping, retries: 1 }).db.request(Send, { room: 'flapping', text: 'a' });
+  assert.deepEqual([passes, await stored('flapping')], [[], ['a']]);
+});
+
+test('a token function can await an unordered write of its own client', async () => {
+  let isRenewing = false;
+  const token = async () => {
+    if (isRenewing) return undefined;
+    isRenewing = true;
+    await db.request(Send, { room: 'renewal', text: 'renew' }, { ordered: false });
+    isRenewing = false;
+    return undefined;
+  };
+  const db = open({ token, ordered: true });
+  await db.request(Send, { room: 'renewal', text: 'write' });
+  assert.deepEqual(await stored('renewal'), ['renew', 'renew', 'write']);
 });
 
 test('at most 1,000 writes wait', async () => {

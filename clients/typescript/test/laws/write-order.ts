@@ -11,14 +11,18 @@ const SCHEMA = `type Entry @collection @access(to: [CREATE, READ], role: "app") 
 const CREATE = 'mutation ($data: EntryCreate!) { createEntry(data: $data) { entry { id } } }';
 const STORED = 'query ($list: Int!) { entries(where: { list: { eq: $list } }) { nodes { call _meta { version } } } }';
 const CALLS = 8;
-/** More than the default of `retries`. */
-const OUTAGE_ATTEMPTS = 12;
+/** More attempts than the default of `retries`, each with its probe. */
+const OUTAGE_REQUESTS = 24;
 
-/** Loses requests and responses, and delivers some requests long after their sender has given them up. */
+/**
+ * Loses requests and responses, and delivers some requests long after their sender has given them up. No write fails
+ * between two probes that pass, so none may use up a retry.
+ */
 class FailingNetwork {
   readonly steps: string[] = [];
   private readonly late: (() => Promise<unknown>)[] = [];
   private outage = 0;
+  private hasProbePassed = false;
 
   constructor(
     private readonly random: Random,
@@ -27,12 +31,20 @@ class FailingNetwork {
 
   readonly fetch: typeof fetch = async (url, init) => {
     const body = typeof init?.body === 'string' ? init.body : Buffer.from(init?.body as ArrayBuffer).toString();
-    const { call } = JSON.parse(body).variables.data;
+    const { variables } = JSON.parse(body);
+    if (!variables) {
+      this.hasProbePassed = this.outage-- <= 0;
+      if (!this.hasProbePassed) throw new TypeError('Failed to fetch');
+      return fetch(url, init);
+    }
+    const { call } = variables.data;
     this.onSend(call, new Headers(init?.headers).get('authorization'));
     const fault = this.outage-- > 0 ? 'offline' : this.random.pick(['', '', '', 'outage', 'lost', 'late', 'gateway']);
     if (fault !== 'offline') this.steps.push(`${call} ${fault}`);
     const deliver = async () => (await fetch(url, { ...init, signal: null })).text();
-    if (fault === 'outage') this.outage = this.random.pick([1, OUTAGE_ATTEMPTS]);
+    if (fault === 'outage') this.outage = this.random.pick([1, OUTAGE_REQUESTS]);
+    if (fault && this.hasProbePassed) this.outage = Math.max(this.outage, 1);
+    this.hasProbePassed = false;
     if (fault === 'late') this.late.push(deliver);
     if (fault === 'lost') await deliver();
     if (fault === 'gateway') return new Response('No backend', { status: this.random.pick([500, 502, 504]) });
