@@ -21,6 +21,9 @@ use vivarium_storage::runtime::mutant;
 const UNCOUNTED_BYTES: usize = 16 << 10;
 /// A program's body that takes longer than this keeps no others waiting while it arrives.
 const SLOW: Duration = Duration::from_secs(1);
+/// A body counts this many times: it is copied and parsed, and while its request waits to grow, that holds a snapshot,
+/// which keeps the memtables of all later commits.
+const WEIGHT: usize = 8;
 
 /// Why reading the body failed.
 #[derive(Debug, PartialEq, Eq)]
@@ -38,8 +41,8 @@ pub enum BodyError {
 /// The memory of a large body that has been read.
 pub struct CountedBody {
     _claim: BodyClaim,
-    /// How long it has waited for that, which counts against its time limit.
-    pub waited: Duration,
+    /// The start of its time limit. The wait for memory counts against that, and so does a reading that is not slow.
+    pub since: Instant,
 }
 
 /// Reads the whole body at once. For the routes of operators, which must work while a node is out of memory.
@@ -113,7 +116,8 @@ async fn read_large(
         None => Sender::Program,
     };
     let began = Instant::now();
-    let claim = main.request_memory().claim_body(announced.unwrap_or(bytes_max), sender);
+    let expected = announced.unwrap_or(bytes_max);
+    let claim = main.request_memory().claim_body(expected.saturating_mul(WEIGHT), sender);
     let mut claim = timeout(allowance.timeout, claim).await.map_err(|_| BodyError::NoMemory)?;
     let waited = began.elapsed();
 
@@ -122,16 +126,16 @@ async fn read_large(
         match timeout(SLOW, &mut rest).await {
             Ok(arrived) => arrived,
             Err(_) => {
-                if sender == Sender::Program && !mutant("slow-body-keeps-its-memory") {
-                    claim.set(0);
-                }
+                let is_trusted = sender == Sender::Program && !mutant("slow-body-keeps-its-memory");
+                claim.set(if is_trusted { 0 } else { expected });
                 rest.await
             }
         }
     };
     arrived.map_err(|_| BodyError::TooSlow)??;
-    claim.set(whole.len());
-    context.body.get_or_init(|| CountedBody { _claim: claim, waited });
+    claim.set(whole.len().saturating_mul(WEIGHT));
+    let slow_time = began.elapsed().saturating_sub(waited + SLOW);
+    context.body.get_or_init(|| CountedBody { _claim: claim, since: began + slow_time });
     within(whole.into(), bytes_max)
 }
 

@@ -48,11 +48,11 @@ impl Allowance {
         }
     }
 
-    /// What is left of it after a request's body has waited for memory.
+    /// What is left of it after a large body has waited for memory, and was read and decoded.
     pub fn left(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Allowance {
         let mut allowance = Allowance::of(context.service, caller, database);
         if let Some(body) = context.body.get() {
-            allowance.timeout = allowance.timeout.saturating_sub(body.waited);
+            allowance.timeout = allowance.timeout.saturating_sub(body.since.elapsed());
         }
         allowance
     }
