@@ -48,7 +48,8 @@ impl Seed {
             }
         }
         self.write(client, &catalog).map_err(|failure| {
-            let advice = "The seed failed, and the database is empty again. Correct the file, and start again.";
+            let advice =
+                "The seed failed, and the database is as it was before this start. Correct the file, and start again.";
             CliError::new(failure.exit, format!("{}\n{advice}", failure.message))
         })?;
         output::print_info("The database is seeded.");
@@ -73,12 +74,20 @@ fn record_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     // Editors keep their locks in hidden files.
     let is_hidden = |file: &Path| file.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-    files.retain(|file| file.extension().is_some_and(|extension| extension == "jsonl") && !is_hidden(file));
+    files.retain(|file| !is_hidden(file));
     files.sort();
     Ok(files)
 }
 
 fn job(catalog: &Catalog, file: &Path) -> Result<Job, CliError> {
+    if file.extension().is_none_or(|extension| extension != "jsonl") {
+        let message = format!(
+            "{} is not a .jsonl file. Write its records to COLLECTION.jsonl, one JSON object on each line, or move it \
+             out of the folder.",
+            file.display()
+        );
+        return Err(CliError::new(Exit::Refused, message));
+    }
     let Some(collection) = read::collection(catalog, &read::stem(file)) else {
         let names = Vec::from_iter(catalog.collections.iter().map(|collection| collection.name.as_str()));
         let message = format!("{} must have the name of a collection: {}.", file.display(), names.join(", "));

@@ -7,7 +7,7 @@ use crate::client::{Client, ClientOptions, Credential};
 use crate::project;
 use crate::schema_file::SchemaPaths;
 use crate::serve;
-use crate::terminal::CliError;
+use crate::terminal::{CliError, output};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use vivarium_http::admin_key;
@@ -20,8 +20,9 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
     let settings = dev.settings()?;
     let schema = SchemaPaths::of(&settings).map(|paths| paths.read()).transpose()?;
     let state = State::open()?;
-    if dev.reset {
-        state.reset()?;
+    let is_reset = dev.reset;
+    if is_reset {
+        state.begin_reset()?;
     }
     let seed = if state::is_seeded() { None } else { Seed::find()? };
     if seed.is_some() {
@@ -34,10 +35,15 @@ pub fn run(dev: &Dev) -> Result<(), CliError> {
             seed.run(&client)?;
             state::commit_seed()?;
         }
-        types::keep_current(database, roles)
+        types::keep_current(database, roles)?;
+        if is_reset {
+            state::commit_reset()?;
+            output::print_info("The old data is deleted.");
+        }
+        Ok(())
     };
     let served = serve::run(settings, schema, Some(Box::new(after_start)));
-    state.settle_seed()?;
+    state.settle()?;
     served
 }
 

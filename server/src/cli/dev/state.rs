@@ -1,7 +1,8 @@
 //! `vivarium/.dev/`: the data and the key of a project's server, which git ignores.
 //!
 //! Invariants: nothing is deleted in a folder that `vivarium dev` did not make, or that another server uses. A seed
-//! takes effect whole or not at all: until it is committed, a copy of the data folder waits to replace it.
+//! takes effect whole or not at all: until it is committed, a copy of the data folder waits to replace it. So does a
+//! reset: the old data is only set aside until the server serves.
 
 use crate::terminal::{CliError, Exit};
 use crate::{local_servers, project};
@@ -20,6 +21,12 @@ const SEEDED: &str = "seeded";
 const BEFORE_SEED: &str = "before-seed";
 /// That copy while it is made.
 const COPYING: &str = "copying";
+/// Holds the data folder and [`SEEDED`] as they were before a reset that is not committed.
+const BEFORE_RESET: &str = "before-reset";
+/// The data folder in there.
+const OLD_DATA: &str = "before-reset/data";
+/// That data once the reset is committed.
+const DELETING: &str = "deleting";
 
 /// The folder, locked.
 pub struct State {
@@ -50,8 +57,16 @@ pub fn commit_seed() -> Result<(), CliError> {
     marked.and_then(|()| remove(&path(BEFORE_SEED))).map_err(failure)
 }
 
+/// Deletes the data that a reset has set aside.
+///
+/// # Errors
+/// When the folder cannot be written.
+pub fn commit_reset() -> Result<(), CliError> {
+    fs::rename(path(BEFORE_RESET), path(DELETING)).and_then(|()| remove(&path(DELETING))).map_err(failure)
+}
+
 impl State {
-    /// Makes the folder if it is missing, locks it, and undoes a seed that was interrupted.
+    /// Makes the folder if it is missing, locks it, and undoes a seed or a reset that was interrupted.
     ///
     /// # Errors
     /// When it is somebody else's, or in use.
@@ -82,20 +97,26 @@ impl State {
             }
         }
         let state = State { _lock: lock };
-        state.settle_seed()?;
+        state.settle()?;
         // The user may have deleted the data by hand.
         if !project::data().exists() {
-            state.reset()?;
+            remove(&path(SEEDED)).map_err(failure)?;
         }
         Ok(state)
     }
 
-    /// Deletes the data.
+    /// Sets the data aside, which must be closed.
     ///
     /// # Errors
     /// When the folder cannot be written.
-    pub fn reset(&self) -> Result<(), CliError> {
-        remove(&project::data()).and_then(|()| remove(&path(SEEDED))).map_err(failure)
+    pub fn begin_reset(&self) -> Result<(), CliError> {
+        let begin = || {
+            private_folder(&project::data())?;
+            private_folder(&path(BEFORE_RESET))?;
+            move_if_present(&path(SEEDED), &path(BEFORE_RESET).join(SEEDED))?;
+            fs::rename(project::data(), path(OLD_DATA))
+        };
+        begin().map_err(failure)
     }
 
     /// Keeps a copy of the data folder, which must be closed.
@@ -112,17 +133,35 @@ impl State {
         begin().map_err(failure)
     }
 
-    /// Undoes a seed that was begun and not committed. The data folder must be closed.
+    /// Undoes a seed and a reset that were begun and not committed. The data folder must be closed.
     ///
     /// # Errors
     /// When the folder cannot be written.
-    pub fn settle_seed(&self) -> Result<(), CliError> {
-        let before = path(BEFORE_SEED);
-        if is_seeded() || !before.exists() || mutant("failed-seed-stays") {
-            return remove(&before).map_err(failure);
-        }
-        remove(&project::data()).and_then(|()| fs::rename(before, project::data())).map_err(failure)
+    pub fn settle(&self) -> Result<(), CliError> {
+        settle_seed().and_then(|()| settle_reset()).map_err(failure)
     }
+}
+
+fn settle_seed() -> io::Result<()> {
+    let before = path(BEFORE_SEED);
+    if is_seeded() || !before.exists() || mutant("failed-seed-stays") {
+        return remove(&before);
+    }
+    remove(&project::data()).and_then(|()| fs::rename(before, project::data()))
+}
+
+fn settle_reset() -> io::Result<()> {
+    if path(OLD_DATA).exists() && !mutant("refused-reset-deletes") {
+        remove(&project::data())?;
+        remove(&path(SEEDED))?;
+        fs::rename(path(OLD_DATA), project::data())?;
+    }
+    move_if_present(&path(BEFORE_RESET).join(SEEDED), &path(SEEDED))?;
+    remove(&path(BEFORE_RESET)).and_then(|()| remove(&path(DELETING)))
+}
+
+fn move_if_present(from: &Path, to: &Path) -> io::Result<()> {
+    if from.exists() { fs::rename(from, to) } else { Ok(()) }
 }
 
 fn private_folder(path: &Path) -> io::Result<()> {

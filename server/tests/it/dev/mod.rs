@@ -75,6 +75,7 @@ fn planted_bugs_are_found() {
     for (bug, test) in [
         ("program-of-a-project-is-admin", "dev::files::rules_bind_every_caller_without_the_key"),
         ("failed-seed-stays", "dev::seeds::a_failed_seed_leaves_the_database_empty"),
+        ("refused-reset-deletes", "dev::seeds::a_refused_start_undoes_its_reset"),
         ("dev-takes-a-foreign-folder", "dev::seeds::a_reset_deletes_only_what_dev_made"),
         ("dev-leaves-orphans", "dev::command::the_command_gets_the_url_and_its_end_ends_everything"),
     ] {

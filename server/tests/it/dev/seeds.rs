@@ -70,3 +70,32 @@ fn a_reset_deletes_only_what_dev_made() {
     assert!(project.run(5, &["dev", "--reset", "--", "true"]).contains("did not make the folder"));
     assert_eq!(project.read(".dev/data/precious"), "stays");
 }
+
+#[test]
+fn a_refused_start_undoes_its_reset() {
+    let project = Project::new(SCHEMA);
+    project.save("seed/Note.jsonl", "{\"text\":\"mine\"}\n");
+    project.run(0, &["dev", "--", "true"]);
+    project.save("seed/Note.jsonl", "{\"text\":\"new\",\"price\":\"dear\"}\n");
+    project.run(4, &["dev", "--reset"]);
+    project.save("seed/Note.jsonl", "{\"text\":\"new\"}\n");
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    project.run(6, &["dev", "--reset", "--listen", &taken.local_addr().unwrap().to_string()]);
+    project.save("schema.graphql", "type Note @collection { id: ID! text: Strng }");
+    assert!(!project.run(4, &["dev", "--reset"]).contains("is deleted"));
+
+    project.save("schema.graphql", SCHEMA);
+    let server = project.start(&[]);
+    assert_eq!(texts(&server), ["mine"]);
+    assert!(server.stop().0.success());
+    assert!(project.run(0, &["dev", "--reset", "--", "true"]).contains("The old data is deleted."));
+    assert_eq!(texts(&project.start(&[])), ["new"]);
+}
+
+#[test]
+fn a_seed_file_of_another_format_is_refused() {
+    let project = Project::new(SCHEMA);
+    project.save("seed/.gitkeep", "");
+    project.save("seed/Note.json", "[{\"text\":\"a\"}]");
+    assert!(project.run(4, &["dev", "--", "true"]).contains("seed/Note.json is not a .jsonl file"));
+}
