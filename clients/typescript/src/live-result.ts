@@ -75,7 +75,7 @@ export function liveResult(session: Session, target: string, start: Start): Live
         changes.add(change);
         if (version) setTimeout(() => confirm(change, version), CONFIRMATION_MS);
       }
-      if (own.length > 0) publish();
+      if (own.length) publish();
     },
   };
   return result;

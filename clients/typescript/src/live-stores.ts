@@ -49,7 +49,7 @@ export function storesOf(session: Session): Stores {
   session.account.onUserChange = () => {
     pending.clear();
     // A listener of one store may read another.
-    for (const { cell } of results.values()) cell.value = EMPTY;
+    for (const result of [...results.values()]) result.cell.value = EMPTY;
     for (const result of [...results.values()]) result.reset();
   };
   return { session, results, pending, owners: new WeakMap() };
@@ -77,7 +77,7 @@ export function listStore<Node>(stores: Stores, document: AnyDocument, given: un
   const { query, variables } = parse(encodeSubscription(document, given)) as { query: string; variables?: object };
   if (!isPaged(query)) throw new TypeError(PAGED_FORM);
   if (!(pageSize >= 1 && pageSize <= PAGE_SIZE_MAX)) {
-    throw new RangeError(`\`pageSize\` must be from 1 to ${PAGE_SIZE_MAX}.`);
+    throw new RangeError(`\`pageSize\` must be 1 to ${PAGE_SIZE_MAX}.`);
   }
   const target = `list${keyOf(document, given)}`;
   const key = pageSize + target;
@@ -127,7 +127,7 @@ function store<State, Value>(
   const retry = () => result()?.source.restart();
   const stateOf = ({ value, error, loadingMore }: Snapshot) => {
     if (!skip && generation === account.generation) value ??= initial;
-    const own = kind.stateOf(value as Value | undefined, !error && loadingMore === true);
+    const own = kind.stateOf(value as Value | undefined, !error && !!loadingMore);
     return { ...own, error, loading: !skip && !value && !error, retry };
   };
   let last: [Snapshot, number, ReturnType<typeof stateOf>] = [EMPTY, account.generation, stateOf(EMPTY)];
@@ -167,14 +167,16 @@ function watch(
   listener: () => void,
 ) {
   const result = results.get(key) ?? liveResult(session, target, start);
-  if (!results.has(key)) result.take(pending);
+  if (!results.get(key)) result.take(pending);
+  // The cause of an error may be gone when a component is mounted again.
+  if (!result.cell.listeners.size && result.cell.value.error) result.source.restart();
   results.set(key, result);
   const unwatch = result.cell.watch(listener);
   return () => {
     unwatch();
     // A component that is mounted again at once, as in React's StrictMode, keeps its result.
     setTimeout(() => {
-      if (result.cell.listeners.size > 0 || results.get(key) !== result) return;
+      if (result.cell.listeners.size || results.get(key) !== result) return;
       result.stop();
       results.delete(key);
     });

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import type { LiveState } from '@vivarium-db/client';
 import { until } from '../../../server/tests/clients/src/server.js';
@@ -48,6 +49,20 @@ test('a store reports what it cannot show', async t => {
   await reaches(state => state.error?.name === 'NetworkError');
   network.isOnline = true;
   await reaches(state => shown(state) === 'a' && !state.error);
+});
+
+test('a store that has failed tries again when it is mounted again', async t => {
+  const chat = await startChat(t);
+  const db = chat.open({ token: chat.key });
+  const query = 'subscription { tags { totalCount } }';
+  const failed = record(t, db.live(query));
+  await failed.reaches(state => state.error);
+  const schema = `${chat.server.data}.graphql`;
+  writeFileSync(schema, `${readFileSync('test/chat.graphql', 'utf8')}type Tag @collection { id: ID! }`);
+  chat.cli('schema', 'apply', schema);
+  failed.stop();
+  record(t, db.live(query)).stop();
+  await record(t, db.live(query)).reaches(state => state.data && !state.error);
 });
 
 test('a list loses no record between its pages', async t => {
