@@ -4,6 +4,9 @@
 export PATH := $(CURDIR)/target/tools/bin:$(PATH)
 # After an edit, compile only what it changes. Optimised builds stay as their profiles say.
 export CARGO_PROFILE_DEV_INCREMENTAL ?= true
+ifeq ($(CARGO_PROFILE_DEV_INCREMENTAL),true)
+export CARGO_PROFILE_DEV_CODEGEN_UNITS ?= 256
+endif
 
 help: ## List the commands
 	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18

@@ -8,6 +8,7 @@ unset "${!VIVARIUM_@}" "${!PROPTEST_@}" "${!SPECIFICATION_@}" "${!NEXTEST_@}" "$
 export CARGO_TERM_COLOR="${CARGO_TERM_COLOR:-never}" MAKEFLAGS=--no-print-directory PATH="$PWD/target/tools/bin:$PATH"
 # As in the README's first command, so that the tests use its libraries.
 export CARGO_PROFILE_DEV_INCREMENTAL=false
+unset CARGO_PROFILE_DEV_CODEGEN_UNITS
 
 # Lists of COMMAND-OR-PATH:DEBIAN-PACKAGE.
 RUST=(cargo:rustup cc:gcc)
