@@ -1,8 +1,8 @@
 //! The memory of running requests. Each claims what it is about to allocate, and waits while the node has none.
 //!
 //! Waiting requests are served in the order of their first claim. The one that was served last may always grow, so they
-//! cannot wait for each other. Invariant: visitors, and all others, each exceed their share by at most one request,
-//! or by two while one has skipped another queue.
+//! cannot wait for each other. If it has had to wait, it keeps that right until it ends, so that later ones cannot starve it.
+//! Invariant: visitors, and all others, each exceed their share by at most one request.
 
 use super::Exceeded;
 use crate::memory::{MemoryBudget, Reservation};
@@ -52,8 +52,9 @@ struct Class {
     waiting: BTreeSet<u64>,
     /// The ticket that was served last, until its request ends.
     served: Option<u64>,
-    /// That request has skipped another queue. So that no second one does, it stays the one that may always grow.
-    has_skipped: bool,
+    /// That request has waited, or has skipped another queue. It stays the one that may always grow, and others get only
+    /// what fits.
+    is_kept: bool,
 }
 
 /// What a request holds memory for.
@@ -168,10 +169,11 @@ impl Ledger {
         self.reservation.budget().bytes_max() / BUDGET_PARTS / 100 * visitor_percent.unwrap_or(100).min(100)
     }
 
-    fn has_room(&mut self, visitor_percent: Option<usize>) -> bool {
+    fn room(&mut self, visitor_percent: Option<usize>) -> usize {
         let share = self.share(visitor_percent);
         let is_short = self.reservation.budget().shortage(0).is_some();
-        self.class(visitor_percent).bytes < if is_short { share / GUARANTEED_PARTS } else { share }
+        let allowed = if is_short { share / GUARANTEED_PARTS } else { share };
+        allowed.saturating_sub(self.class(visitor_percent).bytes)
     }
 
     fn has_room_for_body(&self, sender: Sender) -> bool {
@@ -230,17 +232,21 @@ impl Claim {
         let mut ledger = self.memory.ledger();
         ledger.tickets += 1;
         let ticket = *self.ticket.get_or_insert(ledger.tickets);
-        let has_room = ledger.has_room(self.visitor_percent) || mutant("requests-never-wait-for-memory");
+        let room =
+            if mutant("requests-never-wait-for-memory") { usize::MAX } else { ledger.room(self.visitor_percent) };
         let class = ledger.class(self.visitor_percent);
         let is_next = class.waiting.first().is_none_or(|first| *first >= ticket);
+        let has_room = if class.is_kept { wanted - self.granted <= room } else { room > 0 };
         if !(class.served == Some(ticket) || is_next && (has_room || class.served.is_none())) {
             class.waiting.insert(ticket);
             return false;
         }
-        if !class.has_skipped {
+        let has_waited = class.waiting.remove(&ticket);
+        if !class.is_kept {
             class.served = Some(ticket);
+            class.is_kept = has_waited && !mutant("later-requests-overtake-for-memory");
         }
-        if class.waiting.remove(&ticket) {
+        if has_waited {
             self.memory.changed.notify_waiters();
         }
         ledger.resize(self.visitor_percent, self.granted, wanted);
@@ -252,13 +258,15 @@ impl Claim {
     fn try_skip(&self) -> Option<bool> {
         let ticket = self.ticket?;
         let mut ledger = self.memory.ledger();
-        let has_room = ledger.has_room(self.visitor_percent);
+        let is_full = ledger.room(self.visitor_percent) == 0;
         let class = ledger.class(self.visitor_percent);
         if class.served != Some(ticket) {
             return None;
         }
-        let is_blocking = !has_room && !class.waiting.is_empty() && !mutant("memory-and-engines-wait-for-each-other");
-        class.has_skipped |= is_blocking;
+        let is_blocking = (is_full || class.is_kept)
+            && !class.waiting.is_empty()
+            && !mutant("memory-and-engines-wait-for-each-other");
+        class.is_kept |= is_blocking;
         Some(is_blocking)
     }
 
@@ -269,7 +277,7 @@ impl Claim {
         let class = ledger.class(self.visitor_percent);
         class.waiting.remove(&ticket);
         if class.served.take_if(|served| *served == ticket).is_some() {
-            class.has_skipped = false;
+            class.is_kept = false;
         }
         ledger.resize(self.visitor_percent, self.granted, bytes);
         self.granted = bytes;

@@ -398,6 +398,32 @@ fn requests_wait_for_memory_and_never_for_each_other() {
 }
 
 #[test]
+fn a_request_that_has_waited_for_memory_is_not_overtaken() {
+    run(tokio::task::unconstrained(async {
+        let node = MemoryBudget::new(32 * MIB);
+        let memory = Arc::new(RequestMemory::new(&node));
+        let request = |sizes| {
+            let claim = memory.claim(runtime::now() + Duration::from_secs(600), usize::MAX);
+            Box::pin(claim.scope(grow(sizes)))
+        };
+        let mut context = Context::from_waker(Waker::noop());
+        let mut first = request([17 * MIB, 17 * MIB]);
+        let mut waiting = request([MIB, 8 * MIB]);
+        let mut later = request([17 * MIB, 17 * MIB]);
+        assert!(first.as_mut().poll(&mut context).is_pending());
+        assert!(waiting.as_mut().poll(&mut context).is_pending());
+        drop(first);
+        assert!(waiting.as_mut().poll(&mut context).is_pending());
+        assert_eq!(node.bytes(), MIB);
+
+        assert!(later.as_mut().poll(&mut context).is_pending());
+        assert!((0..10).any(|_| waiting.as_mut().poll(&mut context).is_ready()));
+        drop(waiting);
+        assert!((0..10).any(|_| later.as_mut().poll(&mut context).is_ready()));
+    }));
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "planted bugs need debug assertions")]
 fn planted_bugs_are_killed() {
     for (bug, test) in [
@@ -407,6 +433,7 @@ fn planted_bugs_are_killed() {
         ("buffered-writes-are-not-counted", "writes_that_cannot_commit_are_not_buffered_to_their_end"),
         ("long-documents-are-not-limited", "large_records_are_scanned_in_pieces_and_not_held_beyond_the_limit"),
         ("section-keeps-its-thread", "endless_sections_take_turns"),
+        ("later-requests-overtake-for-memory", "a_request_that_has_waited_for_memory_is_not_overtaken"),
         ("requests-never-wait-for-memory", "requests_wait_for_memory_and_never_for_each_other"),
     ] {
         assert_killed(bug, &format!("laws::bounded_requests::{test}"));
