@@ -25,7 +25,7 @@ import { encodeSubscription, type SubscribeOptions, subscribe } from './subscrip
 
 type Documents = readonly Document[];
 
-export interface RequestOptions<Targets extends readonly unknown[] = Documents> {
+export interface RequestOptions<Targets extends readonly unknown[] = []> {
   /** By default each call has a random key. Pass a stored one to retry a mutation safely after a restart. */
   idempotencyKey?: string | undefined;
   operationName?: string | undefined;
@@ -61,10 +61,15 @@ export interface Client {
   observe(version: string | undefined): void;
   /** `fetch` with the credential, retries, idempotency keys and `Prefer-Version`, for URLs under `url`. */
   fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response>;
-  /** Runs a query or a mutation and returns its `data`. Any error in the response is thrown as a `VivariumError`. */
+  /** With optimistic changes, whose types follow from their documents. */
   request<Data = unknown, Variables = Record<string, unknown>, Targets extends readonly unknown[] = Documents>(
     document: Document<Data, Variables>,
     ...rest: Arguments<NoInfer<Variables>, RequestOptions<Targets>>
+  ): Promise<Data>;
+  /** Runs a query or a mutation and returns its `data`. Any error in the response is thrown as a `VivariumError`. */
+  request<Data = unknown, Variables = Record<string, unknown>>(
+    document: Document<Data, Variables>,
+    ...rest: Arguments<NoInfer<Variables>, RequestOptions>
   ): Promise<Data>;
   /** Yields the messages of a live query or a change stream. It connects when iteration starts. */
   subscribe<Data = unknown, Variables = Record<string, unknown>>(
@@ -103,8 +108,8 @@ export function connect(options: Options): Client {
     },
     observe: version => session.observe(version),
     fetch: (input, init) => retryingFetch(session, input, init),
-    request: (document, ...[variables, options = {}]) =>
-      request(stores, textOf(document), variables, options as RequestOptions),
+    request: (document: Document, variables?: unknown, options: object = {}) =>
+      request<never>(stores, textOf(document), variables, options),
     subscribe: (document, ...[variables, options = {}]) =>
       subscribe(session, encodeSubscription(document, variables, options.operationName), options),
     observable: operation => observable(session, operation),
@@ -113,7 +118,7 @@ export function connect(options: Options): Client {
   };
 }
 
-async function request<Data>(stores: Stores, query: string, variables: unknown, options: RequestOptions) {
+async function request<Data>(stores: Stores, query: string, variables: unknown, options: RequestOptions<Documents>) {
   const { idempotencyKey, operationName, optimistic, ordered, signal } = options;
   const headers = new Headers(options.headers);
   headers.set('accept', 'application/graphql-response+json');
