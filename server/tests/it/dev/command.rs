@@ -19,9 +19,11 @@ fn pid(project: &Project, file: &str) -> Pid {
 
 /// Starts a command that waits, and that has an exit code for each signal.
 fn start_waiting(project: &Project) -> Server {
-    let script = format!("trap 'exit 21' INT; trap 'exit 22' TERM; {START}; sleep 600");
+    // A shell runs a trap only after its child has ended. So that child must exist when the signal is sent.
+    let child = "sh -c 'echo sleeping >&2; exec sleep 600'";
+    let script = format!("trap 'exit 21' INT; trap 'exit 22' TERM; {START}; {child}; exit 1");
     let server = project.start(&["--", "sh", "-c", &script]);
-    server.await_log("started");
+    server.await_log("sleeping");
     server
 }
 
