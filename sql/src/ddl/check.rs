@@ -80,8 +80,7 @@ impl Schema {
             let directives = self.check_directives(table, &check);
             let directive = &directives[check.position(directives)];
             let has_message = texts(directive.argument("message")).iter().any(|it| names::check_name(it).is_none());
-            let source = texts(directive.argument("condition")).pop().unwrap_or(check.condition);
-            if let Some(expr) = parse_expression(&source).filter(|_| !has_message) {
+            if let Some(expr) = self.condition_of(table, &check).filter(|_| !has_message) {
                 self.drop_check(table, &name);
                 taken.push((name, expr));
             }
@@ -92,6 +91,23 @@ impl Schema {
     /// Declares again what [`Schema::take_checks`] returned.
     pub(super) fn restore_checks(&mut self, table: &str, checks: Vec<(String, Expr)>) -> Result<()> {
         checks.into_iter().try_for_each(|(name, expr)| self.add_check(table, &expr, Some(name)))
+    }
+
+    /// As it was written, where the directive has that.
+    pub(super) fn condition_of(&mut self, table: &str, check: &CheckEntry) -> Option<Expr> {
+        let directives = self.check_directives(table, check);
+        let written = texts(directives[check.position(directives)].argument("condition")).pop();
+        parse_expression(written.as_ref().unwrap_or(&check.condition))
+    }
+
+    /// Changes the text that is shown for a check that is known to exist, and not what it tests.
+    pub(super) fn set_condition(&mut self, table: &str, name: &str, condition: String) {
+        let check = self.entry(table).checks.iter_mut().find(|it| it.name == name).expect("the check was looked up");
+        check.condition.clone_from(&condition);
+        let check = check.clone();
+        let directives = self.check_directives(table, &check);
+        let at = check.position(directives);
+        directives[at].set("condition", Some(Input::String(condition)));
     }
 
     /// Renames a check that is known to exist.

@@ -2,11 +2,13 @@
 //!
 //! Invariant: rows are converted only where both produce the same value, or the SDL rejects the row.
 
+use super::check::unnested;
 use super::column_type::FieldType;
 use super::enum_type::label;
 use super::schema::{Schema, Slot, named_type};
+use crate::tables::deparse::{operands_mut, parse_expression};
 use crate::tables::value::{MODIFIER_OFFSET, type_check};
-use sqlparser::ast::{DataType, Expr};
+use sqlparser::ast::{BinaryOperator, DataType, Expr, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::DECIMAL_DIGITS_MAX;
 use vivarium_schema::sdl::outline::Directive;
@@ -36,9 +38,20 @@ impl Schema {
         }
         let from = old.sql.ty;
         self.note_conversion((table, field), &old, &new, using);
+        let has_enum = self.enum_of_key(table, column).is_some() || self.definition(&new.name).is_some();
+        let category = Some(from.category()).filter(|category| *category == new.ty.category() && !has_enum);
         // A filter takes only constants of its field's type.
-        let is_other_number = from != new.ty && [from, new.ty].iter().all(|ty| ty.category() == 'N');
-        let checks = if is_other_number { self.take_checks(table, &[column.to_owned()]) } else { Vec::new() };
+        let has_other_constants = match (from, new.ty) {
+            // A date and a time cannot be compared in a formula, and the other column may be changed next.
+            (Type::Date, Type::Timestamp) => self.is_checked_alone(table, column),
+            _ => from != new.ty && category == Some('N'),
+        };
+        let checks = if has_other_constants { self.take_checks(table, &[column.to_owned()]) } else { Vec::new() };
+        let typed = checks.iter().map(|(name, expr)| (name.clone(), self.with_types(table, column, expr.clone())));
+        let typed = Vec::from_iter(typed);
+        if category.is_some() {
+            self.spell_out_lists(table, column);
+        }
         let default = self.declared_default(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));
         let is_implied = |it: &Directive| {
@@ -51,8 +64,53 @@ impl Schema {
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);
         self.refit_indexes(table, column)?;
-        self.restore_checks(table, checks)?;
+        if !checks.is_empty() {
+            let without_checks = self.clone();
+            // Not every cast has a translation.
+            if self.restore_checks(table, typed).is_err() {
+                *self = without_checks;
+                self.restore_checks(table, checks)?;
+            }
+        }
         default.map_or(Ok(()), |default| self.set_default(table, column, &default))
+    }
+
+    fn is_checked_alone(&self, table: &str, column: &str) -> bool {
+        let reads_column = |columns: &[String]| columns.iter().any(|each| each == column);
+        self.tables[table].checks.iter().all(|check| check.columns.len() == 1 || !reads_column(&check.columns))
+    }
+
+    /// Spells out the types in the tests of a column. In PostgreSQL a check's constants keep theirs when it gets another.
+    fn with_types(&self, table: &str, column: &str, mut condition: Expr) -> Expr {
+        let name = |at: &usize| self.tables[table].columns[*at].sql.name.as_str();
+        // An enum would be spelled as text.
+        let is_enum = |at: &usize| self.enum_of_key(table, name(at)).is_some();
+        let mut pending = vec![&mut condition];
+        while let Some(expr) = pending.pop() {
+            if is_connective(expr) {
+                pending.extend(operands_mut(expr));
+            } else if let Some(test) = self.deparse(table, expr)
+                && test.columns.iter().any(|at| name(at) == column)
+                && !test.columns.iter().any(is_enum)
+                && let Some(typed) = parse_expression(&test.text.full)
+            {
+                *expr = typed;
+            }
+        }
+        unnested(&condition).clone()
+    }
+
+    /// The same for the checks whose filters stay. Of those, only one with a list is shown differently afterwards.
+    fn spell_out_lists(&mut self, table: &str, column: &str) {
+        for check in self.tables[table].checks.clone() {
+            if check.columns.iter().any(|each| each == column)
+                && let Some(written) = self.condition_of(table, &check)
+                && let typed = self.with_types(table, column, written).to_string()
+                && typed.contains("ARRAY[")
+            {
+                self.set_condition(table, &check.name, typed);
+            }
+        }
     }
 
     /// Records what the conversion of a column's values can fail on, or that its table must have no rows.
@@ -92,6 +150,15 @@ impl Schema {
         let values = self.definition(type_name).filter(|item| item.keyword == "enum").map(|item| &item.members);
         values.into_iter().flatten().any(|value| label(value) != value.name)
     }
+}
+
+fn is_connective(expr: &Expr) -> bool {
+    matches!(
+        expr,
+        Expr::Nested(_)
+            | Expr::UnaryOp { op: UnaryOperator::Not, .. }
+            | Expr::BinaryOp { op: BinaryOperator::And | BinaryOperator::Or, .. }
+    )
 }
 
 /// The error for a value that the SDL does not convert, unless PostgreSQL would find it malformed or too long as well.

@@ -285,3 +285,28 @@ def test_drawn_statements_leave_the_same_catalogs_and_rows(vivarium: servers.Ser
     assert counts["compared tables with rows"] > counts["compared tables"] / 2
     assert counts["DDL committed with writes"] > 0
     assert counts["DDL rolled back"] + counts["DDL rolled back to a savepoint"] > 0
+
+
+def test_the_constants_of_a_check_keep_their_types_when_its_column_gets_another(connections: Connections) -> None:
+    changes = [
+        ("integer", "numeric", "'1'", "'-3'"),
+        ("numeric", "bigint", "'1'", "2"),
+        ("text", "varchar(3)", "'x'", "'y'"),
+        ("varchar(3)", "varchar(5)", "'x'", "'y'"),
+    ]
+    cases = [
+        (f"a {old}, b mood, CHECK (a IN ({one}, {other})), CHECK (a < {one} OR b IN ('x', 'y'))", f"a TYPE {new}")
+        for old, new, one, other in changes
+    ]
+    cases.append(("a date CHECK (a IN ('2020-01-01', '2020-01-02'))", "a TYPE timestamp"))
+    cases.append(("a timestamp, b timestamp, CHECK (a < b)", "a TYPE timestamptz, ALTER b TYPE timestamptz"))
+    for connection in connections:
+        connection.execute("CREATE TYPE mood AS ENUM ('x', 'y')")
+    for columns, change in cases:
+        shown = []
+        for connection in connections:
+            with connection.transaction(force_rollback=True):
+                connection.execute(f"CREATE TABLE tags ({columns})")
+                connection.execute(f"ALTER TABLE tags ALTER {change}")
+                shown.append(connection.execute(CATALOG_QUERIES["constraints"]).fetchall())
+        assert shown[0] == shown[1]
