@@ -38,7 +38,7 @@ stage_profiles() {
     procedures databases backups upgrades encryption erasure functions clocks; do
     short_runs 2 --profile $profile
   done
-  short_runs 1 --profile search
+  for profile in search drawn; do short_runs 1 --profile $profile; done
   for workloads in append,bank,register set,index,pagination unique,relation,counter schema,import access live,stream \
     past,expiry,kv interactive,ledger; do
     short_runs 2 --workload $workloads

@@ -3,6 +3,7 @@
 //! A panic anywhere in the node or the harness is a violation like any other; its place is part of the report.
 
 use crate::answer::Circumstances;
+use crate::application::Record;
 use crate::check::{Violation, muted_checkers, oracles};
 use crate::client::Shared;
 use crate::cluster;
@@ -100,7 +101,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     let verdict = match result {
         Err(violation) if muted_checkers::note(&violation) => end_early(&shared, &violation),
         Err(violation) => Verdict::Fail { violation },
-        Ok(()) => judge(plan, &stats),
+        Ok(()) => judge(plan, &stats, application.as_ref()),
     };
     let passed = verdict == Verdict::Pass;
     Report {
@@ -192,11 +193,14 @@ fn end_early(shared: &Shared, found: &Violation) -> Verdict {
     }
 }
 
-fn judge(plan: &Plan, stats: &RunStats) -> Verdict {
+fn judge(plan: &Plan, stats: &RunStats, application: Option<&Record>) -> Verdict {
     let least = plan.acknowledged_min;
-    if stats.acknowledged < least {
-        let reason = format!("{} calls were answered, at least {least} must be", stats.acknowledged);
-        return Verdict::Invalid { reason };
+    let (count, what) = match application {
+        Some(record) => (record.acknowledged_mutations(), "mutations were acknowledged"),
+        None => (stats.acknowledged, "calls were answered"),
+    };
+    if count < least {
+        return Verdict::Invalid { reason: format!("{count} {what}, at least {least} must be") };
     }
     if stats.images < plan.images.count {
         return Verdict::Invalid { reason: format!("{} of {} images were audited", stats.images, plan.images.count) };

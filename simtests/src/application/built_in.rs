@@ -1,7 +1,7 @@
 //! The applications that the simulator carries, to test Vivarium itself. Each is correct, so any finding is a fault of
 //! Vivarium or of a checker.
 
-use super::{Application, Loaded, Source, TIME_S};
+use super::{Application, Loaded, Source};
 use crate::plan::Plan;
 use crate::rng::Rng;
 use std::sync::OnceLock;
@@ -82,9 +82,7 @@ pub fn has(files: &[Source]) -> bool {
 pub fn adopt(plan: Plan, rng: &mut Rng) -> Plan {
     let names = Vec::from_iter(ALL.iter().flat_map(|entry| std::iter::repeat_n(entry.name, entry.weight)));
     let loaded = load(names[rng.below(names.len() as u64) as usize]).expect("the name is one of theirs");
-    // A longer run gets no more steps, since they cost more than the time between them.
-    let time_s = plan.time_s;
-    Plan { time_s, ..loaded.adopt(Plan { time_s: time_s.min(TIME_S), ..plan }) }
+    loaded.adopt_briefly(plan)
 }
 
 const fn entry(name: &'static str, files: &'static [File]) -> Entry {

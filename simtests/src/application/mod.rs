@@ -4,6 +4,7 @@ pub mod built_in;
 #[cfg(madsim)]
 mod check;
 mod destination_fault;
+pub mod drawn;
 pub mod event;
 pub mod file;
 pub mod init;

@@ -161,6 +161,12 @@ impl Loaded {
         }
     }
 
+    /// As [`Loaded::adopt`], but a longer run gets no more steps, since they cost more than the time between them.
+    pub(super) fn adopt_briefly(&self, plan: Plan) -> Plan {
+        let time_s = plan.time_s;
+        Plan { time_s, ..self.adopt(Plan { time_s: time_s.min(TIME_S), ..plan }) }
+    }
+
     /// One node without faults or flows, which shows whether the setup succeeds and the invariants hold after it.
     pub fn calm_plan(&self) -> Plan {
         let options = RunOptions {

@@ -248,6 +248,12 @@ pub enum Blame {
 }
 
 impl Record {
+    /// The number of steps that are mutations and have succeeded.
+    pub fn acknowledged_mutations(&self) -> u64 {
+        let mutations = self.steps.iter().filter(|step| step.kind == StepKind::Mutation);
+        mutations.filter(|step| step.outcome.version().is_some()).count() as u64
+    }
+
     /// When a finding came about: at its event, as its step ended, as a message arrived, or with the migration.
     pub fn moment_of(&self, finding: &Finding) -> Option<u64> {
         if let Some(event) = self.event_of(finding) {

@@ -1,7 +1,7 @@
 //! The phases of an application's run. It has no model, so its audit is that of `application/check/`.
 
 use super::{Cluster, RECOVERY_TIME_MAX};
-use crate::application::{ApplicationPlan, Run};
+use crate::application::{ApplicationPlan, Run, drawn};
 use crate::check::{Violation, muted_checkers};
 use crate::node::NodeHandle;
 use crate::plan::Profile;
@@ -23,6 +23,7 @@ impl Cluster {
         self.set_up().await?;
         let (shared, machines) = (self.shared.clone(), self.slots.len() as u64);
         run.start(&shared, machines);
+        self.operators.start(&self.plan);
         self.inject_faults().await?;
         self.heal();
         self.resume_moves().await?;
@@ -55,7 +56,8 @@ impl Cluster {
         self.compare_replicas().await?;
         let handle = self.member_handle(self.topology().leader_or_first())?;
         self.poll_during(run.check(&handle, base.join("replay"))).await?;
-        run.verdict()
+        run.verdict()?;
+        if drawn::has(plan) { self.poll_during(self.operators.clone().audit()).await } else { Ok(()) }
     }
 
     /// Each of these nodes reads the newest version and commits.

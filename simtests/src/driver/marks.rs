@@ -27,6 +27,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Erasure => &["erasure"],
         Profile::Functions => &["functions"],
         Profile::Search => &["search"],
+        Profile::Drawn => &["drawn"],
         Profile::Clocks => &["clocks"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],

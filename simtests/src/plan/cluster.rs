@@ -183,7 +183,8 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         | Profile::Encryption
         | Profile::Erasure
         | Profile::Functions
-        | Profile::Search => {
+        | Profile::Search
+        | Profile::Drawn => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, clocks) = (on(), on(), on(), on());
             let enabled = FaultKinds {

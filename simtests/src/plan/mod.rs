@@ -18,7 +18,7 @@ pub use operations::{
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
-use crate::application::{ApplicationPlan, built_in};
+use crate::application::{ApplicationPlan, built_in, drawn};
 use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
 use crate::nemesis::{Fault, NodeFault};
@@ -103,6 +103,8 @@ pub enum Profile {
     Functions,
     /// Posts are searched while they are written, and every answer is compared with the oracle.
     Search,
+    /// A drawn schema has any features on the same collections, and changes under load.
+    Drawn,
 }
 
 impl Profile {
@@ -131,6 +133,7 @@ impl Profile {
             | Profile::Erasure
             | Profile::Functions
             | Profile::Search
+            | Profile::Drawn
             | Profile::Cluster => true,
         }
     }
@@ -221,7 +224,7 @@ pub struct Plan {
     /// The versions in responses are discarded, so only black-box checkers apply.
     #[serde(default, skip_serializing_if = "is_default")]
     pub black_box: bool,
-    /// The minimum number of acknowledged operations; a run with fewer is invalid.
+    /// The minimum number of acknowledged operations, or of an application's mutations; a run with fewer is invalid.
     #[serde(default, skip_serializing_if = "is_default")]
     pub acknowledged_min: u64,
     /// Sizes.
@@ -268,7 +271,9 @@ impl Plan {
     pub fn draw(seed: u64, options: &RunOptions) -> Plan {
         let (mut plan, mut rng) = (Plan::draw_with_clients(seed, options), Rng::stream(seed, "files"));
         let is_free = options.profile == Profile::Swarm && options.workload.is_none() && !options.black_box;
-        if is_free && plan.cluster.is_some() && rng.chance(1, FILES_ONE_IN) {
+        if options.profile == Profile::Drawn && options.workload.is_none() {
+            drawn::adopt(plan)
+        } else if is_free && plan.cluster.is_some() && rng.chance(1, FILES_ONE_IN) {
             built_in::adopt(plan, &mut rng)
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
@@ -296,7 +301,7 @@ impl Plan {
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => operations::faults_of(profile, seed),
         };
-        let is_varied = is_swarm || matches!(profile, Profile::Shards | Profile::Procedures);
+        let is_varied = is_swarm || matches!(profile, Profile::Swarm | Profile::Shards | Profile::Procedures);
         let workload = match options.workload {
             None if is_varied => {
                 Workloads::draw(*rng.pick(Workload::value_variants()), &mut Rng::stream(seed, "workloads"))

@@ -255,6 +255,7 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
         Profile::Erasure | Profile::Functions | Profile::Search => {
             &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards]
         }
+        Profile::Drawn => &[Profile::Swarm, Profile::Swarm, Profile::Swarm, Profile::Shards],
         other => return other,
     };
     *Rng::stream(seed, "faults of operations").pick(choices)
@@ -281,6 +282,9 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     add(Profile::Backups, "backups", draw_backups);
     if profile == Profile::Backups && Rng::stream(seed, "databases in backups").chance(1, 3) {
         add(Profile::Backups, "databases", draw_databases);
+    }
+    if profile == Profile::Drawn && Rng::stream(seed, "backups of drawn schemas").chance(1, 3) {
+        add(Profile::Drawn, "backups", draw_backups);
     }
     add(Profile::Encryption, "vault", draw_vault);
     add(Profile::Erasure, "erasures", draw_erasures);

@@ -91,6 +91,7 @@ function storyParts(story) {
     ...(story.of_vivarium ? [element('p', { class: 'found' }, 'This is a fault of Vivarium: please report this plan.')] : []),
     ...(story.omitted ? [element('p', { class: 'found' }, `Other events not shown here: ${story.omitted}`)] : []),
     element('div', { class: 'story' }, element('table', { 'aria-label': 'The story' }, element('tbody', {}, ...rows))),
+    ...(story.schema.length ? [element('details', {}, element('summary', {}, 'The drawn schema'), element('pre', { tabindex: 0 }, story.schema.join('\n')))] : []),
   ];
 }
 

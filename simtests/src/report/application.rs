@@ -3,10 +3,10 @@
 use super::page_data::{CALLS_BYTES_MAX, FaultSpan, PageData, ShownCall, TEXT_CHARS_MAX, shortened};
 use super::story::{self, Line, Story};
 use super::{describe, event_lines};
-use crate::application::ApplicationPlan;
 use crate::application::event::EventKind;
 use crate::application::file::Application;
 use crate::application::record::{Attempt, MigrationRecord, Outcome, Record, StepKind, StepRecord};
+use crate::application::{ApplicationPlan, drawn};
 use crate::verdict::Verdict;
 use serde::Serialize;
 use serde_json::Value;
@@ -105,7 +105,8 @@ impl PageData {
             let broken = story::verdict_of(violation, record).map(|verdict| verdict.micros);
             shown.at = broken.or(ended).or(refused.and_then(|migration| migration.ended_micros)).unwrap_or(shown.at);
             shown.calls = step.and_then(|step| steps.get(step)).map(|step| step.calls.clone()).unwrap_or_default();
-            story = Some(Story::new(violation, record, &self.faults));
+            let schema = drawn::schema_lines(plan).iter().map(|line| story::printable(line)).collect();
+            story = Some(Story { schema, ..Story::new(violation, record, &self.faults) });
         }
         let (invariants, migration) = (invariants(record, files.as_ref()), record.migration.clone());
         let began = record.began_micros;

@@ -43,6 +43,8 @@ pub struct Story {
     pub lines: Vec<Line>,
     /// The answer that made an invariant false, if no other finding explains it.
     pub answer: Option<String>,
+    /// The lines of the schema, if the run has drawn it.
+    pub schema: Vec<String>,
 }
 
 /// A request, an event or a fault.
@@ -100,6 +102,7 @@ impl Story {
             omitted: omitted + omitted_events + omitted_faults,
             lines,
             answer: verdict.map(|verdict| cut(&format!("to {}: {}", verdict.caller, value(&verdict.after)))),
+            schema: Vec::new(),
         }
     }
 
@@ -126,6 +129,8 @@ impl Story {
             rows.push(row.trim_end().to_owned());
         }
         rows.extend(self.answer.iter().map(|answer| format!("  answer  {answer}")));
+        rows.extend(self.schema.first().map(|_| "  The drawn schema:".to_owned()));
+        rows.extend(self.schema.iter().map(|line| format!("    {line}")));
         if self.of_vivarium {
             rows.push("  This is a fault of Vivarium: please report this plan.".into());
         }

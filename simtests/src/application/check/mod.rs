@@ -11,6 +11,7 @@ mod events;
 mod exception;
 mod invariant;
 mod lost_update;
+mod meetings;
 mod migration;
 mod past;
 mod replay;
@@ -23,6 +24,7 @@ pub(super) use exception::collect_exceptions;
 pub(super) use invariant::first_state;
 pub(super) use past::newest_version;
 
+use super::drawn;
 use super::run::Log;
 use crate::check::Violation;
 use crate::trace;
@@ -49,5 +51,8 @@ pub(super) async fn all(database: &Database, mut log: Log, dir: &Path) -> Result
     coverage::note(&past, &mut log).await?;
     events::note(&past, &mut log).await?;
     exception::note(&mut log);
+    if drawn::has(&log.plan) {
+        meetings::note(&past, &log).await?;
+    }
     Ok(log)
 }

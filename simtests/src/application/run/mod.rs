@@ -23,7 +23,7 @@ use super::planner::flow_named;
 use super::record::{INPUT, Record};
 use super::values::Values;
 use super::{check, file};
-use crate::check::Violation;
+use crate::check::{Violation, canary};
 use crate::client::Shared;
 use crate::destinations;
 use crate::node::NodeHandle;
@@ -63,6 +63,9 @@ impl Run {
         plan.flows.iter().try_for_each(|flow| flow_named(&workload, &flow.name).map(drop)).map_err(invalid)?;
         vivarium_consensus::KEEPS_ALL_VERSIONS.store(true, Ordering::Relaxed);
         check::collect_exceptions();
+        if plan.files.iter().any(|file| file.text.contains(canary::CANARY)) {
+            canary::arm();
+        }
         let values = Arc::new(Mutex::new(Values::new(&workload, seed)));
         let plan = Arc::new(plan.clone());
         let log = Log::new(plan.clone(), workload.clone());
