@@ -113,7 +113,8 @@ impl Reservation {
         if bytes != self.bytes {
             for share in self.budget.levels() {
                 // A negative difference wraps, and so does its addition.
-                share.bytes.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+                let before = share.bytes.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+                debug_assert!(before >= self.bytes, "a reservation counts in every budget above it");
             }
             self.bytes = bytes;
         }

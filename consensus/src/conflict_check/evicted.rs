@@ -91,6 +91,7 @@ impl WrittenRange {
     }
 
     fn extend(&mut self, version: Version, key: &[u8]) {
+        debug_assert!(self.version <= version, "a summary is as new as each of its writes");
         let key = cut(key);
         if *key < *self.first {
             key.clone_into(&mut self.first);

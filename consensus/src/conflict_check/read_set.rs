@@ -165,13 +165,15 @@ impl SpaceReads {
         if self.keys.len() <= keys_max {
             return;
         }
-        for neighbours in std::mem::take(&mut self.keys).chunks(KEYS_WIDENED) {
+        let keys = std::mem::take(&mut self.keys);
+        for neighbours in keys.chunks(KEYS_WIDENED) {
             if let [first, .., last] | [first @ last] = neighbours {
                 self.ranges.push(KeyRange { start: first.clone(), end: successor(last) });
             }
         }
         self.normalize();
         self.widen_ranges(RANGES_MAX / 2);
+        debug_assert!(keys.iter().all(|key| self.range_covers(key)), "a widened read set covers every read");
     }
 
     fn widen_ranges(&mut self, ranges_max: usize) {

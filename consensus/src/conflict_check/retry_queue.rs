@@ -118,6 +118,7 @@ impl RetryQueues {
         mode: AccessMode,
     ) -> Option<oneshot::Receiver<()>> {
         let mut queues = self.queues();
+        debug_assert!(queues.iter().all(|queue| !queue.holders.is_empty()), "some operation is at each front");
         let at = queues.iter().position(|queue| queue.contended.overlaps(&contended));
         let (order, held) = match at {
             Some(at) => (

@@ -107,6 +107,7 @@ impl ConflictWindow {
         let kept = self.commits.front().map_or(self.writes.end(), |oldest| oldest.first_write);
         self.writes.before(kept).for_each(|(version, space, key)| self.evicted.add(version, space, key));
         self.writes.truncate_before(kept);
+        debug_assert!(self.floor.0 <= self.evicted_through.0, "a write after the floor is kept or summarised");
     }
 }
 

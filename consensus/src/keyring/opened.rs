@@ -85,6 +85,7 @@ impl Keyring {
             let is_lost = number + 1 < self.keys.len() && mutant("rotation-drops-a-generation");
             stored.generations[number] = wrap(&if is_lost { DataKey::generate(runtime) } else { key.clone() }, number)?;
         }
+        debug_assert_eq!(stored.generations.len(), self.keys.len() + 1, "a rotation only appends a generation");
         stored.abandoned.retain(|master| !masters.fingerprints().contains(master));
         Ok(stored)
     }

@@ -293,6 +293,7 @@ impl Group {
                 (group.raw.mut_store().first, group.raw.mut_store().last) = (checkpoint, checkpoint);
             }
             if let Some(last) = taken.last {
+                debug_assert!(group.raw.store().first.0 <= last.0, "no entry is appended in the purged part of the log");
                 group.raw.mut_store().last = last;
             }
             let number = taken.ready.number();
@@ -306,6 +307,7 @@ impl Group {
     /// Records that the log is purged up to and including `index`. Returns that entry's term.
     pub fn purged(&mut self, index: u64) -> u64 {
         let term = self.raw.raft.raft_log.term(index).expect("an entry that is purged was in the log");
+        debug_assert!((self.raw.store().first.0..=self.raw.store().last.0).contains(&index), "{index} is in the log");
         self.raw.mut_store().first = (index, term);
         term
     }

@@ -173,7 +173,7 @@ impl ShardMap {
     }
 
     /// True if the invariant holds.
-    pub(super) fn is_consistent(&self) -> bool {
+    pub(crate) fn is_consistent(&self) -> bool {
         let held = self.nodes.values().fold(ShardSet::EMPTY, |held, node| held | node.holds);
         held == ShardSet::ALL && self.nodes.values().all(|node| (node.holds & node.copies).is_empty())
     }

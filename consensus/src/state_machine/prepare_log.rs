@@ -124,6 +124,7 @@ impl PrepareLog {
             index.shards.remove(&key);
         }
         if index.purged > before {
+            debug_assert_eq!(index.shards.len(), index.records.len(), "exactly the parts that are kept can be found");
             sometimes("parts are purged");
             self.append(Record::PurgePrefix { index: index.purged, term: 0 }, drop);
         }

@@ -17,6 +17,7 @@ impl Transaction {
     }
 
     pub(crate) fn put_shard_map(&mut self, map: &ShardMap) {
+        debug_assert!(map.is_consistent(), "a shard has no holder, or its holder copies it: {map:?}");
         self.put(Space::Meta, ShardMap::KEY.into(), map.encode());
     }
 

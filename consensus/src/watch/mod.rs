@@ -71,6 +71,7 @@ impl WatchTable {
     /// Fires the watches that match these writes. The snapshot that contains them must already be published.
     pub fn publish(&self, written: Vec<WrittenKey>) {
         let mut state = self.state();
+        debug_assert!(written.first().is_none_or(|write| write.version >= state.reached), "no write is published late");
         let fired =
             if mutant("watch-fires-before-publish") { Vec::new() } else { state.index.remove_matches(&written) };
         state.remember(written);
@@ -81,7 +82,9 @@ impl WatchTable {
 
     /// Notes that the writes of all commits up to `version` have been published.
     pub fn reach(&self, version: Version) {
-        self.state().reached = version;
+        let mut state = self.state();
+        debug_assert!(state.recent.back().is_none_or(|write| write.version <= version), "writes are published in order");
+        state.reached = version;
     }
 
     /// The writes into a range of an index after `after` and up to `through`, each with the id at the end of its key;

@@ -52,7 +52,9 @@ pub(super) struct EncodedValues {
 
 impl Column {
     pub(super) fn of(rows: &EncodedValues) -> Column {
-        Column::of_integers(rows).unwrap_or_else(|| Column::of_any(rows))
+        let column = Column::of_integers(rows).unwrap_or_else(|| Column::of_any(rows));
+        debug_assert!(column.decodes_last_of(rows), "a code gives back the stored value");
+        column
     }
 
     /// The code of each row.
@@ -124,6 +126,14 @@ impl Column {
                 out.end_value();
             }
         }
+    }
+
+    /// Checks one row, since all would double the cost of a column.
+    fn decodes_last_of(&self, rows: &EncodedValues) -> bool {
+        self.codes.last().is_none_or(|code| match rows.get(self.codes.len() - 1) {
+            [] => *code == 0,
+            bytes => *code != 0 && Unit::of(self.value(*code)) == Unit::of(view::value(bytes)),
+        })
     }
 
     /// `None` unless all values have one unit.

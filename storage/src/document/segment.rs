@@ -169,6 +169,7 @@ impl SegmentBuilder {
 
     /// Encodes the columns.
     pub fn finish(mut self) -> Segment {
+        debug_assert!(self.ids.is_sorted_by(|one, next| one < next), "the ids of a segment ascend");
         self.ids.shrink_to_fit();
         let columns = self.columns.iter().map(|(field, values)| (*field, Column::of(values))).collect();
         Segment { range: self.range, ids: self.ids, columns }

@@ -105,6 +105,7 @@ impl Gaps {
                 }
             }
         }
+        debug_assert!(kept.iter().all(|gap| written(gap).is_none()), "no gap holds a written key");
         self.replace(kept);
     }
 

@@ -23,6 +23,7 @@ impl SegmentSet {
         if self.open.len() > OPEN_MAX {
             self.open.pop_first();
         }
+        debug_assert!(self.open.len() <= OPEN_MAX.min(self.bytes.len()), "only the newest segments are open");
     }
     pub fn remove(&mut self, number: u32) {
         self.bytes.remove(&number);

@@ -157,7 +157,7 @@ impl SharedLog {
                     state.cached.push_back((item.group, item.index, item.bytes()));
                     state.cached_bytes += item.bytes();
                 }
-                None => {}
+                None => debug_assert!(slot.location.is_some(), "an entry stays in memory until it is on disk"),
             }
             slot.location = Some(*location);
         }

@@ -129,6 +129,7 @@ impl<V: Clone> KeyedCache<V> {
     /// Updates or evicts an entry before the commit `version` is published. Uncached keys are not added.
     pub fn replace(&self, key: &[u8], version: Version, value: Option<V>) {
         let (mut shard, slot) = self.locate(key);
+        debug_assert!(shard.written[slot].0 <= version.0, "a later write never lets an older read into the cache");
         shard.written[slot] = version;
         match value {
             Some(value) if shard.entries.contains_key(key) => shard.entries.insert(key.into(), value),

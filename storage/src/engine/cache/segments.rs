@@ -143,6 +143,7 @@ impl SegmentCache {
             state.segment_bytes += segment.bytes();
             let tracked = state.collections.get_mut(&prefix).expect("it was found above");
             tracked.segments.insert(range.start, (segment.clone(), at));
+            debug_assert!(tracked.segments.range(range).count() <= 1, "segments do not overlap");
         }
     }
 
@@ -201,5 +202,6 @@ impl State {
         if segments.is_empty() {
             self.collections.remove(&prefix);
         }
+        debug_assert_eq!(self.writes, self.collections.values().map(|tracked| tracked.written.len()).sum::<usize>());
     }
 }

@@ -146,6 +146,7 @@ impl Erasures {
         if self.through <= self.markers().unloaded_through {
             return Ok(());
         }
+        debug_assert!(self.released().through == self.through, "a marker stays in memory until it is released");
         let mut batch = tables.batch();
         tables.put(&mut batch, Table::Meta, KEY_UNLOADED, &self.through.0.to_be_bytes());
         tables.commit(batch)?;

@@ -111,6 +111,7 @@ impl Holdings {
     }
 
     pub(in crate::engine) fn write(&self, tables: &Tables, batch: &mut Batch) {
+        debug_assert!(self.is_disjoint(), "a shard is in several sets of {self:?}");
         if self.is_complete() {
             tables.remove(batch, Table::Meta, KEY_HOLDINGS);
         } else {
@@ -140,8 +141,13 @@ impl Holdings {
             Some(Cursor { step: TABLES.iter().position(|table| table.tag() == tag)? as u8, key: key.to_vec() })
         };
         let (copied, deleted) = (cursor()?, cursor()?);
-        let is_disjoint = (held | copying | released).len() == held.len() + copying.len() + released.len();
-        (rest.is_empty() && is_disjoint).then_some(Holdings { held, copying, released, copied, deleted })
+        let holdings = Holdings { held, copying, released, copied, deleted };
+        (rest.is_empty() && holdings.is_disjoint()).then_some(holdings)
+    }
+
+    fn is_disjoint(&self) -> bool {
+        let Holdings { held, copying, released, .. } = *self;
+        (held | copying | released).len() == held.len() + copying.len() + released.len()
     }
 }
 

@@ -51,6 +51,7 @@ impl PairHistory {
             return;
         }
         let mut state = self.state();
+        debug_assert!(replaced[0].end >= state.replaced.back().map_or(state.since, |last| last.end), "commits ascend");
         state.bytes += replaced.iter().map(ReplacedPair::bytes).sum::<usize>();
         state.replaced.extend(replaced);
         while state.bytes > BYTES_MAX

@@ -49,6 +49,7 @@ impl SkippedWrites {
                 && Shard::of_key(space, &mutation.key).is_some_and(|shard| holdings.copying.contains(shard))
         };
         for Apply { position, mutations } in entries {
+            debug_assert!(position.index > self.since, "entry {} is not after {}", position.index, self.since);
             for mutation in mutations.iter().filter(is_ahead) {
                 self.bytes += size_of::<SkippedWrite>() + mutation.key.len();
                 self.bytes += mutation.value.as_ref().map_or(0, |value| value.len());

@@ -188,6 +188,8 @@ impl Store {
             put_position(&engine.tables, position, before.watermark())?;
         }
         let header = Header { format, position, watermark: applier.watermark_next, ..before.header };
+        debug_assert!(position.version.0 >= before.header.position.version.0, "the store's version never decreases");
+        debug_assert!(header.watermark.0 >= before.header.watermark.0, "the watermark never decreases");
         header.write(&before.header, &engine.tables, &mut batch);
         engine.tables.commit(batch)?;
         // After a power failure, an older release would otherwise open the store and replay this entry from the log.
