@@ -50,6 +50,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     runtime::plant(plan.mutants.iter().cloned());
     if plan.knobs.buggify {
         runtime::enable_buggify(plan.seed);
+        runtime::activate_sites(plan.sites.iter().cloned());
     }
     muted_checkers::begin(&plan.muted);
     let hook = std::panic::take_hook();

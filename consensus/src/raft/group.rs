@@ -293,7 +293,10 @@ impl Group {
                 (group.raw.mut_store().first, group.raw.mut_store().last) = (checkpoint, checkpoint);
             }
             if let Some(last) = taken.last {
-                debug_assert!(group.raw.store().first.0 <= last.0, "no entry is appended in the purged part of the log");
+                debug_assert!(
+                    group.raw.store().first.0 <= last.0,
+                    "no entry is appended in the purged part of the log"
+                );
                 group.raw.mut_store().last = last;
             }
             let number = taken.ready.number();

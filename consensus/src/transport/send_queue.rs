@@ -179,7 +179,11 @@ impl SendQueue {
     pub fn push(&self, group: GroupId, message: Vec<u8>) {
         let mut state = self.locked();
         let bytes = state.message_bytes + message.len() + MESSAGE_EXTRA;
-        let full = state.messages.len() >= MESSAGES_MAX || bytes > MESSAGE_BYTES_MAX;
+        let messages_max = if buggify("buggify: the queue to a peer holds one message") { 1 } else { MESSAGES_MAX };
+        let full = state.messages.len() >= messages_max || bytes > MESSAGE_BYTES_MAX;
+        if full {
+            sometimes("the queue to a peer is full");
+        }
         if full || message.len() + MESSAGE_EXTRA >= frame::FRAME_BYTES_MAX || state.closed.is_some() {
             state.dropped += 1;
             return;

@@ -83,7 +83,10 @@ impl WatchTable {
     /// Notes that the writes of all commits up to `version` have been published.
     pub fn reach(&self, version: Version) {
         let mut state = self.state();
-        debug_assert!(state.recent.back().is_none_or(|write| write.version <= version), "writes are published in order");
+        debug_assert!(
+            state.recent.back().is_none_or(|write| write.version <= version),
+            "writes are published in order"
+        );
         state.reached = version;
     }
 

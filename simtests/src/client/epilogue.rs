@@ -84,6 +84,15 @@ impl Epilogue {
         Ok(())
     }
 
+    /// Reads all leases. The long ones must have outlived a jump of the clocks, which may only hide them while it lasts.
+    ///
+    /// # Errors
+    /// A call gets no answer.
+    pub async fn read_leases(&mut self) -> Result<(), Violation> {
+        self.call_any(Task::Read(Viewer::Admin, Query::CountLeases)).await?;
+        self.call_any(Task::Read(Viewer::Admin, Query::LeasePairs)).await
+    }
+
     /// Lets the watermark pass the run's commits, and writes until compaction drops what is below it.
     ///
     /// # Errors

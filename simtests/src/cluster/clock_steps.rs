@@ -1,10 +1,12 @@
 //! Steps one clock at a time, and is the checker `clock`: no node that serves has a wrong time, and no version is ahead.
 //!
-//! The other checkers judge such a run as one with right clocks.
+//! The other checkers judge such a run as one with right clocks. Only at its end may all clocks jump together.
 
 use super::{Cluster, now};
 use crate::check::{Violation, muted_checkers};
 use crate::nemesis::{Target, resolve};
+use crate::timeline;
+use madsim::time::sleep;
 use std::time::Duration;
 use vivarium_storage::runtime::{Runtime, sometimes};
 
@@ -13,6 +15,10 @@ const ERROR_MICROS_MAX: u64 = 60_000_000;
 /// A comparison of clocks that began while one was wrong ends before the next is.
 const REST: Duration = Duration::from_secs(1);
 const DOWN_TIME: Duration = Duration::from_millis(100);
+/// More than the day that pauses expiry, and than the life of every lease.
+const JUMP_MICROS: i64 = 48 * 3_600_000_000;
+/// Enough for the nodes to agree on a new time, and for several rounds of the sweeper.
+const JUMP_TIME: Duration = Duration::from_secs(3);
 
 /// The steps of a run.
 #[derive(Default)]
@@ -48,6 +54,26 @@ impl Cluster {
         if let Some((index, _)) = self.clock_steps.wrong.take() {
             self.slots[index].machine.skew(0, None);
         }
+    }
+
+    /// Sets all clocks days ahead, which no node can outvote, and corrects them again.
+    pub(super) async fn jump_all_clocks(&mut self) -> Result<(), Violation> {
+        timeline::stage("all clocks jump");
+        self.shared.record_clock_jump();
+        // Versions follow the majority, so they stay ahead from now on.
+        self.clock_steps = ClockSteps::default();
+        for skew_micros in [JUMP_MICROS, 0] {
+            for slot in &mut self.slots {
+                let handle = slot.handle().cloned();
+                slot.machine.skew(skew_micros, handle.as_ref());
+            }
+            let pause = async {
+                sleep(JUMP_TIME).await;
+                Ok(())
+            };
+            self.poll_during(pause).await?;
+        }
+        Ok(())
     }
 
     pub(super) fn poll_clock_steps(&mut self) -> Result<(), Violation> {

@@ -4,6 +4,7 @@ use super::{Cluster, POLL_INTERVAL};
 use crate::check::Violation;
 use crate::client::{AGE_MICROS, Epilogue};
 use crate::timeline;
+use crate::workload::Workload;
 use madsim::time::timeout;
 
 impl Cluster {
@@ -12,6 +13,10 @@ impl Cluster {
         let Some(mut epilogue) = epilogue else { return Ok(()) };
         timeline::stage("subscribers settle");
         self.poll_during(epilogue.settle()).await?;
+        if self.cluster.clocks_jump_ahead && self.plan.knobs.workload == Workload::Expiry.into() {
+            self.jump_all_clocks().await?;
+            return self.poll_during(epilogue.read_leases()).await;
+        }
         if !epilogue.ages() {
             return Ok(());
         }

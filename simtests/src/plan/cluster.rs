@@ -48,6 +48,10 @@ pub struct Cluster {
     /// Faults that are injected one at a time after the cluster has healed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub isolated_faults: Vec<IsolatedFault>,
+    /// Once the healed cluster has settled, all clocks jump days ahead and are corrected. Only with `expiry` as the sole
+    /// workload, since a jump also ends sessions, idempotency keys and history.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub clocks_jump_ahead: bool,
     /// What an operator does before the audit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub procedure: Option<Procedure>,
@@ -295,6 +299,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         founding: (profile == Profile::Found).then(|| founding::draw(nodes, &mut Rng::stream(seed, "founding"))),
         faults: schedule([draw_faults(enabled, nodes, bursts, &mut rng), machine_faults, shard_faults].concat()),
         isolated_faults: if has_machine_faults { machine::draw_isolated(&mut machine_rng) } else { Vec::new() },
+        clocks_jump_ahead: profile == Profile::Clocks && Rng::stream(seed, "clock jump").chance(1, 2),
         procedure: (profile == Profile::Procedures).then(|| Procedure::draw(seed)),
     })
 }

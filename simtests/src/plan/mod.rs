@@ -218,6 +218,9 @@ pub struct Plan {
     /// Planted bugs that are on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mutants: Vec<String>,
+    /// `buggify` sites that are active whatever the seed, if the knobs enable any.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub sites: Vec<String>,
     /// Checkers whose violations are noted and ignored; `all` stands for all of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", alias = "blind")]
     pub muted: Vec<String>,
@@ -343,6 +346,7 @@ impl Plan {
             profile,
             time_s: options.time_s,
             mutants: options.mutants.clone(),
+            sites: Vec::new(),
             muted: Vec::new(),
             black_box: workload.has_black_box_checker()
                 && (options.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),

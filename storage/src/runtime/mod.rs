@@ -42,9 +42,9 @@ pub use network::{MessageFault, message_fault, reset_due};
 pub use network::{note_sent, set_network, set_wiretap};
 pub(crate) use offload::count_steps;
 pub use offload::{idle_cores, offload, spawn_long};
-pub use probes::{buggify, buggify_setting, mutant, sometimes};
 #[cfg(madsim)]
-pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
+pub use probes::{activate_sites, disable_buggify, enable_buggify, marks, plant, reached};
+pub use probes::{buggify, buggify_setting, mutant, sometimes};
 pub(crate) use scheduler::{thread_id, waits_if_runnable};
 #[cfg(not(madsim))]
 pub use task::thread;

@@ -36,7 +36,7 @@ pub const fn buggify_setting(_name: &str) -> bool {
 
 #[cfg(madsim)]
 pub use planted::{
-    buggify, buggify_setting, disable_buggify, enable_buggify, marks, mutant, plant, reached, sometimes,
+    activate_sites, buggify, buggify_setting, disable_buggify, enable_buggify, marks, mutant, plant, reached, sometimes,
 };
 
 #[cfg(madsim)]
@@ -51,6 +51,8 @@ mod planted {
         marks: BTreeMap<&'static str, u64>,
         /// The seed of [`buggify`]; `None` disables it.
         buggify_seed: Option<u64>,
+        /// The sites that are active whatever the seed.
+        activated: BTreeSet<String>,
         /// How often each of these sites was passed.
         passed: BTreeMap<&'static str, u64>,
     }
@@ -91,6 +93,11 @@ mod planted {
         with(|probes| probes.buggify_seed = Some(seed));
     }
 
+    /// Makes these sites active while [`buggify`] is enabled, besides those that the seed chooses.
+    pub fn activate_sites(names: impl IntoIterator<Item = String>) {
+        with(|probes| probes.activated = names.into_iter().collect());
+    }
+
     /// Disables [`buggify`].
     pub fn disable_buggify() {
         with(|probes| probes.buggify_seed = None);
@@ -118,7 +125,7 @@ mod planted {
     /// The seed of a site, if it is active in this run.
     fn active_site(probes: &Probes, name: &str) -> Option<u64> {
         let site = mixed(probes.buggify_seed? ^ u64::from(crc32c::crc32c(name.as_bytes())));
-        site.is_multiple_of(ONE_IN).then_some(site)
+        (site.is_multiple_of(ONE_IN) || probes.activated.contains(name)).then_some(site)
     }
 
     /// The finalizer of splitmix64.

@@ -180,7 +180,10 @@ impl SegmentUsage {
         match item.kind {
             RecordKind::Entry => {
                 self.truncate(item.index);
-                debug_assert!(self.runs.back().is_none_or(|run| run.1 <= segment), "entries ascend with their segments");
+                debug_assert!(
+                    self.runs.back().is_none_or(|run| run.1 <= segment),
+                    "entries ascend with their segments"
+                );
                 if self.runs.back().is_none_or(|run| run.1 != segment) {
                     self.runs.push_back((item.index, segment));
                 }

@@ -121,6 +121,7 @@ impl Sweeper {
             new.take_if(|_| is_idle && !is_partial);
             committer.commit(Action::SetClock { old, new }).await?;
             if let Some(jump) = new.and_then(Clock::jump) {
+                sometimes("a clock jump pauses the deletion of expired data");
                 tracing::warn!(
                     database = database.id().0,
                     jump.from,
@@ -134,7 +135,8 @@ impl Sweeper {
         for data in orphans {
             committer.commit(Action::SetHorizon { data, old: horizons.get(data), new: None }).await?;
         }
-        let (is_paused, mut pause) = (new.and_then(Clock::jump).is_some(), Ok(POLL_INTERVAL));
+        let is_paused = new.and_then(Clock::jump).is_some() && !mutant("clock-jump-deletes-records");
+        let mut pause = Ok(POLL_INTERVAL);
         for cursor in &mut self.cursors {
             let mut pass = Pass {
                 committer: &committer,

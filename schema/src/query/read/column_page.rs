@@ -10,6 +10,7 @@ use crate::query::planner::access_path::AccessPath;
 use crate::view::{ColumnBatch, ColumnScan};
 use vivarium_storage::document::Column;
 use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{FieldId, ValueRef};
 
 /// Fetching a record by id costs as much as scanning this many.
@@ -31,6 +32,7 @@ impl Reader<'_> {
         slice: Slice,
         mut found: SliceRecords,
     ) -> Result<SliceRecords, TransactionError> {
+        sometimes("a filtered scan goes on with columns");
         let (mut ids, missing) = (Vec::new(), slice.count - found.records.len());
         while (found.skipped < slice.offset || ids.len() < missing + usize::from(slice.more))
             && let Some(batch) = scan.next(&mut self.view).await?

@@ -7,7 +7,7 @@ use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath, ElementBound};
 use crate::view::{RangeScan, Record};
-use vivarium_storage::runtime::sometimes;
+use vivarium_storage::runtime::{buggify_setting, sometimes};
 use vivarium_storage::{CollectionId, DocumentId};
 
 /// Index entries that can be skipped in the time of fetching and sorting one document.
@@ -39,12 +39,14 @@ impl Reader<'_> {
         // The estimate assumes that the ids are spread over the index. In fact they may all be at its end.
         let entries = self.view.estimated_count(index.collection) as f64;
         let expected = 2.0 * wanted * entries / ids.len().max(1) as f64;
-        if selects || index.width() != 1 || expected > left as f64 {
+        let is_misjudged = buggify_setting("buggify: an ordered read tries its index with few entries to spare");
+        if selects || index.width() != 1 || expected > left as f64 && !is_misjudged {
             return Ok(None);
         }
-        let mut id_scan = OrderedIdScan { ids, left, gave_up: false };
+        let mut id_scan = OrderedIdScan { ids, left: if is_misjudged { 2 * ids.len() } else { left }, gave_up: false };
         let (records, mut page) = self.ordered_page(request, index, elements, Some(&mut id_scan)).await?;
         if id_scan.gave_up {
+            sometimes("an ordered read gives up its index, and sorts");
             return Ok(None);
         }
         sometimes("records are found in order among the entries of an index");

@@ -17,7 +17,7 @@ use crate::query::select::Outputs;
 use crate::query::window::Window;
 use crate::view::{RangeScan, Record, ScanSource};
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{CollectionId, DocumentId, KeyRange};
 
 /// The pages of one select: one for each parent, or a single one.
@@ -213,7 +213,10 @@ impl Reader<'_> {
             return Ok(SliceRecords { records, skipped, more });
         };
         let (mut records, mut skipped, mut scanned) = (Vec::new(), 0, 0);
-        let mut batch = if access_path.leaves_only_read_rule() {
+        let is_hasty = buggify_setting("buggify: a filtered scan turns to columns after two records");
+        let mut batch = if is_hasty {
+            2
+        } else if access_path.leaves_only_read_rule() {
             (offset + count + usize::from(more_wanted)).clamp(1, BATCH)
         } else {
             (2 * (count + 1)).clamp(16, BATCH)
@@ -248,7 +251,7 @@ impl Reader<'_> {
                 return Ok(SliceRecords { records, skipped, more: false });
             }
             if stream.reads_collection_to_its_end(&self.view)
-                && self.is_selective(records.len(), scanned)
+                && (is_hasty || self.is_selective(records.len(), scanned))
                 && let Some(scan) = self.view.column_scan(access_path.collection, Some(filter), &[]).await?
             {
                 let found = SliceRecords { records, skipped, more: false };

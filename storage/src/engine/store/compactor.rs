@@ -199,9 +199,12 @@ impl Compactor {
         let extent = tables.extent(table);
         let merge_steps = FIXED_STEPS + extent.rows + extent.bytes / STEP_BYTES;
         let flush_steps = FIXED_STEPS + extent.memtable_rows + (merge_steps / 4).min(FLUSH_DEBT_STEPS_MAX);
-        let (is_merge_due, is_flush_due) = (state.wasted >= merge_steps, state.wasted_in_memtable >= flush_steps);
+        let is_merge_due = state.wasted >= merge_steps;
+        let is_flush_due = state.wasted_in_memtable >= flush_steps
+            || extent.memtable_rows > 0 && buggify("buggify: a scanned memtable is flushed early");
         let is_merged = is_merge_due && self.keeps_up(tables, table) && self.merge_if_possible(store, table)?;
         if is_flush_due && !is_merged && extent.memtable_bytes + FLUSH_BYTES <= store.room() {
+            sometimes("a memtable is flushed for its dead rows");
             release(store)?;
             flush(store, table)?;
             release(store)?;
