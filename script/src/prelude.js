@@ -93,14 +93,33 @@ function checked(key, value) {
   throw new TypeError(`${what} has no JSON form${key ? ` (at "${key}")` : ""}`);
 }
 
-/** @param {unknown} value @returns {string} */
-function show(value) {
-  if (value instanceof Error || typeof value !== "object") return String(value);
+/** @param {unknown} value @param {{ errors: number }} shown Ends a cycle of causes. @returns {string} */
+function show(value, shown = { errors: 0 }) {
+  if (typeof value !== "object") return String(value);
+  /** @param {string} _ @param {unknown} each */
+  const plain = (_, each) => {
+    if (each instanceof Error) return showError(each, shown);
+    return each instanceof Map || each instanceof Set ? [...each] : typeof each === "bigint" ? String(each) : each;
+  };
   try {
-    return stringify(value, (_, each) => (each instanceof Map || each instanceof Set ? [...each] : typeof each === "bigint" ? String(each) : each));
+    return value instanceof Error ? showError(value, shown) : stringify(value, plain);
   } catch {
     return Object.prototype.toString.call(value);
   }
+}
+
+/** With its properties, its frames in the module, and its causes. @param {Error} error @param {{ errors: number }} shown */
+function showError(error, shown) {
+  const text = String(error).slice(0, 1000);
+  const number = ++shown.errors;
+  if (number > 8) return text;
+  const own = Object.entries(error).filter(([key]) => !["name", "message", "stack", "cause", "errors"].includes(key));
+  const properties = own.length ? ` ${show(Object.fromEntries(own), shown).slice(0, 300)}` : "";
+  const frames = String(error.stack).split("\n").filter((frame) => /(at |\()[^<(]+:\d+:\d+\)?$/.test(frame));
+  const causes = error instanceof AggregateError ? error.errors.slice(0, 8) : [];
+  if (error.cause !== undefined) causes.push(error.cause);
+  const chain = causes.map((cause) => `Caused by: ${show(cause, shown)}`);
+  return [text + properties, ...frames.slice(0, number === 1 ? 10 : 3), ...chain].join("\n");
 }
 
 /** @param {unknown} question */
@@ -171,7 +190,7 @@ const tx = {
 
 /** @param {string} level */
 const logger = (level) => (/** @type {unknown[]} */ ...values) => {
-  if (isCalled) ask({ log: { level, text: values.map(show).join(" ").slice(0, 2000).toWellFormed() } });
+  if (isCalled) ask({ log: { level, text: values.map((value) => show(value)).join(" ").slice(0, 2000).toWellFormed() } });
 };
 const info = logger("INFO");
 Object.assign(globalThis, { console: { log: info, info, debug: info, warn: logger("WARN"), error: logger("ERROR") } });

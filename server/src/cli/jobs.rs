@@ -261,8 +261,10 @@ impl LogLine {
     /// Control characters are escaped, because a function may print text from an app's users.
     fn describe(&self) -> String {
         let LogLine { time, function, level, text, stack, request_id } = self;
-        let first = format!("{time} {level:<5} {function} [{request_id}] {text}");
-        let lines = std::iter::once(first).chain(stack.iter().map(|frame| format!("    {frame}")));
-        lines.map(|line| printable(&line) + "\n").collect()
+        let first = printable(&format!("{time} {level:<5} {function} [{request_id}] {text}"));
+        // The frames and the causes of a logged error get lines, which are indented and so cannot pass for entries.
+        let first = first.replace("\\n    at ", "\n    at ").replace("\\nCaused by: ", "\n  Caused by: ");
+        let lines = std::iter::once(first).chain(stack.iter().map(|frame| format!("    {}", printable(frame))));
+        lines.map(|line| line + "\n").collect()
     }
 }
