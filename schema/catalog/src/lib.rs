@@ -17,6 +17,7 @@ pub mod function;
 mod global_id;
 mod input;
 pub mod input_path;
+pub mod javascript;
 pub mod migrate;
 pub mod reinstate;
 pub mod scalar;

@@ -2,6 +2,7 @@
 
 use super::{ChangeKind, Field, List, Rule, Scalar, TypeId};
 use crate::Input;
+use crate::javascript::{LazySourceMap, Place, split_map_url};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use vivarium_storage::CollectionId;
@@ -36,6 +37,9 @@ pub struct Module {
     pub digest: String,
     /// The functions that it exports, ascending.
     pub exports: Vec<String>,
+    /// The source map in its text.
+    #[serde(skip)]
+    pub source_map: LazySourceMap,
 }
 
 /// A field of `Query` or `Mutation` that runs the export of its name.
@@ -144,7 +148,14 @@ impl Logic {
 
     /// Whether the module's source has this text in quotes. Any other text of a call has come to it as data.
     pub fn has_literal(&self, text: &str) -> bool {
-        self.module.as_ref().is_some_and(|module| module.line_of_literal(text).is_some())
+        self.module.as_ref().is_some_and(|module| module.offset_of_literal(text).is_some())
+    }
+
+    /// `message` with the files and lines of the module's sources in the frames of its stacks.
+    pub fn locate_frames(&self, message: String) -> String {
+        let Some(module) = self.module.as_ref().filter(|module| message.contains(&module.name)) else { return message };
+        let Some(map) = module.source_map.of(&module.text) else { return message };
+        map.locate_frames((&module.name, &module.text), &message)
     }
 
     /// The exports that the SDL names. One may occur several times.
@@ -156,28 +167,46 @@ impl Logic {
 }
 
 impl Module {
-    /// The line, from 1, on which its source first has exactly this text in quotes. That may be inside an operation.
-    pub fn line_of_literal(&self, text: &str) -> Option<usize> {
+    /// Where a line and a column of its text come from. Both count from 1.
+    pub fn locate(&self, line: u32, column: u32) -> Place {
+        match self.source_map.of(&self.text) {
+            Some(map) => map.locate(&self.text, line, column),
+            None => Place { file: self.name.clone(), line, column },
+        }
+    }
+
+    /// Where it first has exactly this text in quotes. That may be inside an operation.
+    pub fn place_of_literal(&self, text: &str) -> Option<Place> {
+        let before = &self.text[..self.offset_of_literal(text)?];
+        let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+        Some(self.locate(before.matches('\n').count() as u32 + 1, column as u32))
+    }
+
+    /// A warning for a field that a trigger no longer gets, if the module has that word outside of its packages. No
+    /// check can tell what its code reads.
+    pub fn warn_of_lost_field(&self, field: &str) -> Option<String> {
+        let map = self.source_map.of(&self.text);
+        let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
+        let (line, column) = (1..).zip(split_map_url(&self.text).0.lines()).find_map(|(number, line)| {
+            let is_word = |at: &usize| !line[..*at].ends_with(is_of_name) && !line[at + field.len()..].starts_with(is_of_name);
+            let words = line.match_indices(field).map(|(at, _)| at).filter(is_word);
+            let mut places = words.map(|at| (number, at as u32 + 1));
+            places.find(|(line, column)| map.is_none_or(|map| map.is_own(*line, *column)))
+        })?;
+        let Place { file, line, .. } = self.locate(line, column);
+        Some(format!(
+            "{file}:{line} names {field}. If a trigger reads it from before or after, it now gets undefined: change the \
+             module with `vivarium schema apply --functions`"
+        ))
+    }
+
+    fn offset_of_literal(&self, text: &str) -> Option<usize> {
         const QUOTES: [char; 3] = ['"', '\'', '`'];
         let is_quoted = |at: &usize| {
             self.text[..*at].ends_with(QUOTES)
                 && self.text[at + text.len()..].trim_start_matches('\\').starts_with(QUOTES)
         };
-        let at = self.text.match_indices(text).map(|(at, _)| at).find(is_quoted)?;
-        Some(self.text[..at].matches('\n').count() + 1)
-    }
-
-    /// A warning for a field that a trigger no longer gets, if the module has that word. No check can tell what its code
-    /// reads.
-    pub fn warn_of_lost_field(&self, field: &str) -> Option<String> {
-        let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
-        let has_word = |line: &str| line.split(|letter| !is_of_name(letter)).any(|word| word == field);
-        let line = self.text.lines().position(has_word)? + 1;
-        Some(format!(
-            "{}:{line} names {field}. If a trigger reads it from before or after, it now gets undefined: change the \
-             module with `vivarium schema apply --functions`",
-            self.name
-        ))
+        self.text.match_indices(text).map(|(at, _)| at).find(is_quoted)
     }
 }
 

@@ -35,7 +35,7 @@ impl Execution<'_> {
         };
         match operation.and_then(|operation| passed_on(&self.caller.schema.catalog, operation)) {
             Some(failure) if self.has_diagnostics => {
-                let stack = shortened(thrown.stack);
+                let stack = self.located(thrown.stack);
                 #[cfg(madsim)]
                 self.publish_exception(LogLine {
                     text: failure.message.clone(),
@@ -72,7 +72,7 @@ impl Execution<'_> {
     /// Logs an exception that is no fault.
     pub(super) fn note(&self, export: &str, thrown: Thrown) {
         let (text, stack) =
-            (format!("before tx.verify had returned true: {}", cut(&thrown.message)), shortened(thrown.stack));
+            (format!("before tx.verify had returned true: {}", cut(&thrown.message)), self.located(thrown.stack));
         let inner = &self.database.inner;
         let line = LogLine { text: text.clone(), stack, ..self.log_line(export) };
         inner.functions.log.write_as(&inner.name, self.database.loggable(&text), line);
@@ -95,10 +95,16 @@ impl Execution<'_> {
         if self.has_diagnostics { failure.with("function", export).with("stack", line.stack) } else { failure }
     }
 
+    /// The innermost frames, with the files and lines of the module's sources.
+    fn located(&self, stack: Vec<String>) -> Vec<String> {
+        let logic = &self.caller.schema.catalog.logic;
+        stack.into_iter().take(FRAMES_MAX).map(|frame| cut(&logic.locate_frames(frame))).collect()
+    }
+
     /// Admins can read `reason`, and the server's log gets `logged`.
     fn log_failure(&self, export: &str, reason: &str, logged: &str, stack: Vec<String>) -> LogLine {
         let mut line =
-            LogLine { level: LogLevel::Error, text: cut(reason), stack: shortened(stack), ..self.log_line(export) };
+            LogLine { level: LogLevel::Error, text: cut(reason), stack: self.located(stack), ..self.log_line(export) };
         if line.request_id.is_empty() {
             line.request_id = format!("function-{:016x}", self.database.node().runtime().random());
         }
@@ -125,10 +131,6 @@ fn passed_on(catalog: &Catalog, FailedOperation { failures, is_admin }: FailedOp
         Some(ApiError { locations: Vec::new(), path: Vec::new(), ..failure })
     };
     failures.into_iter().filter_map(visible).reduce(ApiError::and)
-}
-
-fn shortened(stack: Vec<String>) -> Vec<String> {
-    stack.iter().take(FRAMES_MAX).map(|frame| cut(frame)).collect()
 }
 
 fn cut(text: &str) -> String {

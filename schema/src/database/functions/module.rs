@@ -4,6 +4,7 @@ use super::engine::{Claim, Engine};
 use super::{Meter, Party, lock};
 use crate::catalog::Module;
 use crate::database::request::fingerprint::hash;
+use crate::javascript::{LazySourceMap, SourceMap, split_map_url};
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::{ApiError, Code, Database, TransactionError};
@@ -14,6 +15,8 @@ use vivarium_storage::runtime::{self, Instant};
 
 /// As for the SDL. Every call loads all of it.
 const MODULE_BYTES_MAX: usize = 1 << 20;
+/// The commit of a schema has the module twice.
+const SOURCE_MAP_BYTES_MAX: usize = 2 << 20;
 const NAME_CHARS_MAX: usize = 100;
 
 /// A JavaScript module, as a client gives it.
@@ -36,12 +39,7 @@ impl ModuleSource {
         if text.trim().is_empty() {
             return Ok(None);
         }
-        if text.len() > MODULE_BYTES_MAX {
-            return Err(error(
-                format!("The module has {} bytes; the limit is {MODULE_BYTES_MAX}.", text.len()),
-                (1, 1),
-            ));
-        }
+        check_size(&text).map_err(|message| error(message, (1, 1)))?;
         let deadline = runtime::now() + Duration::from_millis(limits.timeout_ms);
         let source = (name.clone(), text.clone());
         let digest = hash([name.as_bytes(), text.as_bytes()].into_iter()).map(|byte| format!("{byte:02x}")).concat();
@@ -51,13 +49,13 @@ impl ModuleSource {
             engine.step(move |host| vivarium_script::Module::compile(&source.0, &source.1, host)?.exports(host)).await
         };
         match exports.await {
-            Ok(Ok(exports)) => Ok(Some(Module { name, text, digest, exports })),
+            Ok(Ok(exports)) => Ok(Some(Module { name, text, digest, exports, source_map: LazySourceMap::default() })),
             Ok(Err(thrown)) => {
                 let missing = thrown.message.strip_prefix("ReferenceError: ").and_then(|rest| rest.split(' ').next());
                 let is_common_js = missing.is_some_and(|name| ["exports", "module", "require"].contains(&name));
                 let advice = if is_common_js { " Write an ES module, with `export`, or bundle it as one." } else { "" };
                 let message = format!("{}.{advice}", thrown.message.trim_end_matches('.'));
-                Err(error(message, thrown.place().unwrap_or((1, 1))))
+                Err(error(message, own_place(&thrown, &text).unwrap_or((1, 1))))
             }
             Err(abort) => {
                 Err(error(abort.into_failure().message.replace("The function", "The top-level code"), (1, 1)))
@@ -72,6 +70,29 @@ impl ModuleSource {
             .filter(|name| !name.is_empty())
             .unwrap_or_else(|| "app.js".into())
     }
+}
+
+/// The innermost frame outside of packages, or else the innermost.
+fn own_place(thrown: &Thrown, text: &str) -> Option<(u32, u32)> {
+    let own = SourceMap::inline(text).and_then(|map| {
+        let place = |frame: &String| Thrown { stack: vec![frame.clone()], ..thrown.clone() }.place();
+        thrown.stack.iter().filter_map(place).find(|(line, column)| map.locate(text, *line, *column).is_own())
+    });
+    own.or_else(|| thrown.place())
+}
+
+fn check_size(text: &str) -> Result<(), String> {
+    let code_bytes = split_map_url(text).0.len();
+    let map_bytes = text.len() - code_bytes;
+    if code_bytes > MODULE_BYTES_MAX {
+        return Err(format!("The module has {code_bytes} bytes; the limit is {MODULE_BYTES_MAX}."));
+    }
+    if map_bytes > SOURCE_MAP_BYTES_MAX {
+        return Err(format!(
+            "The module's source map has {map_bytes} bytes; the limit is {SOURCE_MAP_BYTES_MAX}. Bundle without one."
+        ));
+    }
+    Ok(())
 }
 
 impl Database {

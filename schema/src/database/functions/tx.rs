@@ -143,7 +143,7 @@ impl Tx {
         match (question, &self.purpose) {
             (Question::User, _) => Ok(self.identity.clone()),
             (Question::Log { level, text }, _) => {
-                if let Some(text) = meter.count_line(text) {
+                if let Some(text) = meter.count_line(self.catalog.logic.locate_frames(text)) {
                     self.log.0.write(&self.log.1, LogLine { level, text, ..self.line.clone() });
                 }
                 Ok("null".to_owned())

@@ -187,10 +187,11 @@ pub(super) fn now(attempt: &Attempt<'_>) -> i64 {
     i64::try_from(attempt.now).unwrap_or(i64::MAX)
 }
 
-/// An error with its innermost frame.
+/// An error with its innermost frame, outside of packages if it has one there.
 fn describe(failure: &ApiError) -> String {
     let stack = failure.extra.iter().find(|(name, _)| *name == "stack");
-    match stack.and_then(|(_, frames)| frames.get(0)?.as_str()) {
+    let frames = stack.and_then(|(_, frames)| frames.as_array()).into_iter().flatten();
+    match frames.filter_map(|frame| frame.as_str()).min_by_key(|frame| frame.contains("node_modules/")) {
         Some(frame) => format!("{} {frame}", failure.message),
         None => failure.message.clone(),
     }

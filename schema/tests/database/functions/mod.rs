@@ -6,6 +6,7 @@ mod hooks;
 mod jobs;
 pub mod limits;
 mod schema_changes;
+mod sources;
 mod triggers;
 mod waiting;
 

@@ -2,7 +2,6 @@
 //! For an app, the setup of gql.tada.
 
 mod exports;
-mod literals;
 mod operations;
 mod tada;
 

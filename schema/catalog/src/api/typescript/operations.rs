@@ -1,10 +1,11 @@
 //! The types of the variables and the data of each operation that a module has as a literal.
 
-use super::literals::{self, Literal};
 use super::{Direction, Named, SHAPE, array, enumeration, nullable, object, scalar};
 use crate::catalog::{Catalog, Scalar};
+use crate::javascript::{Literal, literals};
 use crate::sdl::SchemaError;
 use apollo_compiler::ast::Type;
+use apollo_compiler::diagnostic::ToCliReport;
 use apollo_compiler::executable::{Field, Selection, SelectionSet};
 use apollo_compiler::schema::ExtendedType;
 use apollo_compiler::validation::Valid;
@@ -16,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Result<String, Vec<SchemaError>> {
     let schema = crate::api::compile(&crate::api::generate(catalog));
     let (mut members, mut errors) = (BTreeMap::new(), Vec::new());
-    for literal in literals::candidates(module) {
+    for literal in literals(module) {
         let document = match validate(&schema, &literal) {
             Ok(document) => document,
             Err(error) => {
@@ -41,9 +42,9 @@ pub(super) fn members(catalog: &Catalog, module: &str, named: &mut Named) -> Res
 pub fn broken_operations(previous: &Catalog, next: &Catalog) -> Vec<SchemaError> {
     let [old, new] = [previous, next].map(|catalog| catalog.logic.module.as_ref().map_or("", |module| &module.text));
     let invalid = |catalog, module| {
-        let literals = Vec::from_iter(literals::candidates(module).into_iter().filter(|each| each.is_operation));
+        let operations = literals(module).into_iter().filter(|each| each.is_operation);
         let schema = LazyCell::new(|| crate::api::compile(&crate::api::generate(catalog)));
-        Vec::from_iter(literals.into_iter().filter_map(|each| Some((validate(&schema, &each).err()?, each.value))))
+        Vec::from_iter(operations.filter_map(|each| Some((validate(&schema, &each).err()?, each.value))))
     };
     let mut broken = invalid(next, new);
     if !broken.is_empty() {
@@ -64,14 +65,12 @@ fn blame_removal(mut error: SchemaError, previous: &Catalog, next: &Catalog) -> 
     error
 }
 
-fn validate(schema: &Valid<Schema>, literal: &Literal) -> Result<Valid<ExecutableDocument>, SchemaError> {
+fn validate(schema: &Valid<Schema>, literal: &Literal<'_>) -> Result<Valid<ExecutableDocument>, SchemaError> {
     ExecutableDocument::parse_and_validate(schema, &literal.value, "operation").map_err(|invalid| {
         // An unknown field leaves its variables and fragments unused, and those may come first in the text.
         let first = invalid.errors.iter().min_by_key(|each| is_unused(&each.error.to_string()));
         let first = first.expect("an invalid document has an error");
-        let within = first.line_column_range().map(|range| range.start);
-        let (down, right) = within.map_or((0, 0), |place| (place.line as u32 - 1, place.column as u32 - 1));
-        let (line, column) = (literal.place.0 + down, right + if down == 0 { literal.place.1 } else { 1 });
+        let (line, column) = literal.place(first.error.location().map_or(0, |span| span.offset()));
         let message = format!("This operation is not valid: {}.", first.error);
         SchemaError { message, line, column, rule: SchemaError::MODULE }
     })

@@ -7,6 +7,7 @@
 use crate::Input;
 use crate::catalog::*;
 use crate::input::CoercedScalar;
+use crate::javascript::LazySourceMap;
 use crate::search::Language;
 use crate::search::vector::{Metric, VectorSpace};
 use std::collections::BTreeMap;
@@ -33,6 +34,13 @@ pub(super) fn exceptions() -> Levels {
 trait Stored {
     /// Adds what it uses. False if it is not set: `None`, `false`, an empty list, or a struct of these.
     fn visit(&self, used: &mut Levels) -> bool;
+}
+
+impl Stored for LazySourceMap {
+    /// It is a comment in the module's text, which an older release ignores.
+    fn visit(&self, _: &mut Levels) -> bool {
+        false
+    }
 }
 
 macro_rules! level {
@@ -140,7 +148,7 @@ structs! {
     KeyConversion @ 5 { holder, reference, values, target, key, direction }
     BlindKey @ 6 { generation, blinder, missing }
     Logic @ 7 { functions, inputs, triggers, hooks, schedules, mail, module }
-    Module @ 7 { name, text, digest, exports }
+    Module @ 7 { name, text, digest, exports, source_map }
     RootFunction @ 7 { field, is_mutation, arguments, rule }
     InputType @ 7 { name, description, fields }
     Argument @ 7 { name, description, kind, required, list, default }

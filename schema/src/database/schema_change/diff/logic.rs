@@ -5,6 +5,7 @@ use crate::access::USER_ID;
 use crate::api::{argument_type, broken_operations, result_type};
 use crate::catalog::{Argument, Catalog, Field, FieldKind, RootFunction, Schedule, Trigger};
 use crate::database::jobs;
+use crate::javascript::Place;
 use crate::sdl::SchemaError;
 use crate::{counted, scalar};
 use vivarium_consensus::{Node, Result};
@@ -42,12 +43,11 @@ impl Differ<'_> {
         self.fields_of_triggers();
         if self.previous.version != self.next.version
             && let Some(module) = &next.module
-            && let Some(line) = module.line_of_literal(USER_ID)
+            && let Some(Place { file, line, .. }) = module.place_of_literal(USER_ID)
         {
             let warning = format!(
-                "{}:{line}: Warning: the module has \"{USER_ID}\". So that text is the caller's id in all its \
-                 variables, also if a client has sent it. Pass tx.user.id instead.",
-                module.name
+                "{file}:{line}: Warning: the module has \"{USER_ID}\". So that text is the caller's id in all its \
+                 variables, also if a client has sent it. Pass tx.user.id instead."
             );
             self.add("functions", Safety::Safe, warning);
         }
@@ -122,7 +122,7 @@ fn lost_names<'c>((previous, known): (&'c Catalog, &'c [Field]), (next, new): (&
 pub(in crate::database) fn broken_module(previous: &Catalog, next: &Catalog) -> Vec<String> {
     let Some(module) = &next.logic.module else { return Vec::new() };
     let sentence =
-        |SchemaError { message, line, column, .. }: SchemaError| format!("{}:{line}:{column}: {message}", module.name);
+        |SchemaError { message, line, column, .. }: SchemaError| format!("{}: {message}", module.locate(line, column));
     broken_operations(previous, next).into_iter().map(sentence).collect()
 }
 
