@@ -13,6 +13,7 @@ mod ip_family;
 mod local_servers;
 mod logging;
 mod module_file;
+mod module_watch;
 mod project;
 mod resources;
 mod schema_file;

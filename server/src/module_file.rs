@@ -1,28 +1,34 @@
-//! The JavaScript module of a schema, as a file.
+//! The JavaScript module of a schema, as files.
 
-use crate::terminal::diagnostic::Source;
+use crate::terminal::diagnostic::{self, Diagnostic, Source};
 use crate::terminal::{CliError, Exit};
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use vivarium_module::{Bundle, Error};
 use vivarium_schema::database::ModuleSource;
+use vivarium_schema::javascript::{Place, SourceMap};
+use vivarium_schema::sdl::SchemaError;
 
-/// A module that was read from a file.
+/// A module that was read from a file, with what that imports.
 #[derive(Clone, PartialEq)]
 pub struct ModuleFile {
-    path: String,
-    /// Without the folder, so that the module is the same wherever it is applied from.
-    name: String,
-    text: String,
+    path: PathBuf,
+    bundle: Bundle,
 }
 
 impl ModuleFile {
-    /// Reads a file in UTF-8, or in UTF-16 with a byte order mark.
+    /// Reads a file, and bundles it if it is TypeScript or has imports.
     ///
     /// # Errors
-    /// When it is unreadable, or in another encoding.
+    /// When it is unreadable, or cannot be bundled.
     pub fn read(path: &Path) -> Result<ModuleFile, CliError> {
-        let bytes = std::fs::read(path).map_err(|error| CliError::file("read", path, &error))?;
-        ModuleFile::decode(path, &bytes)
+        let bundle = vivarium_module::read(path).map_err(|error| match error {
+            Error::Unreadable(path, error) => CliError::file("read", &path, &error),
+            Error::Encoding(message) => CliError::new(Exit::File, message),
+            Error::Bundler(message) => CliError::new(Exit::Refused, message),
+        })?;
+        Ok(ModuleFile { path: path.to_owned(), bundle })
     }
 
     /// As [`ModuleFile::read`], but a missing file is a blank module, which removes the applied one.
@@ -31,35 +37,71 @@ impl ModuleFile {
     /// As [`ModuleFile::read`].
     pub fn read_or_blank(path: &Path) -> Result<ModuleFile, CliError> {
         match path.symlink_metadata() {
-            Err(error) if error.kind() == ErrorKind::NotFound => ModuleFile::decode(path, &[]),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                Ok(ModuleFile { path: path.to_owned(), bundle: Bundle::default() })
+            }
             _ => ModuleFile::read(path),
         }
     }
 
     /// A module that is part of the binary.
     pub fn built_in(name: &str, text: &str) -> ModuleFile {
-        ModuleFile { path: name.to_owned(), name: name.to_owned(), text: text.to_owned() }
+        ModuleFile { path: name.into(), bundle: Bundle { text: text.to_owned(), inputs: Vec::new() } }
     }
 
-    fn decode(path: &Path, bytes: &[u8]) -> Result<ModuleFile, CliError> {
-        let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
-        if is_malformed {
-            let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
-            let message =
-                format!("Line {line} of {} is not valid {}. Save the file as UTF-8.", path.display(), encoding.name());
-            return Err(CliError::new(Exit::File, message));
-        }
-        let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
-        Ok(ModuleFile { path: path.display().to_string(), name, text: text.into_owned() })
-    }
-
-    /// The module as a database takes it.
+    /// The module as a database takes it. Its name has no folder, so that it is the same wherever it is applied from.
     pub fn module(&self) -> ModuleSource {
-        ModuleSource { name: self.name.clone(), text: self.text.clone() }
+        let name = self.path.file_name().unwrap_or(self.path.as_os_str()).to_string_lossy().into_owned();
+        ModuleSource { name, text: self.bundle.text.clone() }
     }
 
-    /// The text that its errors refer to.
-    pub fn source(&self) -> Source<'_> {
-        Source { file: &self.path, text: &self.text }
+    /// The files that it was made of. Empty if it is simply the text of one.
+    pub fn inputs(&self) -> &[PathBuf] {
+        &self.bundle.inputs
     }
+
+    /// Its errors, each against the file that it comes from.
+    fn render(&self, errors: Vec<Diagnostic>) -> Vec<String> {
+        let text = &self.bundle.text;
+        let Some(map) = SourceMap::inline(text) else {
+            return vec![diagnostic::render(&self.path.display().to_string(), text, &errors)];
+        };
+        let mut by_file: BTreeMap<Option<String>, Vec<Diagnostic>> = BTreeMap::new();
+        for error in errors {
+            // An error of the whole module, such as its size, is at its start.
+            if (error.line, error.column) == (1, 1) {
+                by_file.entry(None).or_default().push(error);
+                continue;
+            }
+            let Place { file, line, column } = map.locate(text, error.line, error.column);
+            by_file.entry(Some(file)).or_default().push(Diagnostic { line, column, ..error });
+        }
+        let render = |(file, errors): (Option<String>, Vec<Diagnostic>)| {
+            let Some(file) = file else { return diagnostic::render(&self.path.display().to_string(), "", &errors) };
+            match Some(self.path.with_file_name(&file)).filter(|path| path.is_file()) {
+                Some(path) => {
+                    let source = std::fs::read_to_string(&path).unwrap_or_default();
+                    diagnostic::render(&path.display().to_string(), &source, &errors)
+                }
+                None => diagnostic::render(&file, "", &errors),
+            }
+        };
+        by_file.into_iter().map(render).collect()
+    }
+}
+
+/// The errors of a schema and of its module, each against its own text. `module` is `None` if the applied one stays.
+pub fn render_errors(schema: Source<'_>, module: Option<&ModuleFile>, diagnostics: &[Diagnostic]) -> String {
+    let (of_module, of_schema): (Vec<_>, Vec<_>) =
+        diagnostics.iter().cloned().partition(|each| each.rule == SchemaError::MODULE);
+    let mut rendered = Vec::new();
+    if !of_schema.is_empty() {
+        rendered.push(diagnostic::render(schema.file, schema.text, &of_schema));
+    }
+    match module {
+        _ if of_module.is_empty() => {}
+        Some(module) => rendered.extend(module.render(of_module)),
+        None => rendered.push(diagnostic::render("the applied module", "", &of_module)),
+    }
+    rendered.join("\n\n")
 }

@@ -10,6 +10,8 @@ pub const FOLDER: &str = "vivarium";
 pub const SCHEMA: &str = "schema.graphql";
 /// The module of the schema's functions.
 pub const MODULE: &str = "functions.js";
+/// The same in TypeScript.
+pub const TYPESCRIPT_MODULE: &str = "functions.ts";
 /// The server's configuration.
 pub const CONFIG: &str = "config.toml";
 /// The folder of what `vivarium dev` keeps out of git.
@@ -18,6 +20,12 @@ pub const STATE: &str = ".dev";
 /// A file of the folder, relative to the project's root.
 pub fn path(name: &str) -> PathBuf {
     Path::new(FOLDER).join(name)
+}
+
+/// The module of a folder, which may be missing. The JavaScript file wins, since it may be built from the other.
+pub fn module_in(folder: &Path) -> PathBuf {
+    let mut files = [MODULE, TYPESCRIPT_MODULE].into_iter().map(|name| folder.join(name));
+    files.find(|file| file.symlink_metadata().is_ok()).unwrap_or_else(|| folder.join(MODULE))
 }
 
 /// The data folder, relative to the project's root.

@@ -1,9 +1,11 @@
 //! A schema that is applied when the server starts, with its module, and again when their files change.
 
-use crate::module_file::ModuleFile;
+use crate::module_file::{ModuleFile, render_errors};
+use crate::module_watch::ModuleWatch;
+use crate::project;
 use crate::terminal::diagnostic::Source;
 use crate::terminal::{CliError, Exit, changes, diagnostic, output, sentence};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_admin::SetupWarnings;
 use vivarium_consensus::Error as NodeError;
@@ -95,13 +97,32 @@ impl SchemaPaths {
     /// # Errors
     /// When one is unreadable.
     pub fn read(&self) -> Result<SchemaFile, CliError> {
+        let schema = self.read_sdl()?;
+        Ok(SchemaFile { module: self.module_path().map(|path| self.read_module(&path)).transpose()?, ..schema })
+    }
+
+    /// As [`SchemaPaths::read`], with the module from `watch`.
+    fn read_again(&self, watch: &mut ModuleWatch) -> Result<SchemaFile, String> {
+        let schema = self.read_sdl().map_err(|failure| failure.message)?;
+        let module = self.module_path().map(|path| watch.read(&path, || self.read_module(&path)));
+        Ok(SchemaFile { module: module.transpose()?, ..schema })
+    }
+
+    fn module_path(&self) -> Option<PathBuf> {
+        if self.is_project { Some(project::module_in(Path::new(project::FOLDER))) } else { self.module.clone() }
+    }
+
+    fn read_module(&self, path: &Path) -> Result<ModuleFile, CliError> {
+        if self.is_project { ModuleFile::read_or_blank(path) } else { ModuleFile::read(path) }
+    }
+
+    fn read_sdl(&self) -> Result<SchemaFile, CliError> {
         let path = &self.schema;
         let sdl = std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))?;
-        let read_module = if self.is_project { ModuleFile::read_or_blank } else { ModuleFile::read };
         Ok(SchemaFile {
             name: path.display().to_string(),
             sdl,
-            module: self.module.as_deref().map(read_module).transpose()?,
+            module: None,
             only_first: false,
             accept: self.accept.clone(),
             advice: if self.is_project { PROJECT_ADVICE } else { OPTIONS_ADVICE },
@@ -177,7 +198,7 @@ impl SchemaFile {
             database::Error::Schema(errors) => {
                 let diagnostics: Vec<_> = errors.iter().map(diagnostic::Diagnostic::from).collect();
                 let schema = Source { file: &self.name, text: &self.sdl };
-                diagnostic::render_both(schema, self.module.as_ref().map(ModuleFile::source), &diagnostics)
+                render_errors(schema, self.module.as_ref(), &diagnostics)
             }
             database::Error::Breaking(breaking) => {
                 let breaking: Vec<_> = breaking.iter().map(changes::Change::from).collect();
@@ -195,16 +216,17 @@ pub async fn watch(paths: SchemaPaths, mut seen: SchemaFile, database: Database,
     // The previous poll's texts: a file must be stable for two polls, in case it is still being written.
     let mut found = None;
     let mut listed = None;
+    let mut module = ModuleWatch::new(seen.module.as_ref());
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        let schema = match paths.read() {
+        let schema = match tokio::task::block_in_place(|| paths.read_again(&mut module)) {
             Ok(schema) => schema,
             // Some editors delete the file before they write the new one.
             Err(_) if !paths.exist() => continue,
             Err(failure) => {
-                if listed.as_ref() != Some(&failure.message) {
-                    output::print_info(&failure.message);
-                    listed = Some(failure.message);
+                if listed.as_ref() != Some(&failure) {
+                    output::print_info(&failure);
+                    listed = Some(failure);
                 }
                 continue;
             }

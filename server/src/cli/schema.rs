@@ -3,10 +3,10 @@
 use super::schema_progress;
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::module_file::ModuleFile;
+use crate::module_file::{ModuleFile, render_errors};
 use crate::project;
 use crate::terminal::changes::{self, Change, table};
-use crate::terminal::diagnostic::{self, Diagnostic, Source};
+use crate::terminal::diagnostic::{Diagnostic, Source};
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
@@ -63,9 +63,9 @@ pub struct Print {
 pub struct Diff {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema file, or a folder with schema.graphql and optionally functions.js; `-` for standard input
+    /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
-    /// The JavaScript module of the schema's functions; an empty file removes it [default: the applied module stays]
+    /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: the applied module stays]
     #[arg(long, value_name = "FILE")]
     functions: Option<PathBuf>,
     /// Exit with 1 when there are differences
@@ -80,9 +80,9 @@ pub struct Diff {
 pub struct Apply {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema file, or a folder with schema.graphql and optionally functions.js; `-` for standard input
+    /// The schema file, or a folder with schema.graphql and optionally functions.js or .ts; `-` for standard input
     file: PathBuf,
-    /// The JavaScript module of the schema's functions; an empty file removes it [default: the applied module stays]
+    /// The JavaScript or TypeScript module of the schema's functions; an empty file removes it [default: the applied module stays]
     #[arg(long, value_name = "FILE")]
     functions: Option<PathBuf>,
     /// Validate the change without applying it
@@ -271,7 +271,7 @@ impl Files {
             let schema = server.client()?.admin_field::<Value>("{ schema { functions { name } } }", &json!({}));
             schema.map(|schema| !schema["functions"].is_null())
         };
-        let own = folder.join(project::MODULE);
+        let own = project::module_in(folder);
         if module.is_none() && (own.is_symlink() || own.exists() || has_module()?) {
             files.module = Some(ModuleFile::read_or_blank(&own)?);
         }
@@ -356,10 +356,9 @@ impl Apply {
 }
 
 fn refusal(result: ChangeResult, files: &Files) -> CliError {
-    let (schema, module) =
-        (Source { file: &files.name, text: &files.sdl }, files.module.as_ref().map(ModuleFile::source));
+    let schema = Source { file: &files.name, text: &files.sdl };
     let message = match result {
-        ChangeResult::InvalidSchema { errors } => diagnostic::render_both(schema, module, &errors),
+        ChangeResult::InvalidSchema { errors } => render_errors(schema, files.module.as_ref(), &errors),
         ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
         ChangeResult::RefusedChange { changes, .. } => {
             format!("{}\nTo accept all changes: --force", changes::refusal(&changes))

@@ -1,7 +1,7 @@
 //! `vivarium schema types`: TypeScript declarations for the module of a schema. It needs no server.
 
-use crate::module_file::ModuleFile;
-use crate::terminal::diagnostic::{self, Diagnostic, Source};
+use crate::module_file::{ModuleFile, render_errors};
+use crate::terminal::diagnostic::{Diagnostic, Source};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
@@ -24,12 +24,12 @@ impl Types {
     pub fn run(self) -> Result<(), CliError> {
         let text = super::schema::read(&self.file)?;
         let module = self.functions.as_deref().map(ModuleFile::read).transpose()?;
-        let module = module.as_ref().map(ModuleFile::source);
-        let typed = sdl::declare(&text, None).and_then(|catalog| api::typescript(&catalog, module.map(|it| it.text)));
+        let code = module.as_ref().map(|module| module.module().text);
+        let typed = sdl::declare(&text, None).and_then(|catalog| api::typescript(&catalog, code.as_deref()));
         let declarations = typed.map_err(|errors| {
             let schema = Source { file: &self.file.display().to_string(), text: &text };
             let diagnostics = Vec::from_iter(errors.iter().map(Diagnostic::from));
-            CliError::new(Exit::Refused, diagnostic::render_both(schema, module, &diagnostics))
+            CliError::new(Exit::Refused, render_errors(schema, module.as_ref(), &diagnostics))
         })?;
         output::data(&declarations)
     }

@@ -41,14 +41,6 @@ impl From<&SchemaError> for Diagnostic {
     }
 }
 
-/// The errors of a schema and of its module, each against its own text. `module` is `None` if the applied one stays.
-pub fn render_both(schema: Source<'_>, module: Option<Source<'_>>, diagnostics: &[Diagnostic]) -> String {
-    let (of_module, of_schema): (Vec<_>, Vec<_>) = diagnostics.iter().cloned().partition(|each| each.rule == "module");
-    let module = module.unwrap_or(Source { file: "the applied module", text: "" });
-    let failed = [(schema, of_schema), (module, of_module)].into_iter().filter(|(_, errors)| !errors.is_empty());
-    Vec::from_iter(failed.map(|(source, errors)| render(source.file, source.text, &errors))).join("\n\n")
-}
-
 /// All errors of a text, each with its line.
 pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
     let mut out = String::new();

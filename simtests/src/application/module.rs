@@ -7,6 +7,7 @@ use super::plan::TIME_S;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
 use vivarium_schema::database::{Endpoints, ModuleSource};
+use vivarium_schema::javascript::{Place, SourceMap};
 
 /// The root fields of buckets.
 const BUCKET_FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
@@ -98,6 +99,37 @@ impl Module {
     }
 }
 
+/// Where a line and a column of a module come from, with the file's path as the user would give it.
+#[cfg_attr(not(madsim), allow(dead_code, reason = "only runs apply a module"))]
+pub fn locate(module: &Source, line: u32, column: u32) -> Place {
+    let Some(map) = SourceMap::inline(&module.text) else { return Place { file: module.name.clone(), line, column } };
+    beside(module, map.locate(&module.text, line, column))
+}
+
+/// The innermost frame of a stack that is in the application's own files.
+#[cfg_attr(not(madsim), allow(dead_code, reason = "only runs apply a module"))]
+pub fn own_frame(module: &Source, stack: &[String]) -> Option<Place> {
+    // A frame is `at file:line:column` or `at function (file:line:column)`.
+    let place = |frame: &String| {
+        let place = match frame.strip_suffix(')') {
+            Some(named) => named.split_once(" (")?.1,
+            None => frame.strip_prefix("at ")?,
+        };
+        let mut parts = place.rsplitn(3, ':');
+        let (column, line) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        Some(Place { file: parts.next()?.to_owned(), line, column })
+    };
+    stack.iter().filter_map(place).find(Place::is_own).map(|place| beside(module, place))
+}
+
+/// The files of stacks and source maps are relative to the module's folder.
+fn beside(module: &Source, place: Place) -> Place {
+    match module.name.rsplit_once('/').filter(|_| place.is_own()) {
+        Some((folder, _)) => Place { file: format!("{folder}/{}", place.file), ..place },
+        None => place,
+    }
+}
+
 /// The first of these arguments, if it is a text in quotes or the name of a constant with one.
 fn destination<'t>(module: &'t str, arguments: &'t str) -> Option<&'t str> {
     let quoted = |text: &'t str| {
@@ -115,6 +147,14 @@ mod tests {
     fn module(text: &str) -> Module {
         let catalog = vivarium_schema::sdl::declare("type A @collection { id: ID! n: Int }", None).unwrap();
         Module::new(&Source { name: "app.js".into(), text: text.into() }, &catalog)
+    }
+
+    #[test]
+    fn an_exception_is_placed_in_the_innermost_file_of_the_application() {
+        let module = Source { name: "shop/app.ts".into(), text: String::new() };
+        let stack = ["at parse (node_modules/zod/parse.js:4:1)", "at lib/cart.ts:7:3", "at buy (app.ts:2:9)"];
+        assert_eq!(own_frame(&module, &stack.map(str::to_owned)).unwrap().to_string(), "shop/lib/cart.ts:7:3");
+        assert_eq!(locate(&module, 2, 9).to_string(), "shop/app.ts:2:9");
     }
 
     #[test]

@@ -188,7 +188,8 @@ impl Module {
         let map = self.source_map.of(&self.text);
         let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
         let (line, column) = (1..).zip(split_map_url(&self.text).0.lines()).find_map(|(number, line)| {
-            let is_word = |at: &usize| !line[..*at].ends_with(is_of_name) && !line[at + field.len()..].starts_with(is_of_name);
+            let is_word =
+                |at: &usize| !line[..*at].ends_with(is_of_name) && !line[at + field.len()..].starts_with(is_of_name);
             let words = line.match_indices(field).map(|(at, _)| at).filter(is_word);
             let mut places = words.map(|at| (number, at as u32 + 1));
             places.find(|(line, column)| map.is_none_or(|map| map.is_own(*line, *column)))

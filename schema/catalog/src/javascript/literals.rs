@@ -225,7 +225,9 @@ impl Flow<'_, '_> {
 
     fn parameter(&mut self, parameter: Parameter, wanted: Wanted) -> Certainty {
         let unseen = match self.function_of(parameter) {
-            Some(function) if function.is_exported && (parameter.index, wanted) == (1, Wanted::Tx) => Certainty::Certain,
+            Some(function) if function.is_exported && (parameter.index, wanted) == (1, Wanted::Tx) => {
+                Certainty::Certain
+            }
             Some(function) if !function.escapes && !function.calls.is_empty() => Certainty::No,
             _ => Certainty::Possible,
         };

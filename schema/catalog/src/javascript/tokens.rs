@@ -294,5 +294,7 @@ fn is_space(letter: char) -> bool {
 }
 
 fn is_of_name(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || matches!(letter, '_' | '$' | '#' | '\\') || !letter.is_ascii() && !is_space(letter)
+    letter.is_ascii_alphanumeric()
+        || matches!(letter, '_' | '$' | '#' | '\\')
+        || !letter.is_ascii() && !is_space(letter)
 }

@@ -83,7 +83,8 @@ fn other_texts_are_no_operations() {
 #[test]
 fn no_text_upsets_the_reader() {
     let catalog = sdl::declare(BUY, None).unwrap();
-    let text = r#"export const f=(é,{run:r,...[a]})=>{let q=`\u{1F600}${/[\é]/u}`;for await(é of a)r?.(q,'\ud83d').run(é)}"#;
+    let text =
+        r#"export const f=(é,{run:r,...[a]})=>{let q=`\u{1F600}${/[\é]/u}`;for await(é of a)r?.(q,'\ud83d').run(é)}"#;
     for (at, _) in text.char_indices() {
         assert!(!has_imports(&text[..at]) && !has_imports(&text[at..]));
     }
@@ -121,7 +122,8 @@ fn stacks_and_errors_name_the_sources() {
         let module = SourceMap::parse(MAP.as_bytes()).unwrap().append_to(BUNDLE);
         apply(db, BUY, Some(&module)).await.unwrap();
         let response = ask(db, &Session::admin(), "mutation { buy }").await;
-        let lines = |text: String| Vec::from_iter(text.split('(').filter_map(|it| Some(it.rsplit_once(':')?.0.to_owned())));
+        let lines =
+            |text: String| Vec::from_iter(text.split('(').filter_map(|it| Some(it.rsplit_once(':')?.0.to_owned())));
         let stack = response["errors"][0]["extensions"]["stack"].to_string();
         assert_eq!(lines(stack), ["lib/cart.ts:4", "app.ts:17"], "{response}");
         let logged = db.function_log().remove(0).text;

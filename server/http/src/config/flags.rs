@@ -22,7 +22,7 @@ pub struct ServeFlags {
     /// A schema file to apply at startup; breaking changes and data loss are refused
     #[arg(long, env = "VIVARIUM_SCHEMA", value_name = "FILE", help_heading = "Schema")]
     pub schema: Option<PathBuf>,
-    /// The JavaScript module of the schema's functions, applied with it [default: the applied module stays]
+    /// The JavaScript or TypeScript module of the schema's functions, applied with it [default: the applied module stays]
     #[arg(long, env = "VIVARIUM_FUNCTIONS", value_name = "FILE", help_heading = "Schema")]
     pub functions: Option<PathBuf>,
     /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated

@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, channel};
 use vivarium_http::admin_key;
 
 /// What a server reads when it starts. It watches all but the first itself.
-const FILES: [&str; 3] = [project::CONFIG, project::SCHEMA, project::MODULE];
+const FILES: [&str; 4] = [project::CONFIG, project::SCHEMA, project::MODULE, project::TYPESCRIPT_MODULE];
 
 /// The bytes of each of [`FILES`].
 type Contents = [Option<Vec<u8>>; FILES.len()];

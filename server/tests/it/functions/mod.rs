@@ -1,5 +1,6 @@
 //! Functions, triggers, hooks and jobs, with real servers and a destination on loopback.
 
+mod bundles;
 mod commands;
 mod deliveries;
 mod fixture;

@@ -3,6 +3,8 @@
 //! In a request it counts only if the client is told: a node runs a call again that has thrown at an old snapshot.
 
 use crate::application::event::{Event, EventKind};
+use crate::application::file::Source;
+use crate::application::module::own_frame;
 use crate::application::record::{EXCEPTION, Finding, Outcome};
 use crate::application::run::Log;
 use std::sync::{Mutex, PoisonError};
@@ -25,12 +27,12 @@ pub(super) fn note(log: &mut Log) {
         for attempt in &step.record.attempts {
             let Outcome::Refused { code, message } = &attempt.outcome else { continue };
             let cause = thrown.iter().find(|it| !it.is_in_job && is_reported_as(&it.line, code, message));
-            findings.extend(cause.map(|it| Finding { step: Some(index), ..finding(&module.name, &it.line) }));
+            findings.extend(cause.map(|it| Finding { step: Some(index), ..finding(module, &it.line) }));
         }
     }
     for Exception { line, .. } in thrown.iter().filter(|exception| exception.is_in_job) {
         let message = format!("in a job: {}", line.text);
-        let mut found = Finding { message, ..finding(&module.name, line) };
+        let mut found = Finding { message, ..finding(module, line) };
         if findings.iter().any(|earlier| earlier.subject == found.subject) {
             continue;
         }
@@ -60,14 +62,12 @@ fn is_reported_as(line: &LogLine, code: &str, message: &str) -> bool {
 }
 
 /// The subject is the export that threw.
-fn finding(module: &str, line: &LogLine) -> Finding {
-    // A frame ends with `file:line:column`, and perhaps a parenthesis. Its file has no folders.
-    let file = module.rsplit('/').next().unwrap_or(module);
-    let number = |frame: &String| frame.rsplit(':').nth(1)?.parse::<u32>().ok().filter(|_| frame.contains(file));
+fn finding(module: &Source, line: &LogLine) -> Finding {
+    let place = own_frame(module, &line.stack);
     Finding {
         checker: EXCEPTION.to_owned(),
         subject: line.function.clone(),
-        location: line.stack.iter().find_map(number).map_or(module.to_owned(), |number| format!("{module}:{number}")),
+        location: place.map_or(module.name.clone(), |place| format!("{}:{}", place.file, place.line)),
         message: line.text.clone(),
         ..Finding::default()
     }

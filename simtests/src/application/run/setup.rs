@@ -3,6 +3,7 @@
 use super::{Run, data_of, outcome_of};
 use crate::application::check;
 use crate::application::file::{Caller, Error, Operation, Users, Variables};
+use crate::application::module::locate;
 use crate::application::record::{INPUT, Outcome};
 use crate::application::values::Holder;
 use crate::check::Violation;
@@ -95,7 +96,7 @@ impl Run {
             return format!("The schema is refused: {error}");
         };
         let line = |error: &SchemaError| match error.rule {
-            SchemaError::MODULE => format!("{}:{}:{}: {}", module.name, error.line, error.column, error.message),
+            SchemaError::MODULE => format!("{}: {}", locate(module, error.line, error.column), error.message),
             _ => format!("{}:1:1: {}", module.name, error.message),
         };
         errors.iter().map(line).collect::<Vec<_>>().join("\n")

@@ -28,7 +28,7 @@ pub struct ApplicationOptions {
     /// and save no failures.
     #[arg(long, group = "input", conflicts_with_all = ["workload", "black_box", "images", "functions", "migrate"])]
     pub stdin: bool,
-    /// The JavaScript module with the schema's functions.
+    /// The JavaScript or TypeScript module with the schema's functions.
     #[arg(long, value_name = "FILE", requires = "input")]
     pub functions: Option<PathBuf>,
     /// Apply this schema at a drawn moment of each run.
@@ -82,7 +82,7 @@ impl ApplicationOptions {
         if !self.stdin {
             return Ok(Input {
                 files: read_defining(&self.files)?,
-                functions: self.functions.as_deref().map(read).transpose()?,
+                functions: self.functions.as_deref().map(read_module).transpose()?,
                 migrate: self.migrate.as_deref().map(read).transpose()?,
             });
         }
@@ -137,6 +137,20 @@ pub(super) fn read_defining(paths: &[PathBuf]) -> Result<Vec<Source>, Stop> {
 
 pub(super) fn read(path: &Path) -> Result<Source, Stop> {
     read_within(path, BYTES_MAX)
+}
+
+/// Bundles a file that is TypeScript or has imports.
+pub(super) fn read_module(path: &Path) -> Result<Source, Stop> {
+    if path == Path::new("-") {
+        return read(path);
+    }
+    match vivarium_module::read(path) {
+        Ok(bundle) => Ok(Source { name: path.display().to_string(), text: bundle.text }),
+        Err(error @ vivarium_module::Error::Unreadable(..)) => {
+            Err(Stop { exit: Exit::File, message: error.to_string() })
+        }
+        Err(error) => Err(Stop::usage(error.to_string())),
+    }
 }
 
 fn read_within(path: &Path, bytes_max: usize) -> Result<Source, Stop> {

@@ -82,7 +82,7 @@ fn corrected(mut plan: Plan, arguments: &Replay, output: &Output) -> Result<(Pla
     }
     let (files, note) = replaced(&planned.files, options::read_defining(&arguments.files)?);
     note.iter().for_each(|note| output.say(&printable(note)));
-    let functions = arguments.functions.as_deref().map(options::read).transpose()?.or(planned.functions.take());
+    let functions = arguments.functions.as_deref().map(options::read_module).transpose()?.or(planned.functions.take());
     let application =
         Application { files, functions, migration: planned.next_schema().cloned(), ..Application::default() };
     let loaded = application.load().map_err(Stop::usage)?;
