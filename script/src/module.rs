@@ -9,7 +9,7 @@ use rquickjs::{Ctx, Function, Object, Value};
 use std::sync::Arc;
 
 pub(crate) const PRELUDE_NAME: &str = "<prelude>";
-const PRELUDE: &str = include_str!("prelude.js");
+const PRELUDE: &str = concat!(include_str!("prelude.js"), include_str!("providers.js"));
 
 /// A compiled module. Cheap to clone.
 #[derive(Clone)]

@@ -1,8 +1,8 @@
 // @ts-check
 // The first module of every engine: `tx`, `console`, and a clock and random numbers that come from the host.
 //
-// The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", { log },
-// { fail }, { literal }, { later }, { send } and { verify }. Operations wait in a queue until the host resumes the call.
+// The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", "env", { log },
+// { fail }, { literal }, { later } and { send }. Operations wait in a queue until the host resumes the call.
 // The host trusts nothing here, so code that tampers with a built-in harms only itself.
 
 /** @typedef {{ text: string, error: Error, resolve(data: unknown): void, reject(error: Error): void }} Operation */
@@ -149,8 +149,14 @@ function checkName(name) {
   if (typeof name === "function") throw new TypeError(`give an export by its name, as the string "${name.name}"`);
 }
 
+const { outgoing, methods: providerTx } = providerMethods(ask);
+
 /** @type {Record<string, any>} */
 const tx = {
+  ...providerTx,
+  get env() {
+    return ask("env");
+  },
   run: (/** @type {unknown} */ document, /** @type {unknown} */ variables) => operate(false, document, variables),
   admin: (/** @type {unknown} */ document, /** @type {unknown} */ variables) => operate(true, document, variables),
   get user() {
@@ -179,13 +185,12 @@ const tx = {
     }
     ask({ later: { name, argument, delay } });
   },
-  /** @param {unknown} destination @param {{ then?: unknown } | null} request */
+  /** @param {unknown} destination @param {{ then?: unknown, onGiveUp?: unknown } | null} request */
   send(destination, request = {}) {
     checkName(request?.then);
-    ask({ send: { destination, request } });
+    checkName(request?.onGiveUp);
+    ask({ send: outgoing(destination, request) });
   },
-  verify: (/** @type {unknown} */ text, /** @type {unknown} */ signature) =>
-    typeof text === "string" && typeof signature === "string" && ask({ verify: { text, signature } }),
 };
 
 /** @param {string} level */

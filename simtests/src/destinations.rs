@@ -1,22 +1,31 @@
 //! The world outside the cluster, to which functions send requests.
 //!
 //! Each destination answers 200 with the body that it got. Until healing it also loses requests and answers, delays
-//! both, and answers 503, so that the outbox repeats itself. A user's application has destinations of its own.
+//! both, and answers 503 or 429, so that the outbox repeats itself. While it works on a request, a repeat gets 409. A
+//! user's application has destinations of its own.
 
 use crate::application::Run;
 use crate::rng::Rng;
 use crate::simfs::Drive;
 use crate::trace;
-use madsim::time::sleep;
+use madsim::time::{Instant, sleep};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use vivarium_schema::Database;
-use vivarium_schema::database::{DELIVERY_TIMEOUT, Delivery, Endpoints, Reply};
+use vivarium_schema::database::{Delivery, Endpoints, Reply};
 use vivarium_storage::runtime::sometimes;
 
-/// The longest way of a request, and of its answer. Both together are within [`DELIVERY_TIMEOUT`].
+/// The longest way of a request, and of its answer.
 const WAY_MS_MAX: u64 = 2_000;
+/// After this time the sender reports a request that was lost.
+pub const LOST_TIME: Duration = Duration::from_secs(10);
+/// The work on a slow request: longer than the first lease, and than the first pause between attempts.
+const SLOW_MS: (u64, u64) = (6_000, 30_000);
+/// What a 429 asks for: longer than any backoff within a run.
+pub const RETRY_AFTER: Duration = Duration::from_secs(3_000);
+/// For one request. The outbox would take many more for the answer.
+const CONFLICTS_MAX: usize = 2;
 
 /// A process has one run.
 static WORLD: Mutex<Option<World>> = Mutex::new(None);
@@ -26,6 +35,10 @@ struct World {
     rng: Rng,
     is_healed: bool,
     received: Vec<Received>,
+    /// How many more repeats of a slow request find it still running, also after healing. By its id.
+    running: BTreeMap<String, usize>,
+    /// The attempts before healing, by destination and id.
+    attempts: BTreeMap<(String, String), usize>,
     application: Option<Run>,
 }
 
@@ -46,6 +59,13 @@ enum Fate {
     RequestLost,
     AnswerLost,
     Overloaded,
+    RateLimited,
+    /// The destination works on it for this long, and then answers.
+    Slow(Duration),
+    /// The destination works on it for long, and the connection breaks at once.
+    SlowAndLost,
+    /// The destination is still working on an earlier attempt.
+    Conflict,
 }
 
 fn with<R>(act: impl FnOnce(&mut World) -> R) -> Option<R> {
@@ -55,7 +75,15 @@ fn with<R>(act: impl FnOnce(&mut World) -> R) -> Option<R> {
 /// Gives a database its destinations and secrets, on all nodes that start from now on.
 pub fn begin(seed: u64, database: &str, endpoints: Endpoints) {
     let (endpoints, rng) = ([(database.to_owned(), endpoints)].into(), Rng::stream(seed, "destinations"));
-    let world = World { endpoints, rng, is_healed: false, received: Vec::new(), application: None };
+    let world = World {
+        endpoints,
+        rng,
+        is_healed: false,
+        received: Vec::new(),
+        running: BTreeMap::new(),
+        attempts: BTreeMap::new(),
+        application: None,
+    };
     *WORLD.lock().unwrap_or_else(PoisonError::into_inner) = Some(world);
 }
 
@@ -64,7 +92,7 @@ pub fn leave_to(run: Run) {
     with(|world| world.application = Some(run));
 }
 
-/// From now on, each request is answered at once.
+/// From now on, each request is answered at once, though a slow one may still get 409.
 pub fn heal() {
     with(|world| world.is_healed = true);
 }
@@ -77,6 +105,13 @@ pub fn endpoints() -> BTreeMap<String, Endpoints> {
 /// All requests so far, in the order of their arrival.
 pub fn received() -> Vec<Received> {
     with(|world| world.received.clone()).unwrap_or_default()
+}
+
+/// The most attempts that one request to a destination has had before healing.
+pub fn most_attempts(destination: &str) -> usize {
+    let most =
+        |world: &mut World| world.attempts.iter().filter(|((to, _), _)| to == destination).map(|(_, n)| *n).max();
+    with(most).flatten().unwrap_or(0)
 }
 
 /// The tasks that each node has because of this world: a lane for each destination, one for calls, and the carrier.
@@ -106,29 +141,55 @@ pub fn connect(database: &Database, drive: Option<Drive>) {
 }
 
 async fn carry(delivery: Delivery) {
-    let (fate, [there, back]) = with(World::draw).expect("nodes are connected only to a world");
+    let (fate, [there, back]) = with(|world| world.draw(&delivery)).expect("nodes are connected only to a world");
     let (destination, body) = (delivery.request.destination.clone(), delivery.request.body.clone().unwrap_or_default());
     trace::event(&destination, &format!("request {}: {fate:?}", delivery.id), body.as_bytes());
     sleep(there).await;
-    if matches!(fate, Fate::Answered | Fate::AnswerLost) {
+    if matches!(fate, Fate::Answered | Fate::AnswerLost | Fate::Slow(_) | Fate::SlowAndLost) {
         with(|world| world.receive(Received { destination, id: delivery.id.clone(), body: body.clone() }));
     }
-    sleep(if fate == Fate::RequestLost { DELIVERY_TIMEOUT - there } else { back }).await;
+    match fate {
+        Fate::RequestLost => sleep(LOST_TIME - there).await,
+        Fate::Slow(work) => sleep_unless_healed(work).await,
+        _ => sleep(back).await,
+    }
     delivery.finish(match fate {
-        Fate::Answered => Ok(Reply { status: 200, body: body.into_bytes() }),
-        Fate::Overloaded => Ok(Reply { status: 503, body: Vec::new() }),
+        Fate::Answered | Fate::Slow(_) => Ok(Reply::new(200, body)),
+        Fate::Overloaded => Ok(Reply::new(503, "")),
+        Fate::RateLimited => Ok(Reply::new(429, "").with_header("retry-after", &RETRY_AFTER.as_secs().to_string())),
+        Fate::Conflict => Ok(Reply::new(409, "")),
         Fate::RequestLost => Err("no answer came in time".to_owned()),
-        Fate::AnswerLost => Err("the connection was reset".to_owned()),
+        Fate::AnswerLost | Fate::SlowAndLost => Err("the connection was reset".to_owned()),
     });
 }
 
+async fn sleep_unless_healed(time: Duration) {
+    let began = Instant::now();
+    while began.elapsed() < time && with(|world| world.is_healed) == Some(false) {
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
 impl World {
-    fn draw(&mut self) -> (Fate, [Duration; 2]) {
-        use Fate::{AnswerLost, Answered, Overloaded, RequestLost};
-        if self.is_healed {
-            return (Answered, [Duration::from_millis(1); 2]);
+    fn draw(&mut self, Delivery { id, request, .. }: &Delivery) -> (Fate, [Duration; 2]) {
+        use Fate::{AnswerLost, Answered, Conflict, Overloaded, RateLimited, RequestLost, Slow, SlowAndLost};
+        let at_once = [Duration::from_millis(1); 2];
+        if !self.is_healed {
+            *self.attempts.entry((request.destination.clone(), id.clone())).or_default() += 1;
         }
-        let fate = *self.rng.pick(&[Answered, Answered, Answered, Answered, RequestLost, AnswerLost, Overloaded]);
+        if let Some(conflicts) = self.running.get_mut(id).filter(|conflicts| **conflicts > 0) {
+            *conflicts -= 1;
+            return (Conflict, at_once);
+        }
+        if self.is_healed {
+            return (Answered, at_once);
+        }
+        let work = Duration::from_millis(self.rng.between(SLOW_MS.0, SLOW_MS.1));
+        let faults = [RequestLost, AnswerLost, Overloaded, RateLimited, Slow(work), SlowAndLost];
+        let fate = if self.rng.chance(2, 5) { Answered } else { *self.rng.pick(&faults) };
+        if matches!(fate, Slow(_) | SlowAndLost) {
+            self.running.entry(id.clone()).or_insert(CONFLICTS_MAX);
+        }
         (fate, [(); 2].map(|()| Duration::from_millis(self.rng.spread(1, WAY_MS_MAX))))
     }
 

@@ -140,8 +140,8 @@ export const DIRECTIVES: Directive[] = [
     name: 'hook',
     on: ['schema'],
     given: '(name: "", run: "", secret: "")',
-    info: 'Runs an export of the module for each signed POST to /hooks/NAME.',
-    args: ['name', 'run', 'secret'],
+    info: 'Runs an export of the module for each verified request to /hooks/NAME.',
+    args: ['name', 'run', 'secret', 'methods'],
   },
   {
     name: 'schedule',
@@ -228,6 +228,7 @@ export const SCALARS = SCALAR_NAMES.split(' ');
 const METRICS = ['COSINE', 'EUCLIDEAN', 'DOT'];
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const EVENTS = ['CREATED', 'UPDATED', 'DELETED'];
+const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
 const INTERVALS = ['PT1M', 'PT15M', 'PT1H', 'P1D', 'P7D'];
 const KEYWORDS = ['type', 'enum', 'interface', 'union', 'input', 'extend type', 'extend schema'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
@@ -287,6 +288,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return { from, options: options(['user', 'public'], 'enum') };
   if (/@function\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
     return { from, options: options(['user', 'public', 'admin'], 'enum') };
+  if (/@hook\([^()]*\bmethods:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(METHODS, 'enum') };
   if (/@trigger\([^()]*\bon:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(EVENTS, 'enum') };
   if (/@schedule\([^()]*\bevery:\s*"\w*$/.test(before)) return { from, options: options(INTERVALS, 'enum') };
   if (/@(history|ttl)\([^()]*\b(retain|after):\s*"\w*$/.test(before))

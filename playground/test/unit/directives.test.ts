@@ -82,7 +82,7 @@ test.each([
   ['input Item {\n  sku: String! @', []],
   ['type Query { a: Int @function(role: ["user", "', ['user', 'public', 'admin']],
   ['type A @collection @trigger(run: "a", on: [CREATED, ', ['CREATED', 'UPDATED', 'DELETED']],
-  ['extend schema @hook(name: "a", ', ['name', 'run', 'secret']],
+  ['extend schema @hook(name: "a", ', ['name', 'run', 'secret', 'methods']],
 ])('after %j the editor offers %j', (doc, expected) => {
   expect(offered(doc)).toEqual(expected);
 });

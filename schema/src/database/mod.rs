@@ -60,13 +60,12 @@ pub use counters::Counters;
 pub use encryption::EncryptionStatus;
 pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
-pub use functions::{Endpoints, HookRequest, LogLevel, LogLine, ModuleSource, Outgoing, PAYLOAD_BYTES_MAX};
+pub use functions::{DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, Outgoing, SecretSlot};
 #[cfg(madsim)]
 pub use functions::{Exception, observe_exceptions};
+pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX};
 pub use index_usage::IndexUse;
-pub use jobs::{
-    DELIVERY_TIMEOUT, Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply,
-};
+pub use jobs::{Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply};
 #[cfg(madsim)]
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
 pub use leftovers::{ClearHistory, PurgedCollection, RemovedValues};

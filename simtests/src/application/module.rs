@@ -19,7 +19,7 @@ const QUOTES: [char; 3] = ['"', '\'', '`'];
 pub struct Module {
     /// As it is applied.
     pub source: ModuleSource,
-    /// The destinations that it names, and a secret for each hook.
+    /// The destinations and the secrets that it names. The value of a secret is its name.
     pub endpoints: Endpoints,
     /// Functions may commit that no step has called: jobs, schedules and `then`.
     pub has_jobs: bool,
@@ -36,8 +36,12 @@ impl Module {
         let mut module = Module::new(source, &workload.catalog);
         module.has_jobs |= workload.routes.iter().any(|route| route.collection.is_some());
         if module.has_computed_destination {
-            module.endpoints.destinations.extend(workload.routes.iter().map(|route| route.destination.clone()));
+            let declared = workload.routes.iter().map(|route| (route.destination.clone(), Default::default()));
+            module.endpoints.destinations.extend(declared);
         }
+        let Endpoints { destinations, secrets, env, .. } = &mut module.endpoints;
+        destinations.values_mut().for_each(|limits| limits.secrets = secrets.keys().cloned().collect());
+        env.clone_from(&workload.env);
         module
     }
 
@@ -46,14 +50,15 @@ impl Module {
         let logic = &catalog.logic;
         let words = BTreeSet::from_iter(text.split(|letter: char| !letter.is_ascii_alphanumeric()));
         let named = Vec::from_iter(text.split(".send(").skip(1).map(|arguments| destination(text, arguments)));
-        let destinations = named.iter().flatten().map(|name| (*name).to_owned()).collect();
-        let secrets = logic.hooks.iter().map(|hook| (hook.secret.clone(), b"unused".to_vec())).collect();
+        let used = [".secret(", ".sign(", "secret:"].into_iter().flat_map(|start| text.split(start).skip(1));
+        let used = used.filter_map(|arguments| destination(text, arguments));
+        let secrets = logic.hooks.iter().map(|hook| hook.secret.as_str()).chain(used);
         Module {
             source: ModuleSource { name: name.clone(), text: text.clone() },
-            endpoints: Endpoints { destinations, secrets },
+            endpoints: Endpoints::new(named.iter().flatten().copied(), secrets.map(|name| (name, name.as_bytes()))),
             has_jobs: !logic.schedules.is_empty()
                 || words.contains("later")
-                || words.contains("send") && words.contains("then"),
+                || words.contains("send") && (words.contains("then") || words.contains("onGiveUp")),
             uses_buckets: BUCKET_FIELDS.iter().any(|field| words.contains(field)),
             has_computed_destination: named.contains(&None),
             roots: logic.functions.iter().map(|function| function.field.name.clone()).collect(),
@@ -160,7 +165,7 @@ mod tests {
     #[test]
     fn words_tell_of_jobs_buckets_and_destinations() {
         let sends = module("const TO = 'mail-2'; tx.send(TO, { json: collateral })");
-        assert!(sends.endpoints.destinations.contains("mail-2") && !sends.has_jobs && !sends.uses_buckets);
+        assert!(sends.endpoints.destinations.contains_key("mail-2") && !sends.has_jobs && !sends.uses_buckets);
         assert!(!sends.has_computed_destination && module("tx.send(`to-${n}`)").has_computed_destination);
         assert!(module("const { later } = tx").has_jobs && module("tx.send(`a`, { then: 'b' })").has_jobs);
         assert!(module("tx.admin(`{kv(bucket: $b, key: $k) { value }}`)").uses_buckets);

@@ -76,7 +76,7 @@ impl Application {
             return Err(format!("--nodes is a number from 1 to {NODES_MAX}."));
         }
         let module = self.functions.as_ref().map(|source| Module::of(source, &workload));
-        let destinations = module.map(|module| module.endpoints.destinations).unwrap_or_default();
+        let destinations = module.map(|module| module.endpoints.destinations.into_keys().collect()).unwrap_or_default();
         workload.routes.iter().try_for_each(|route| check_route(route, &destinations))?;
         self.allow
             .iter()

@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const STOCK: i64 = 1_000;
 /// The products that are for sale.
 pub const SKUS: [&str; 2] = ["mug", "tea"];
+/// The destination of requests that have one attempt, and so need not arrive.
+pub const TEXTS: &str = "texts";
 /// The query whose data [`Books::check`] takes.
 pub const AUDIT: &str = "{ products { nodes { sku stock } }
   orders(first: 100) { nodes { key token total calls caught payments lines(first: 10) { nodes { sku price quantity } } } }
@@ -91,11 +93,19 @@ impl Books {
         let runs = Vec::from_iter(nodes(&data["runs"]).map(|run| (text(&run["job"]), text(&run["subject"]))));
         let (ticks, jobs): (Vec<_>, Vec<_>) = runs.into_iter().partition(|(job, _)| *job == "tick");
         check_once("job", &ticks, ticks.iter().copied().collect(), queue)?;
-        check_once("job", &jobs, tokens.iter().flat_map(|it| [("review", *it), ("charged", *it)]).collect(), queue)?;
+        check_once(
+            "job",
+            &jobs,
+            tokens.iter().flat_map(|it| [("review", *it), ("charged", *it), ("texted", *it)]).collect(),
+            queue,
+        )?;
         let payments = tokens.iter().map(|token| ("payments", *token));
         let due = payments.chain(self.paid.iter().map(|token| ("mail", token.as_str()))).collect();
         // A request may arrive again, but only under the same key.
-        check_once("request", &Vec::from_iter(sent.iter().map(|it| (it.to.as_str(), it.token.as_str()))), due, queue)
+        let (texts, others): (Vec<_>, Vec<_>) =
+            sent.iter().map(|it| (it.to.as_str(), it.token.as_str())).partition(|(to, _)| *to == TEXTS);
+        check_once("request", &texts, tokens.iter().map(|token| (TEXTS, *token)).collect(), Queue::Stuck)?;
+        check_once("request", &others, due, queue)
     }
 
     fn check_orders(&self, data: &Value) -> Result<(), Violation> {

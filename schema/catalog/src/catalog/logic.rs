@@ -112,6 +112,9 @@ pub struct Hook {
     pub run: String,
     /// The name of a secret in the node's configuration.
     pub secret: String,
+    /// The HTTP methods that it accepts. Empty for only POST.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub methods: Vec<String>,
 }
 
 /// `@schedule`: runs at `offset` past each multiple of `every` since 1970.
@@ -208,6 +211,13 @@ impl Module {
                 && self.text[at + text.len()..].trim_start_matches('\\').starts_with(QUOTES)
         };
         self.text.match_indices(text).map(|(at, _)| at).find(is_quoted)
+    }
+}
+
+impl Hook {
+    /// The HTTP methods that it accepts.
+    pub fn accepted_methods(&self) -> Vec<&str> {
+        if self.methods.is_empty() { vec!["POST"] } else { self.methods.iter().map(String::as_str).collect() }
     }
 }
 

@@ -68,6 +68,7 @@ const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "U
 const ACCESS_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE", "LINK", "SUBSCRIBE", "HISTORY"];
 const BUCKET_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE"];
 const TRIGGER_KINDS: &[&str] = &["CREATED", "UPDATED", "DELETED"];
+const HOOK_METHODS: &[&str] = &["GET", "POST", "PUT", "PATCH", "DELETE"];
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const ON_UPDATE: &[&str] = &["NO_ACTION", "RESTRICT", "CASCADE", "SET_NULL"];
 const DEFERRALS: &[&str] = &["IMMEDIATE", "DEFERRED"];
@@ -233,7 +234,12 @@ const RULES: &[Rule] = &[
     repeatable(
         "hook",
         &[Location::Schema],
-        &[("name", ArgumentType::Text, true), ("run", ArgumentType::Text, true), ("secret", ArgumentType::Text, true)],
+        &[
+            ("name", ArgumentType::Text, true),
+            ("run", ArgumentType::Text, true),
+            ("secret", ArgumentType::Text, true),
+            ("methods", ArgumentType::Names(HOOK_METHODS), false),
+        ],
     ),
     repeatable(
         "schedule",

@@ -8,6 +8,7 @@ use super::{SchemaError, document, extension, lifetime};
 use crate::catalog::{Catalog, ChangeKind, Hook, Schedule, Trigger};
 use crate::suggest::did_you_mean;
 use crate::{Input, scalar};
+use std::collections::BTreeSet;
 use vivarium_storage::Value;
 
 /// The kinds of change that a trigger can watch.
@@ -135,7 +136,12 @@ fn hook(catalog: &Catalog, each: DirectiveUse<'_>, report: &mut Report<'_>) -> H
     if catalog.logic.hooks.iter().any(|other| other.name == name) {
         report.add(each.place("name"), "hook", format!("Two hooks are named \"{name}\": rename one of them."));
     }
-    Hook { name, run: run(each), secret }
+    let named = each.names("methods");
+    if named.as_ref().is_some_and(Vec::is_empty) {
+        report.add(each.place("methods"), "hook", "This @hook accepts no method. Leave out \"methods\" for POST.");
+    }
+    let methods = BTreeSet::from_iter(named.into_iter().flatten().map(str::to_owned));
+    Hook { name, run: run(each), secret, methods: methods.into_iter().collect() }
 }
 
 fn schedule(each: DirectiveUse<'_>, report: &mut Report<'_>) -> Option<Schedule> {

@@ -62,6 +62,9 @@ impl Execution<'_> {
         invocation: Invocation<'_>,
     ) -> Result<String, TransactionError> {
         let Finished { result, jobs } = self.call(transaction, invocation).await?;
+        if let Some(reason) = jobs.iter().find_map(|(_, work)| work.level_reason()) {
+            jobs::require_level(self.database.node(), transaction, reason).await?;
+        }
         jobs.into_iter().for_each(|(due_micros, work)| jobs::add(self, transaction, due_micros, work));
         Ok(result)
     }

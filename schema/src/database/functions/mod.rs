@@ -5,6 +5,8 @@
 
 mod call;
 mod changes;
+mod encoding;
+mod endpoints;
 mod engine;
 #[cfg(madsim)]
 mod exceptions;
@@ -19,41 +21,37 @@ mod operation;
 mod outgoing;
 mod root;
 mod scheduler;
+mod secret;
 mod trigger;
 mod tx;
 
 use super::Database;
 use crate::memory::{Limit, MemoryBudget};
 use crate::plan::Limits;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 pub(crate) use changes::Reported;
 pub(super) use changes::write_field;
+pub use encoding::SecretSlot;
+pub use endpoints::{DestinationLimits, Endpoints};
 #[cfg(madsim)]
 pub use exceptions::{Exception, observe_exceptions};
 pub(super) use fair_queue::Party;
-pub use hook::HookRequest;
+pub(super) use hook::header_object;
+pub use hook::{HookRequest, HookResponse};
 pub use log::{LogLevel, LogLine};
 pub(super) use meter::Meter;
 pub use module::ModuleSource;
 pub use outgoing::Outgoing;
+pub use secret::NamedSecret;
 pub(super) use tx::date_time;
 
-/// The largest body of a hook or a reply, and the largest job. Each is kept in memory, or on every node.
+/// The largest job or request that a function adds. Each is kept on every node.
 pub const PAYLOAD_BYTES_MAX: usize = 256 << 10;
 /// The largest operation, answer to one, result of a call, or batch of changes for a trigger. An engine holds it as
 /// text and as values.
 const JSON_BYTES_MAX: usize = 4 << 20;
-
-/// What a node's configuration offers to the functions of one database.
-#[derive(Clone, Default)]
-pub struct Endpoints {
-    /// The names that `tx.send` accepts.
-    pub destinations: BTreeSet<String>,
-    /// The keys of `tx.verify`, by the name that `@hook(secret:)` gives.
-    pub secrets: BTreeMap<String, Vec<u8>>,
-}
 
 /// What the functions of all databases of a node share.
 pub(super) struct Engines {

@@ -1,20 +1,24 @@
 //! The HTTP request of a `tx.send`.
 //!
-//! Invariant: appended to the URL of its destination, its path stays below that URL; no header can end early.
+//! Invariant: appended to the URL of its destination, its path stays below that URL; no header can end early; it has
+//! the names of secrets, and never their values.
 
+use super::Endpoints;
+use super::encoding::{Arrays, Encoder, GivenSecret, Part, SecretSlot, text};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
+use std::num::NonZeroU32;
+use vivarium_storage::runtime::mutant;
 
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 /// They frame or route a request, or the sender sets them.
-const RESERVED_HEADERS: [&str; 12] = [
+const RESERVED_HEADERS: [&str; 11] = [
     "accept-encoding",
     "connection",
     "content-length",
     "expect",
     "host",
-    "idempotency-key",
     "keep-alive",
     "te",
     "trailer",
@@ -24,9 +28,12 @@ const RESERVED_HEADERS: [&str; 12] = [
 ];
 /// For the path, and for all headers together: what servers commonly accept.
 const HEAD_BYTES_MAX: usize = 8 << 10;
+/// Each value of a request is compared with the place of each.
+const SECRETS_MAX: usize = 16;
+const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// A request to a destination of the node's configuration.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outgoing {
     /// The destination's name.
     pub destination: String,
@@ -36,48 +43,178 @@ pub struct Outgoing {
     pub path: String,
     /// With names in lower case, and with the type of the body.
     pub headers: Vec<(String, String)>,
-    /// JSON, or a form.
+    /// JSON, a form, or any text.
     pub body: Option<String>,
+    /// What the sender inserts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<SecretSlot>,
+}
+
+/// The arguments of `tx.send`.
+#[derive(Deserialize)]
+pub(super) struct SendQuestion<'a> {
+    pub(super) destination: String,
+    #[serde(borrow)]
+    pub(super) request: SendOptions<'a>,
+    #[serde(default)]
+    secrets: Vec<GivenSecret>,
 }
 
 /// The second argument of `tx.send`.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "an object like { json: ... }")]
+#[serde(deny_unknown_fields, rename_all = "camelCase", expecting = "an object like { json: ... }")]
 pub(super) struct SendOptions<'a> {
     method: Option<String>,
     path: Option<String>,
+    query: Option<Map<String, Value>>,
     headers: Option<Map<String, Value>>,
     #[serde(borrow)]
     json: Option<&'a RawValue>,
     form: Option<Map<String, Value>>,
+    body: Option<String>,
+    arrays: Option<Arrays>,
     pub(super) then: Option<String>,
     #[serde(borrow)]
     pub(super) context: Option<&'a RawValue>,
+    pub(super) attempts: Option<NonZeroU32>,
+    pub(super) on_give_up: Option<String>,
 }
 
 impl Outgoing {
+    /// The key that the function has chosen, if any.
+    pub fn idempotency_key(&self) -> Option<&str> {
+        self.headers.iter().find(|(name, _)| name == IDEMPOTENCY_KEY).map(|(_, value)| value.as_str())
+    }
+
+    /// The request as it is sent, and the texts that have been inserted into it.
+    ///
+    /// # Errors
+    /// The name of a secret for which `value_of` has none.
+    pub fn with_secrets<'v>(
+        &self,
+        value_of: impl Fn(&str) -> Option<&'v str>,
+    ) -> Result<(Outgoing, Vec<String>), &str> {
+        let mut filled = Outgoing { secrets: Vec::new(), ..self.clone() };
+        let mut inserted = Vec::new();
+        // Backwards, so that the offsets of the others stay right.
+        for SecretSlot { name, part, offset } in self.secrets.iter().rev() {
+            let value = value_of(name).ok_or(name.as_str())?;
+            let escaped = part.escape(value);
+            let text = match part {
+                Part::Query => &mut filled.path,
+                Part::Header(index) => &mut filled.headers[*index].1,
+                Part::Form | Part::Json => filled.body.get_or_insert_default(),
+            };
+            text.insert_str(*offset, &escaped);
+            inserted.extend([escaped, value.to_owned()]);
+        }
+        Ok((filled, inserted))
+    }
+}
+
+impl SendOptions<'_> {
+    /// The first of its options that only a request in the queue can have.
+    pub(super) fn queue_option(&self) -> Option<&'static str> {
+        let options = [
+            ("then", self.then.is_some()),
+            ("attempts", self.attempts.is_some()),
+            ("onGiveUp", self.on_give_up.is_some()),
+            ("context", self.context.is_some()),
+        ];
+        options.into_iter().find_map(|(name, is_given)| is_given.then_some(name))
+    }
+}
+
+impl SendQuestion<'_> {
     /// # Errors
     /// A message fragment for the function's author.
-    pub(super) fn new(destination: String, options: &SendOptions<'_>) -> Result<Outgoing, String> {
-        let method = options.method.as_deref().unwrap_or("POST").to_ascii_uppercase();
+    pub(super) fn outgoing(&self, endpoints: &Endpoints) -> Result<Outgoing, String> {
+        self.check_names(endpoints)?;
+        let method = self.request.method.as_deref().unwrap_or("POST").to_ascii_uppercase();
         if !METHODS.contains(&method.as_str()) {
             return Err(format!("method is one of {}", METHODS.join(", ")));
         }
-        let (content_type, body) = match (options.json, &options.form) {
-            (None, None) => (None, None),
-            _ if method == "GET" => return Err("a GET request has no body".to_owned()),
-            (Some(json), None) => (Some("application/json"), Some(json.get().to_owned())),
-            (None, Some(form)) => (Some("application/x-www-form-urlencoded"), Some(encode_form(form)?)),
-            (Some(_), Some(_)) => return Err("give json or form, not both".to_owned()),
-        };
-        let mut headers = options.headers.iter().flatten().map(header).collect::<Result<Vec<_>, _>>()?;
-        if headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > HEAD_BYTES_MAX {
-            return Err(format!("the headers take more than {HEAD_BYTES_MAX} bytes"));
+        let mut secrets = Vec::new();
+        let path = self.path(&mut secrets)?;
+        let mut headers = self.headers(&mut secrets)?;
+        let (content_type, body) = self.body(&mut secrets)?.unzip();
+        if body.is_some() && method == "GET" {
+            return Err("a GET request has no body".to_owned());
         }
         let content_type = content_type.filter(|_| headers.iter().all(|(name, _)| name != "content-type"));
         headers.extend(content_type.map(|value| ("content-type".to_owned(), value.to_owned())));
-        Ok(Outgoing { destination, method, path: path(options.path.as_deref().unwrap_or_default())?, headers, body })
+        Ok(Outgoing { destination: self.destination.clone(), method, path, headers, body, secrets })
     }
+
+    fn check_names(&self, endpoints: &Endpoints) -> Result<(), String> {
+        let allowed = &endpoints.destination(&self.destination)?.secrets;
+        if self.secrets.len() > SECRETS_MAX {
+            return Err(format!("a request has at most {SECRETS_MAX} secrets"));
+        }
+        for GivenSecret { name, .. } in &self.secrets {
+            endpoints.secret(name)?;
+            if !allowed.contains(name) && !mutant("secret-goes-to-any-destination") {
+                let setting = format!("functions{}.destinations.{}.secrets", endpoints.section, self.destination);
+                return Err(format!("the secret {name:?} may not go to this destination: add it to {setting}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn path(&self, slots: &mut Vec<SecretSlot>) -> Result<String, String> {
+        let mut path = path(self.request.path.as_deref().unwrap_or_default())?;
+        let Some(query) = self.request.query.as_ref().filter(|query| !query.is_empty()) else { return Ok(path) };
+        if !path.contains('?') {
+            path.push('?');
+        }
+        let path = Encoder::new(Part::Query, &self.secrets, slots).form(path, query, self.request.arrays)?;
+        if path.len() > HEAD_BYTES_MAX {
+            return Err(format!("path and query have more than {HEAD_BYTES_MAX} bytes"));
+        }
+        Ok(path)
+    }
+
+    fn headers(&self, slots: &mut Vec<SecretSlot>) -> Result<Vec<(String, String)>, String> {
+        let given = self.request.headers.iter().flatten();
+        let mut headers = checked_headers(given.clone())?;
+        for (index, ((given, _), (_, value))) in given.zip(&mut headers).enumerate() {
+            *value = Encoder::new(Part::Header(index), &self.secrets, slots).header(given, std::mem::take(value));
+        }
+        let keys = Vec::from_iter(headers.iter().filter(|(name, _)| name == IDEMPOTENCY_KEY));
+        if keys.len() > 1 || keys.iter().any(|(_, key)| key.trim().is_empty()) {
+            return Err("a request has one Idempotency-Key, which is not empty".to_owned());
+        }
+        Ok(headers)
+    }
+
+    /// With its media type.
+    fn body(&self, slots: &mut Vec<SecretSlot>) -> Result<Option<(&'static str, String)>, String> {
+        Ok(Some(match (self.request.json, &self.request.form, &self.request.body) {
+            (None, None, None) => return Ok(None),
+            (Some(json), None, None) if self.secrets.is_empty() => ("application/json", json.get().to_owned()),
+            (Some(json), None, None) => {
+                let value = serde_json::from_str(json.get()).map_err(|_| "json is nested too deeply")?;
+                ("application/json", Encoder::new(Part::Json, &self.secrets, slots).json(&value))
+            }
+            (None, Some(form), None) => {
+                let encoder = Encoder::new(Part::Form, &self.secrets, slots);
+                ("application/x-www-form-urlencoded", encoder.form(String::new(), form, self.request.arrays)?)
+            }
+            (None, None, Some(text)) => ("text/plain; charset=utf-8", text.clone()),
+            _ => return Err("give one of json, form and body".to_owned()),
+        }))
+    }
+}
+
+/// The headers that a function gives, with names in lower case. The error is a message fragment.
+pub(super) fn checked_headers<'h>(
+    given: impl Iterator<Item = (&'h String, &'h Value)>,
+) -> Result<Vec<(String, String)>, String> {
+    let headers = given.map(header).collect::<Result<Vec<_>, _>>()?;
+    if headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > HEAD_BYTES_MAX {
+        return Err(format!("the headers take more than {HEAD_BYTES_MAX} bytes"));
+    }
+    Ok(headers)
 }
 
 fn path(given: &str) -> Result<String, String> {
@@ -114,39 +251,14 @@ fn header((name, value): (&String, &Value)) -> Result<(String, String), String> 
     }
 }
 
-fn encode_form(form: &Map<String, Value>) -> Result<String, String> {
-    let encode = |text: &str| -> String {
-        let one = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            true => char::from(byte).to_string(),
-            false => format!("%{byte:02X}"),
-        };
-        text.bytes().map(one).collect()
-    };
-    let mut pairs = Vec::new();
-    for (name, value) in form {
-        for value in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
-            let value = text(value)
-                .ok_or_else(|| format!("form.{name} must be a string, a number, a boolean or an array of them"))?;
-            pairs.push(format!("{}={}", encode(name), encode(&value)));
-        }
-    }
-    Ok(pairs.join("&"))
-}
-
-fn text(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn request(options: &str) -> Result<Outgoing, String> {
-        Outgoing::new("to".to_owned(), &serde_json::from_str(options).map_err(|error| error.to_string())?)
+        let text = format!(r#"{{"destination":"to","request":{options}}}"#);
+        let question: SendQuestion<'_> = serde_json::from_str(&text).map_err(|error| error.to_string())?;
+        question.outgoing(&Endpoints::new(["to"], []))
     }
 
     #[test]
@@ -174,7 +286,7 @@ mod tests {
     #[test]
     fn a_header_cannot_end_early_or_reroute() {
         for headers in
-            [r#"{"a":"b\r\nc: d"}"#, r#"{"a\n":"b"}"#, r#"{"Host":"b"}"#, r#"{"a":null}"#, r#"{"Idempotency-Key":"b"}"#]
+            [r#"{"a":"b\r\nc: d"}"#, r#"{"a\n":"b"}"#, r#"{"Host":"b"}"#, r#"{"a":null}"#, r#"{"Idempotency-Key":""}"#]
         {
             assert!(request(&format!(r#"{{"headers":{headers}}}"#)).is_err(), "{headers}");
         }
@@ -184,6 +296,6 @@ mod tests {
     fn a_form_is_encoded() {
         let sent = request(r#"{"form":{"a[b]":"ä &=","c":[1,true]}}"#).unwrap();
         assert_eq!(sent.body.unwrap(), "a%5Bb%5D=%C3%A4%20%26%3D&c=1&c=true");
-        assert!(request(r#"{"body":"a"}"#).unwrap_err().contains("unknown field `body`"));
+        assert!(request(r#"{"data":"a"}"#).unwrap_err().contains("unknown field `data`"));
     }
 }

@@ -1,21 +1,19 @@
 //! The parts of `tx` and `console` that answer at once. They run on the engine's thread, and touch no transaction.
 
 use super::Endpoints;
+use super::hook::{HookCall, RespondOptions};
 use super::log::{Log, LogLevel, LogLine};
 use super::meter::Meter;
-use super::outgoing::{Outgoing, SendOptions};
-use crate::database::MAIN_NAME;
-use crate::database::jobs::Work;
+use super::outgoing::SendQuestion;
+use super::secret::{SignQuestion, VerifyOptions, VerifyQuestion};
+use crate::database::jobs::{Retries, Work};
 use crate::database::request::execution::Execution;
 use crate::scalar::{self, Scalar};
 use crate::{ApiError, Catalog, Code, Input, did_you_mean, untrusted_json};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
-use hmac::{Hmac, Mac};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use sha2::Sha256;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use vivarium_storage::runtime::{Runtime, mutant};
 
@@ -30,8 +28,8 @@ pub(super) enum Purpose {
     /// It only reads, and has no clock and no chance.
     Query,
     Write,
-    /// As `Write`, once it has verified a signature with this secret.
-    Hook(Vec<u8>),
+    /// As `Write`, once it has verified its sender.
+    Hook(Arc<HookCall>),
     /// It only reads and sends.
     Mail,
 }
@@ -74,15 +72,13 @@ enum Question<'a> {
         argument: Option<&'a RawValue>,
         delay: Option<Value>,
     },
-    Send {
-        destination: String,
-        #[serde(borrow)]
-        request: SendOptions<'a>,
-    },
-    Verify {
-        text: String,
-        signature: String,
-    },
+    Send(#[serde(borrow)] Box<SendQuestion<'a>>),
+    Env,
+    Sign(SignQuestion),
+    Verify(VerifyQuestion),
+    #[serde(rename = "verifyWith")]
+    VerifyWith(VerifyOptions),
+    Respond(RespondOptions),
 }
 
 /// Why a question has no answer.
@@ -136,6 +132,7 @@ impl Tx {
 
     fn value(&mut self, question: Question<'_>, meter: &Meter) -> Result<String, Refusal> {
         if matches!(question, Question::Token | Question::Fail { .. } | Question::Later { .. } | Question::Send { .. })
+            || matches!(question, Question::Sign(_) | Question::Respond(_))
         {
             self.require_verified()?;
         }
@@ -151,12 +148,18 @@ impl Tx {
             (Question::Fail { reason: None, .. }, _) if mutant("malformed-fail-can-be-caught") => throw("no reason"),
             (Question::Fail { reason, message }, _) => Err(rejection(reason, message)),
             (Question::Literal(text), _) => Ok(self.catalog.logic.has_literal(&text).to_string()),
-            (Question::Verify { text, signature }, Purpose::Hook(secret)) => {
-                let is_valid = is_signed(secret, &text, &signature);
-                self.is_verified |= is_valid;
-                Ok(is_valid.to_string())
+            (Question::Env, _) => Ok(json!(self.endpoints.env).to_string()),
+            (Question::Sign(question), _) => answer_of("sign", question.answer(&self.endpoints)),
+            (Question::Verify(question), purpose) => {
+                let verdict = question.answer(&self.endpoints, purpose.credentials());
+                self.is_verified |= verdict == Ok(true);
+                answer_of("verify", verdict)
             }
-            (Question::Verify { .. }, _) => throw("tx.verify works only in a hook"),
+            (Question::VerifyWith(options), purpose) => {
+                answer_of("verifyWith", options.reveal(&self.endpoints, purpose.credentials()))
+            }
+            (Question::Respond(options), Purpose::Hook(hook)) => answer_of("respond", hook.respond(options)),
+            (Question::Respond(_), _) => throw("tx.respond works only in a hook"),
             (Question::Now | Question::Token | Question::Seed, Purpose::Query) => {
                 throw("a query has no clock and no random numbers, because its result may depend only on data")
             }
@@ -175,33 +178,24 @@ impl Tx {
                 let delay = delay.map_err(|reason| Refusal::Throw(format!("tx.later: {reason}")))?;
                 self.add(delay, Work::Call { run: name, argument: json_text(argument) }, meter)
             }
-            (Question::Send { destination, request }, _) => {
-                let work = self
-                    .delivery(destination, request)
-                    .map_err(|reason| Refusal::Throw(format!("tx.send: {reason}")))?;
+            (Question::Send(question), _) => {
+                let work = self.delivery(*question).map_err(|reason| Refusal::Throw(format!("tx.send: {reason}")))?;
                 self.add(0, work, meter)
             }
         }
     }
 
-    fn delivery(&self, destination: String, options: SendOptions<'_>) -> Result<Work, String> {
-        let known = &self.endpoints.destinations;
-        if !known.contains(&destination) {
-            let meant = did_you_mean(&destination, known.iter().map(String::as_str));
-            let section = if self.log.1 == MAIN_NAME { String::new() } else { format!(".databases.{}", self.log.1) };
-            return Err(format!(
-                "this node's configuration has no destination {destination:?} in [functions{section}.destinations].{meant}"
-            ));
+    fn delivery(&self, question: SendQuestion<'_>) -> Result<Work, String> {
+        let request = question.outgoing(&self.endpoints)?;
+        let options = question.request;
+        // A context without `then` is not used.
+        let queue_option = options.queue_option().filter(|option| *option != "context");
+        if let (Some(option), Purpose::Mail) = (queue_option, &self.purpose) {
+            return Err(format!("a mail function cannot use {option}"));
         }
-        match &options.then {
-            Some(_) if matches!(self.purpose, Purpose::Mail) => {
-                return Err("a mail function cannot use then".to_owned());
-            }
-            Some(then) => self.check_export(then)?,
-            None => {}
-        }
-        let request = Outgoing::new(destination, &options)?;
-        Ok(Work::Delivery { request, context: json_text(options.context), then: options.then })
+        options.then.iter().chain(&options.on_give_up).try_for_each(|export| self.check_export(export))?;
+        let retries = Retries::new(options.attempts.map(NonZeroU32::get), options.on_give_up);
+        Ok(Work::Delivery { request, context: json_text(options.context), then: options.then, retries })
     }
 
     fn check_export(&self, name: &str) -> Result<(), String> {
@@ -222,6 +216,11 @@ pub(in crate::database) fn date_time(micros: i64) -> Value {
     let mut text = Vec::new();
     scalar::write_date_time(micros, &mut text);
     String::from_utf8(text).expect("a time is ASCII").into()
+}
+
+/// The value of a method as JSON, or its exception.
+fn answer_of(method: &str, outcome: Result<impl Serialize, String>) -> Result<String, Refusal> {
+    outcome.map(|value| json!(value).to_string()).map_err(|reason| Refusal::Throw(format!("tx.{method}: {reason}")))
 }
 
 fn json_text(value: Option<&RawValue>) -> String {
@@ -265,16 +264,4 @@ fn delay_micros(delay: Option<Value>) -> Result<i64, String> {
         Some(vivarium_storage::Value::Duration(micros @ 0..=DELAY_MICROS_MAX)) => Ok(micros),
         _ => Err("the delay is a duration like \"PT30M\" or \"P7D\", from \"PT0S\" to \"P36500D\"".to_owned()),
     }
-}
-
-/// Whether `signature` is the HMAC-SHA256 of `text`, in hexadecimal or in either alphabet of base64.
-fn is_signed(secret: &[u8], text: &str, signature: &str) -> bool {
-    let tag = if signature.len() == 64 {
-        let digits: Option<Vec<u32>> = signature.chars().map(|digit| digit.to_digit(16)).collect();
-        digits.map(|digits| digits.chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
-    } else {
-        STANDARD_NO_PAD.decode(signature.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
-    };
-    let mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC takes keys of any length");
-    tag.is_some_and(|tag: Vec<u8>| mac.chain_update(text).verify_slice(&tag).is_ok())
 }

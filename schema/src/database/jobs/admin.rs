@@ -259,7 +259,10 @@ fn change_batch(
                 let inherited = row::Inherited { error: None, cluster: job.cluster.clone() };
                 row::put_run(transaction, database, schedule, (now, due), inherited);
             }
-            (JobAction::Drop, _) => {}
+            (JobAction::Drop, _) => {
+                let error = Some("An admin has dropped the request.".to_owned());
+                Job { error, ..job }.queue_give_up(transaction, database, place.id, now);
+            }
         }
     }
     let detail = if let [only] = places { row::id_text(only.id) } else { counted(found, "job").to_string() };

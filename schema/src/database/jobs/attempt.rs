@@ -85,7 +85,8 @@ impl Database {
         Ok(())
     }
 
-    /// Moves a row to its next attempt, or gives it up: for `REJECTED`, and after three days. `instead` replaces its work.
+    /// Moves a row to its next attempt, or gives it up: for `REJECTED`, after its last attempt, and after three days.
+    /// `instead` replaces its work: a request with what its answer has shown, or a new job.
     pub(super) async fn record_failure(
         &self,
         place: &Place,
@@ -99,20 +100,28 @@ impl Database {
             Box::pin(async move {
                 let (now, transaction) = (now(attempt), &mut *attempt.transaction);
                 let Some(old) = place.take(transaction, self.id(), &attempt.catalog.logic)? else { return Ok(None) };
-                let mut job = instead.map_or(old.clone(), |work| Job::new(work.clone(), old.created_micros, now));
+                let mut job = match instead.cloned() {
+                    Some(work @ Work::Delivery { .. }) => Job { work, ..old },
+                    Some(work) => Job::new(work, old.created_micros, now),
+                    None => old,
+                };
                 // A delivery is counted before it leaves.
                 job.attempts += u32::from(!lacks_room && !matches!(job.work, Work::Delivery { .. }));
+                job.end_attempt();
                 job.error = Some(error.clone());
                 let name = job.work.name().to_owned();
-                let due = if lacks_room { now } else { now + backoff_micros(job.attempts) };
-                let is_given_up = is_final || now - job.since_micros >= RETRY_MICROS_MAX;
+                let due = if lacks_room { now } else { now + job.pause_micros() };
+                let is_given_up = is_final || job.is_spent() || now - job.since_micros >= RETRY_MICROS_MAX;
                 match &job.work {
                     Work::Schedule(schedule) if is_given_up || due >= schedule.next_after(now) => {
                         let inherited = row::Inherited { error: job.error.clone(), cluster: job.cluster.clone() };
                         row::put_next_run(transaction, self.id(), schedule, now.max(job.since_micros), inherited);
                         return Ok(Some((name, true)));
                     }
-                    _ if is_given_up => job.put_failed(transaction, self.id(), place.id, now),
+                    _ if is_given_up => {
+                        job.queue_give_up(transaction, self.id(), place.id, now);
+                        job.put_failed(transaction, self.id(), place.id, now);
+                    }
                     _ => drop(job.put_waiting(transaction, self.id(), place.id, due)),
                 }
                 Ok(Some((name, is_given_up)))

@@ -7,7 +7,7 @@ use super::stranded;
 use crate::database::Database;
 use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind, Watch};
 use crate::database::expiry::Clock;
-use crate::database::functions::lock;
+use crate::database::functions::{Endpoints, lock};
 use crate::database::request::operation::catch_panic;
 use crate::{TransactionError, commit};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,6 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// Enough to share fsyncs, and a quarter of the default number of engines.
 const CALLS_AT_ONCE: usize = 16;
-const DELIVERIES_AT_ONCE: usize = 8;
 /// Rows that one round starts.
 const BATCH: usize = 256;
 /// A row is written some time after the moment at which it is due. Later ones are found by a scan from the start.
@@ -80,8 +79,9 @@ impl BackgroundTask for Lane {
 }
 
 impl Lane {
-    pub(super) fn new(name: String) -> Lane {
-        let slots = Arc::new(Semaphore::new(if name.is_empty() { CALLS_AT_ONCE } else { DELIVERIES_AT_ONCE }));
+    pub(super) fn new(name: String, endpoints: &Endpoints) -> Lane {
+        let at_once = if name.is_empty() { CALLS_AT_ONCE } else { endpoints.limits(&name).concurrency };
+        let slots = Arc::new(Semaphore::new(at_once));
         Lane {
             name,
             slots,

@@ -22,6 +22,11 @@ impl Lineage {
         Lineage::of([&id.0[..]])
     }
 
+    /// Of the call that tells of a request that was given up.
+    pub(super) fn of_giving_up(id: DocumentId) -> Lineage {
+        Lineage::of([&id.0[..], b"given up"])
+    }
+
     /// Of one run of a schedule, whose id is the same at all times and wherever it is declared.
     pub(super) fn of_run(transaction: &Transaction, database: DatabaseId, id: DocumentId, run: &Job) -> Lineage {
         let cluster = run.cluster.clone().unwrap_or_else(|| transaction.cluster().to_string());

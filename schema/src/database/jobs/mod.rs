@@ -10,8 +10,11 @@ mod delivery;
 #[cfg(madsim)]
 mod journal;
 mod lane;
+mod lease;
 mod lineage;
 mod parked;
+mod reply;
+mod retries;
 mod row;
 mod selection;
 mod stranded;
@@ -20,12 +23,12 @@ use super::Database;
 use super::background::{BackgroundTask, Next, Schedule, TaskKind};
 use super::request::execution::Execution;
 use crate::catalog::Logic;
-use crate::{TransactionError, commit};
+use crate::{TransactionError, commit, feature_level};
 use lane::{Lane, POLL_INTERVAL};
 use row::{Job, Place};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, Node, Result, Transaction};
+use vivarium_consensus::{Consistency, Error, FeatureLevel, Node, Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{self, BoxFuture, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
@@ -33,11 +36,13 @@ use vivarium_storage::{DatabaseId, KeyRange, Space};
 pub use admin::{JobAction, JobInfo, JobKind, JobStatus};
 pub(super) use control::Control;
 pub use control::Pause;
+pub use delivery::Delivery;
 pub(super) use delivery::Outbox;
-pub use delivery::{DELIVERY_TIMEOUT, Delivery, Reply};
 #[cfg(madsim)]
 pub use journal::{QueueRow, QueueWrites, begin_queue_journal};
 pub(super) use lineage::Lineage;
+pub use reply::Reply;
+pub(super) use retries::Retries;
 pub use row::JobState;
 pub(super) use row::Work;
 pub use selection::{JobSelection, JobSet};
@@ -58,13 +63,15 @@ impl BackgroundTask for Lanes {
             if Control::exists(database.id(), &mut snapshot)? {
                 let Some(endpoints) = database.endpoints() else { return Ok(Next::After(POLL_INTERVAL)) };
                 let mut names = vec![String::new()];
-                names.extend(endpoints.destinations.iter().cloned());
+                names.extend(endpoints.destinations.keys().cloned());
                 names.retain(|name| !self.0.contains_key(name));
                 if names.is_empty() {
                     names = self.strays(database.id(), &mut snapshot).await?;
                 }
                 if !names.is_empty() {
-                    self.0.extend(names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name)))));
+                    self.0.extend(
+                        names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name, &endpoints)))),
+                    );
                     return Ok(Next::After(POLL_INTERVAL));
                 }
             }
@@ -97,6 +104,19 @@ pub(super) fn add(execution: &mut Execution<'_>, transaction: &mut Transaction, 
     }
     sometimes("a function adds a job");
     Job::new(work, execution.now_micros, due_micros).put_waiting(transaction, database.id(), id, due_micros);
+}
+
+/// Fails with `reason` while a member runs a release that would misread a new kind of row.
+pub(super) async fn require_level(
+    node: &Node,
+    transaction: &mut Transaction,
+    reason: &str,
+) -> std::result::Result<(), TransactionError> {
+    // Asking the members takes a round trip, which only the first such row needs.
+    if transaction.required_level()? >= FeatureLevel::EXACT_RESULTS {
+        return Ok(());
+    }
+    feature_level::require(node, transaction, FeatureLevel::EXACT_RESULTS, reason).await
 }
 
 /// The calls and requests that a transaction has added so far.
@@ -159,10 +179,8 @@ pub(super) async fn queued_calls(node: &Node, database: DatabaseId, logic: &Logi
     let all = KeyRange { end: JobState::Failed.range(database).end, ..JobState::Waiting.range(database) };
     for place in row::places(&mut snapshot, all, usize::MAX).await? {
         match place.open(&mut snapshot, database, logic) {
-            Ok(Some(Job { work: Work::Call { run, .. } | Work::Delivery { then: Some(run), .. }, .. })) => {
-                *calls.by_export.entry(run).or_default() += 1;
-            }
-            Ok(_) => {}
+            Ok(Some(job)) => job.work.exports().for_each(|run| *calls.by_export.entry(run.clone()).or_default() += 1),
+            Ok(None) => {}
             Err(Error::KeyMissing(_)) => calls.unreadable += 1,
             Err(error) => return Err(error),
         }

@@ -2,6 +2,7 @@
 //!
 //! They are in the meta space, which every node has, and are sealed if any collection of their database is.
 
+use super::retries::Retries;
 use crate::catalog::{Logic, Schedule};
 use crate::database::Outgoing;
 use crate::database::request::fingerprint::hash;
@@ -50,6 +51,8 @@ pub(in crate::database) enum Work {
         request: Outgoing,
         then: Option<String>,
         context: String,
+        #[serde(default, skip_serializing_if = "Retries::is_default")]
+        retries: Retries,
     },
 }
 
@@ -78,6 +81,23 @@ impl Work {
             Work::Call { run, .. } | Work::Schedule(Schedule { run, .. }) => run,
             Work::Delivery { request, .. } => &request.destination,
         }
+    }
+
+    /// The exports that it may call.
+    pub(super) fn exports(&self) -> impl Iterator<Item = &String> {
+        let (first, second) = match self {
+            Work::Call { run, .. } => (Some(run), None),
+            Work::Schedule(_) => (None, None),
+            Work::Delivery { then, retries, .. } => (then.as_ref(), retries.on_give_up.as_ref()),
+        };
+        first.into_iter().chain(second.filter(|_| second != first))
+    }
+
+    /// Why a release before feature level 9 would get it wrong, if it would.
+    pub(in crate::database) fn level_reason(&self) -> Option<&'static str> {
+        let Work::Delivery { request, retries, .. } = self else { return None };
+        let is_new = retries.has_options() || !request.secrets.is_empty() || request.idempotency_key().is_some();
+        is_new.then_some("Older releases ignore attempts, onGiveUp, tx.secret and the Idempotency-Key of a request.")
     }
 
     pub(in crate::database) fn payload_bytes(&self) -> usize {
@@ -260,6 +280,7 @@ mod tests {
             r#"{"work":{"Call":{"run":"f","argument":"[1]"}},"created_micros":1,"since_micros":2,"attempts":3,"error":"no"}"#,
             r#"{"work":{"Schedule":{"run":"f","every_micros":5,"offset_micros":4}},"created_micros":1,"since_micros":2,"attempts":0}"#,
             r#"{"work":{"Delivery":{"request":{"destination":"to","method":"PUT","path":"/a","headers":[["b","c"]],"body":"d"},"then":"f","context":"null"}},"created_micros":1,"since_micros":2,"attempts":0}"#,
+            r#"{"work":{"Delivery":{"request":{"destination":"to","method":"GET","path":"?a=","headers":[["b",""]],"body":null,"secrets":[{"name":"s","part":{"Header":0},"offset":0},{"name":"s","part":"Query","offset":3}]},"then":null,"context":"1","retries":{"attempts_max":3,"on_give_up":"g","unknown":1,"conflicts":1,"pause_micros":5,"is_in_flight":true}}},"created_micros":1,"since_micros":2,"attempts":2}"#,
         ];
         for row in rows {
             assert_eq!(serde_json::to_string(&serde_json::from_str::<Job>(row).unwrap()).unwrap(), row);

@@ -26,7 +26,7 @@ pub enum JobSet<'a> {
     Ids(&'a [String]),
     /// Those that were given up.
     GivenUp,
-    /// Those that have failed, and wait for their next attempt. One that only waits for its time is not among them.
+    /// Those that have failed, and wait for their next attempt: not one that only waits for its time, or is in flight.
     Retrying,
     /// Those whose master key this node lacks.
     Unreadable,
@@ -44,7 +44,7 @@ impl<'a> JobSelection<'a> {
             return Ok(true);
         }
         let has_name = |actual: &str| self.name.is_none_or(|name| name == actual);
-        let has_failed = |job: &Job| job.attempts > 0 && job.error.is_some();
+        let has_failed = |job: &Job| job.attempts > 0 && job.error.is_some() && !job.is_in_flight();
         match (place.open(&mut attempt.transaction, attempt.database.id(), &attempt.catalog.logic), self.set) {
             (Err(Error::KeyMissing(_)), set) => Ok(set != JobSet::Retrying && has_name(&place.lane)),
             (Err(error), _) => Err(error),

@@ -3,7 +3,6 @@
 //! A node cannot tell whether its clock is wrong now or was wrong then. A moved row therefore keeps the time of its
 //! creation, and returns to its place if the clock reaches that time before it runs. Invariant: no delay is cut short.
 
-use super::attempt::backoff_micros;
 use super::row::{self, Job, Place, Work};
 use crate::{Database, TransactionError, commit};
 use std::time::Duration;
@@ -92,7 +91,7 @@ impl Job {
     /// When it is due if its wait begins now, provided that this is clearly earlier than its place.
     fn earlier_due(&self, place: &Place, now: i64) -> Option<i64> {
         let due = match &self.work {
-            _ if self.attempts > 0 => now + backoff_micros(self.attempts),
+            _ if self.attempts > 0 => now + self.pause_micros(),
             _ if self.created_micros <= now + TOLERANCE_MICROS => return None,
             Work::Schedule(schedule) => schedule.next_after(now),
             Work::Call { .. } | Work::Delivery { .. } => now.saturating_add(self.since_micros - self.created_micros),

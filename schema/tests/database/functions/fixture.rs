@@ -67,10 +67,7 @@ pub async fn open() -> Host {
 }
 
 pub fn start_jobs(database: &Database) {
-    let destinations = ["out", "slow"].map(str::to_owned).into();
-    database.start_jobs(
-        [("main".to_owned(), Endpoints { destinations, secrets: [("in".to_owned(), SECRET.to_vec())].into() })].into(),
-    );
+    database.start_jobs([("main".to_owned(), Endpoints::new(["out", "slow"], [("in", SECRET)]))].into());
 }
 
 pub fn public() -> Session {

@@ -20,6 +20,7 @@ async fn post(database: &Database, name: &str, code: &str, signature: &str) -> R
             ..HookRequest::default()
         })
         .await
+        .map(|response| response.body)
 }
 
 #[test]

@@ -6,31 +6,31 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use vivarium_schema::Code;
 use vivarium_schema::auth::{Mail, MailKind, Secret};
-use vivarium_schema::database::{Delivery, JobInfo, JobKind, JobState, Pause, Reply};
+use vivarium_schema::database::{Delivery, DestinationLimits, JobInfo, JobKind, JobState, Pause, Reply};
 use vivarium_storage::{Version, runtime};
 
-const HOUR: Duration = Duration::from_secs(3_600);
+pub(super) const HOUR: Duration = Duration::from_secs(3_600);
 
-async fn next(database: &Database) -> Delivery {
+pub(super) async fn next(database: &Database) -> Delivery {
     runtime::timeout(Duration::from_secs(5), database.next_delivery()).await.expect("a request leaves")
 }
 
 fn reply(status: u16, body: &str) -> Result<Reply, String> {
-    Ok(Reply { status, body: body.into() })
+    Ok(Reply::new(status, body))
 }
 
-async fn jobs(database: &Database, state: JobState) -> Vec<JobInfo> {
+pub(super) async fn jobs(database: &Database, state: JobState) -> Vec<JobInfo> {
     database.jobs(&Session::admin(), state, 100).await.unwrap()
 }
 
 /// Waits for the only job in a state to have an error with these words.
-async fn await_error(database: &Database, state: JobState, words: &str) -> JobInfo {
+pub(super) async fn await_error(database: &Database, state: JobState, words: &str) -> JobInfo {
     let has_error = |job: &JobInfo| job.error.as_ref().is_some_and(|error| error.contains(words));
     until(words, async || jobs(database, state).await.iter().any(has_error)).await;
     jobs(database, state).await.pop().unwrap()
 }
 
-async fn await_empty(database: &Database) {
+pub(super) async fn await_empty(database: &Database) {
     until("no job waits", async || database.job_status().await.unwrap().waiting == 0).await;
 }
 
@@ -123,7 +123,7 @@ fn a_request_leaves_after_its_commit_and_then_runs_once() {
         assert_eq!(jobs(db, JobState::Waiting).await[0].attempts, 1, "the attempt is committed first");
         delivery.finish(reply(402, "no \"money\""));
         await_empty(db).await;
-        assert_eq!(logged(db).await, [r#"{"status":402,"body":"no \"money\"","context":[2]}"#]);
+        assert_eq!(logged(db).await, [r#"{"status":402,"headers":{},"body":"no \"money\"","context":[2]}"#]);
         for (code, words) in [
             ("tx.send('outt')", "Did you mean out?"),
             ("tx.send('out', { then: 'x' })", "exports no"),
@@ -163,8 +163,8 @@ fn a_request_is_repeated_until_it_is_answered() {
         next(db).await.finish(reply(404, "no such\r\n path"));
         await_error(db, JobState::Failed, "HTTP 404: no such path").await;
         result(db, "tx.send('out', { then: 'record' })").await;
-        next(db).await.finish(Ok(Reply { status: 200, body: vec![0xff] }));
-        assert_eq!(await_logged(db, 1).await, [r#"{"status":200,"body":null,"context":null}"#]);
+        next(db).await.finish(Ok(Reply::new(200, vec![0xff])));
+        assert_eq!(await_logged(db, 1).await, [r#"{"status":200,"headers":{},"body":null,"context":null}"#]);
     });
 }
 
@@ -173,9 +173,9 @@ fn a_destination_that_hangs_holds_up_only_its_own_requests() {
     run(async {
         let host = open().await;
         let db = &host.main;
-        result(db, "for (let n = 0; n < 20; n++) tx.send('slow')").await;
+        result(db, "for (let n = 0; n < 40; n++) tx.send('slow')").await;
         let mut hanging = Vec::new();
-        while hanging.len() < 8 {
+        while hanging.len() < DestinationLimits::default().concurrency {
             hanging.push(next(db).await);
         }
         result(db, "tx.send('out'); tx.later('record', 'ran')").await;

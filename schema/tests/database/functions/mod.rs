@@ -5,7 +5,9 @@ pub mod fixture;
 mod hooks;
 mod jobs;
 pub mod limits;
+mod requests;
 mod schema_changes;
+mod secrets;
 mod sources;
 mod triggers;
 mod waiting;
@@ -29,6 +31,15 @@ mod planted_bugs {
         job_deleted_in_second_commit: "jobs::a_job_commits_with_the_deletion_of_its_row",
         restored_copy_sends: "jobs::a_restored_copy_waits_until_it_is_resumed",
         full_disk_delays_jobs: "waiting::a_full_disk_is_no_failure_of_a_job",
+        conflict_is_final: "requests::a_conflict_is_retried_after_an_unknown_outcome_but_not_for_ever",
+        retry_after_is_ignored: "requests::retry_after_delays_the_next_attempt_by_up_to_a_day",
+        attempts_are_not_limited: "requests::a_request_that_is_given_up_is_reported_once",
+        give_up_is_not_told: "requests::a_request_that_is_given_up_is_reported_once",
+        give_up_is_told_again: "requests::a_request_that_is_given_up_is_reported_once",
+        lease_is_not_renewed: "requests::a_slow_request_keeps_its_lease",
+        data_names_a_secret: "secrets::data_cannot_name_a_secret",
+        secret_goes_to_any_destination: "secrets::a_secret_goes_only_where_the_configuration_allows",
+        code_reads_any_secret: "secrets::a_sender_proves_itself_by_a_signature_a_token_or_a_check",
         hook_commits_unverified: "hooks::nothing_happens_before_a_signature_is_verified",
     }
 }

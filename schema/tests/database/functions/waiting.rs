@@ -29,7 +29,7 @@ fn a_full_disk_is_no_failure_of_a_job() {
         let job = waiting(db).await.into_iter().find(|job| job.kind == JobKind::Call).unwrap();
         host.node().set_disk_space(DiskSpace::BelowReserve);
         db.resume_jobs(admin).await.unwrap();
-        db.next_delivery().await.finish(Ok(Reply { status: 200, body: vec![b'y'; 999] }));
+        db.next_delivery().await.finish(Ok(Reply::new(200, vec![b'y'; 999])));
         // The mutation, the job, the `then`, and the job that the `then` has become.
         await_calls(db, 4).await;
         let jobs = waiting(db).await;
@@ -57,7 +57,7 @@ fn an_exhausted_disk_allows_schedules_and_first_attempts() {
         db.resume_jobs(&Session::admin()).await.unwrap();
         let delivery = db.next_delivery().await;
         assert_eq!(delivery.request.path, "/first");
-        delivery.finish(Ok(Reply { status: 200, body: Vec::new() }));
+        delivery.finish(Ok(Reply::new(200, "")));
         until("it and the schedule are done", async || db.counters().jobs_done.load(Relaxed) >= done + 2).await;
         host.node().set_disk_space(DiskSpace::Enough);
         assert_eq!(db.next_delivery().await.request.path, "/again");

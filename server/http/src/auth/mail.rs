@@ -2,7 +2,7 @@
 //!
 //! Invariant: delivery runs in the background, so neither a response nor its timing shows whether a mail was sent.
 
-use crate::functions::{Call, Destination, FunctionServices, read_signing_key};
+use crate::functions::{Call, Credentials, Destination, FunctionServices, read_signing_key};
 use crate::https;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -11,15 +11,16 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use ureq::http::HeaderMap;
 use vivarium_schema::auth::{Mail, MailKind};
-use vivarium_schema::database::Outgoing;
+use vivarium_schema::database::{DestinationLimits, Outgoing};
 use vivarium_schema::{Database, TransactionError};
 
 /// Pending deliveries per database; more are dropped.
 const PENDING_MAX: usize = 64;
 /// The pause before each attempt.
 const BACKOFF: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(10)];
+/// For each attempt at the mail hook.
+const HOOK_TIMEOUT: Duration = Duration::from_secs(10);
 const NO_HOOK: &str = "no auth.mail_hook is configured, and the schema has no @account(mail:)";
 
 /// The ways in which the databases send mail.
@@ -99,7 +100,9 @@ pub(super) fn hook(url: &str, secret_file: &Path) -> Result<Arc<Destination>, St
     let url = (url.parse().ok())
         .filter(https::is_confidential)
         .ok_or("mail_hook must be an https URL, or an http URL of localhost")?;
-    Destination::new(url, HeaderMap::new(), Some(read_signing_key(secret_file)?), None).map(Arc::new)
+    let credentials = Credentials { key: Some(read_signing_key(secret_file)?), ..Credentials::default() };
+    let limits = DestinationLimits { timeout: HOOK_TIMEOUT, ..DestinationLimits::default() };
+    Destination::new(url, credentials, limits, None).map(Arc::new)
 }
 
 impl Errand {
@@ -117,11 +120,10 @@ impl Errand {
             (Ok(Some(requests)), _) => self.send_composed(requests).await,
             (Ok(None), Some(hook)) => {
                 let request = Outgoing {
-                    destination: String::new(),
                     method: "POST".to_owned(),
-                    path: String::new(),
                     headers: vec![("content-type".to_owned(), "application/json".to_owned())],
                     body: Some(json!({ "database": database, "to": to, "kind": kind, "token": token }).to_string()),
+                    ..Outgoing::default()
                 };
                 if let Err(reason) = self.deliver(hook, request).await {
                     tracing::error!(database, reason, "the mail hook failed: a mail was not sent");
@@ -155,7 +157,8 @@ impl Errand {
     async fn deliver(&self, destination: &Arc<Destination>, request: Outgoing) -> Result<(), String> {
         let runtime = self.database.node().runtime();
         let idempotency_key = format!("{:016x}{:016x}", runtime.random(), runtime.random());
-        let mut call = Call { request: Arc::new(request), idempotency_key, wants_body: false, now_micros: 0 };
+        let memory = self.database.request_memory().clone();
+        let mut call = Call { request: Arc::new(request), idempotency_key, wants_body: false, now_micros: 0, memory };
         let mut failure = String::new();
         for pause in BACKOFF {
             tokio::time::sleep(pause).await;

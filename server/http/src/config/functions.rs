@@ -1,8 +1,8 @@
 //! The section `[functions]`.
 
-use crate::functions::{DestinationSettings, FunctionSettings};
+use crate::functions::{DestinationSettings, FunctionSettings, SecretFiles};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use vivarium_schema::database::MAIN_NAME;
 
@@ -12,7 +12,9 @@ use vivarium_schema::database::MAIN_NAME;
 pub(super) struct FunctionsFile {
     pub module: Option<PathBuf>,
     destinations: BTreeMap<String, DestinationSettings>,
-    secret_files: BTreeMap<String, PathBuf>,
+    secret_files: BTreeMap<String, SecretFiles>,
+    readable_secrets: BTreeSet<String>,
+    env: BTreeMap<String, String>,
     allow_modules: bool,
     databases: BTreeMap<String, FunctionSettings>,
 }
@@ -20,8 +22,9 @@ pub(super) struct FunctionsFile {
 impl FunctionsFile {
     /// The settings by database name.
     pub(super) fn by_database(self) -> Result<BTreeMap<String, FunctionSettings>, &'static str> {
-        let FunctionsFile { destinations, secret_files, allow_modules, mut databases, .. } = self;
-        let main = FunctionSettings { destinations, secret_files, allow_modules };
+        let FunctionsFile { destinations, secret_files, readable_secrets, env, allow_modules, mut databases, .. } =
+            self;
+        let main = FunctionSettings { destinations, secret_files, readable_secrets, env, allow_modules };
         if main != FunctionSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
             return Err(
                 "Both [functions] and [functions.databases.main] configure the database main. Keep one of them.",

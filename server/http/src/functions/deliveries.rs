@@ -31,6 +31,7 @@ async fn send(service: HttpService, delivery: Delivery) {
         idempotency_key: delivery.id.clone(),
         wants_body: delivery.wants_body,
         now_micros: service.state().node().runtime().now_micros(),
+        memory: service.state().databases().main().request_memory().clone(),
     };
     let reply = match service.providers().functions.destination(&delivery.database, &delivery.request.destination) {
         Ok(destination) => destination.send(call).await,

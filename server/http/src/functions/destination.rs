@@ -2,58 +2,80 @@
 //!
 //! Invariant: a request goes to the configured host and nowhere else, and no error quotes its URL or a header.
 
+use super::answer::{self, UNCOUNTED_BYTES};
+use super::private_network::PrivateResolver;
 use crate::https;
 use ring::hmac;
-use std::io::Read;
+use std::collections::BTreeMap;
+use std::io::{self, Read};
 use std::path::Path;
 use std::sync::Arc;
-use tokio::sync::oneshot;
-use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
-use vivarium_schema::database::{DELIVERY_TIMEOUT, Outgoing, PAYLOAD_BYTES_MAX, Reply};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, header};
+use ureq::unversioned::transport::DefaultConnector;
+use vivarium_schema::database::{DestinationLimits, Outgoing, Reply};
+use vivarium_storage::meter::RequestMemory;
 
 const SIGNATURE: HeaderName = HeaderName::from_static("vivarium-signature");
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
-/// As many as the requests that the outbox has in flight to one destination.
-const IDLE_CONNECTIONS_MAX: usize = 8;
 
 /// A base URL with its credentials.
 pub(crate) struct Destination {
     url: Uri,
-    headers: HeaderMap,
-    key: Option<hmac::Key>,
+    credentials: Credentials,
+    pub(super) limits: DestinationLimits,
     agent: ureq::Agent,
+}
+
+/// What the sender adds to the requests to one destination.
+#[derive(Default)]
+pub(crate) struct Credentials {
+    pub headers: HeaderMap,
+    /// That of `Vivarium-Signature`.
+    pub key: Option<hmac::Key>,
+    /// The values of the secrets that they may carry.
+    pub secrets: BTreeMap<String, String>,
 }
 
 /// One attempt at a request.
 #[derive(Clone)]
 pub(crate) struct Call {
     pub request: Arc<Outgoing>,
-    /// The same in every attempt.
+    /// The same in every attempt. A request may have its own.
     pub idempotency_key: String,
     /// Whether the body of the reply is read.
     pub wants_body: bool,
     /// The time of its signature, in microseconds since 1970.
     pub now_micros: u64,
+    /// Where a large reply is counted.
+    pub memory: Arc<RequestMemory>,
 }
 
 impl Destination {
-    /// The caller has checked that `url` is confidential. The error is a message fragment.
+    /// A `url` that is not confidential reaches only private addresses. The error is a message fragment.
     pub(crate) fn new(
         url: Uri,
-        headers: HeaderMap,
-        key: Option<hmac::Key>,
+        credentials: Credentials,
+        limits: DestinationLimits,
         ca_file: Option<&Path>,
     ) -> Result<Destination, String> {
         // A redirect or a proxy from the environment would take secrets to a host that the configuration does not name.
         let config = ureq::Agent::config_builder()
             .max_redirects(0)
             .proxy(None)
-            .timeout_global(Some(DELIVERY_TIMEOUT))
-            .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
+            .timeout_global(Some(limits.timeout))
+            .max_idle_connections(limits.concurrency)
+            .max_idle_connections_per_host(limits.concurrency)
             .http_status_as_error(false)
             .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")))
-            .tls_config(https::client_config(ca_file)?);
-        Ok(Destination { url, headers, key, agent: config.build().into() })
+            .tls_config(https::client_config(ca_file)?)
+            .build();
+        let agent = match https::is_confidential(&url) {
+            true => config.into(),
+            false => ureq::Agent::with_parts(config, DefaultConnector::default(), PrivateResolver::default()),
+        };
+        Ok(Destination { url, credentials, limits, agent })
     }
 
     /// Sends a request once. An error means that there is no complete reply; the request may have arrived.
@@ -61,32 +83,71 @@ impl Destination {
     /// Each call has a thread of its own, so a service that hangs takes none from a shared pool, and the process exits
     /// without waiting for it. Callers bound their concurrent calls.
     pub(crate) async fn send(self: Arc<Destination>, call: Call) -> Result<Reply, String> {
-        let (sender, receiver) = oneshot::channel();
-        // The caller may have gone.
-        let exchange = move || drop(sender.send(self.exchange(&call)));
-        let thread = std::thread::Builder::new().name("destination".to_owned());
-        thread.spawn(exchange).map_err(|error| format!("cannot start a thread: {error}"))?;
-        receiver.await.map_err(|_| "the HTTP client failed".to_owned())?
+        let filled = call.request.with_secrets(|name| self.credentials.secrets.get(name).map(String::as_str));
+        let (filled, secrets) =
+            filled.map_err(|name| format!("this node's configuration does not let the secret {name:?} go there"))?;
+        let call = Call { request: Arc::new(filled), ..call };
+        let mut reply = timeout(self.limits.timeout, self.receive(call)).await.map_err(|_| self.too_slow())??;
+        // Shortening a body that is too large would hide that it is cut.
+        let length = reply.body.len();
+        answer::redact(&mut reply, &secrets);
+        if length > self.limits.answer_bytes_max {
+            reply.body.resize(length, b' ');
+        }
+        Ok(reply)
     }
 
-    fn exchange(&self, call: &Call) -> Result<Reply, String> {
+    async fn receive(self: &Arc<Destination>, call: Call) -> Result<Reply, String> {
+        let (head_sender, head) = oneshot::channel();
+        let (part_sender, parts) = mpsc::channel(1);
+        let wants_body = call.wants_body;
+        let memory = call.memory.clone();
+        let destination = Arc::clone(self);
+        // The caller may have gone.
+        let exchange = move || match destination.exchange(&call).map(Response::into_parts) {
+            Ok((head, body)) => {
+                let _ = head_sender.send(Ok(head));
+                pass_on(body.into_reader(), &part_sender);
+            }
+            Err(reason) => drop(head_sender.send(Err(reason))),
+        };
+        let thread = std::thread::Builder::new().name("destination".to_owned());
+        thread.spawn(exchange).map_err(|error| format!("cannot start a thread: {error}"))?;
+        let head = head.await.map_err(|_| "the HTTP client failed".to_owned())??;
+        let mut reply = Reply::new(head.status.as_u16(), "");
+        let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+        reply.headers.extend(head.headers.iter().map(|(name, value)| (name.to_string(), text(value))));
+        if wants_body {
+            let collected = answer::collect(&mut reply, parts, self.limits.answer_bytes_max, &memory).await;
+            collected.map_err(|error| self.describe(error.into()))?;
+        } else if reply.status >= 300 {
+            // It only explains the status, so any part will do.
+            let _ = answer::collect(&mut reply, parts, UNCOUNTED_BYTES, &memory).await;
+        }
+        Ok(reply)
+    }
+
+    fn exchange(&self, call: &Call) -> Result<Response<ureq::Body>, String> {
         let request = self.request(call).map_err(|_| "the method, the path or a header is invalid")?;
         let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
         let response = match call.request.body.as_deref().or(expects_body.then_some("")) {
             Some(body) => self.agent.run(request.map(|()| body)),
             None => self.agent.run(request),
         };
-        let response = response.map_err(describe)?;
-        let (status, mut body) = (response.status().as_u16(), Vec::new());
-        // The extra byte shows the database that the reply is too long.
-        let mut reader = response.into_body().into_reader().take(PAYLOAD_BYTES_MAX as u64 + 1);
-        if call.wants_body {
-            reader.read_to_end(&mut body).map_err(|error| describe(error.into()))?;
-        } else if status >= 300 {
-            // It only explains the status, so any part will do.
-            let _ = reader.read_to_end(&mut body);
+        response.map_err(|error| self.describe(error))
+    }
+
+    fn describe(&self, error: ureq::Error) -> String {
+        match error {
+            ureq::Error::Timeout(_) => self.too_slow(),
+            ureq::Error::Io(error) => error.to_string(),
+            ureq::Error::BadUri(_) => "the URL is invalid".to_owned(),
+            error => error.to_string(),
         }
-        Ok(Reply { status, body })
+    }
+
+    fn too_slow(&self) -> String {
+        format!("no reply within {} s", self.limits.timeout.as_secs_f64())
     }
 
     fn request(&self, call: &Call) -> Result<Request<()>, ureq::http::Error> {
@@ -100,9 +161,10 @@ impl Destination {
             }
         }
         // This replaces the function's headers of the same names.
-        headers.extend(self.headers.clone());
-        headers.insert(IDEMPOTENCY_KEY, HeaderValue::try_from(&call.idempotency_key)?);
-        if let Some(key) = &self.key {
+        headers.extend(self.credentials.headers.clone());
+        let idempotency_key = call.request.idempotency_key().unwrap_or(&call.idempotency_key);
+        headers.insert(IDEMPOTENCY_KEY, HeaderValue::try_from(idempotency_key)?);
+        if let Some(key) = &self.credentials.key {
             let signed = signature(key, call.now_micros / 1_000_000, body.as_deref().unwrap_or_default());
             headers.insert(SIGNATURE, HeaderValue::try_from(signed)?);
         }
@@ -135,12 +197,17 @@ fn signature(key: &hmac::Key, seconds: u64, body: &str) -> String {
     format!("t={seconds},v1={tag}")
 }
 
-fn describe(error: ureq::Error) -> String {
-    match error {
-        ureq::Error::Timeout(_) => format!("no reply within {} s", DELIVERY_TIMEOUT.as_secs()),
-        ureq::Error::Io(error) => error.to_string(),
-        ureq::Error::BadUri(_) => "the URL is invalid".to_owned(),
-        error => error.to_string(),
+/// Reads a body until it ends, or nobody takes its parts any more.
+fn pass_on(mut body: impl Read, parts: &mpsc::Sender<io::Result<Vec<u8>>>) {
+    while !parts.is_closed() {
+        let mut part = Vec::new();
+        let read = body.by_ref().take(UNCOUNTED_BYTES as u64).read_to_end(&mut part);
+        let _ = parts.blocking_send(Ok(part));
+        match read {
+            Ok(UNCOUNTED_BYTES) => {}
+            Ok(_) => return,
+            Err(error) => return drop(parts.blocking_send(Err(error))),
+        }
     }
 }
 

@@ -1,20 +1,23 @@
-//! What a node gives to the functions of its databases: destinations, the secrets of hooks, and the sending of requests.
+//! What a node gives to the functions of its databases: destinations, secrets, public values, and the sending of requests.
 //!
-//! Invariant: a module names a destination or a secret. It never learns a URL, a configured header or a key.
+//! Invariant: a module names a destination or a secret. It never learns a URL, a configured header, or a secret that is
+//! not listed as readable.
 
+mod answer;
 mod deliveries;
 mod destination;
+mod private_network;
 mod settings;
 
 pub use deliveries::deliver;
-pub(crate) use destination::{Call, Destination};
+pub(crate) use destination::{Call, Credentials, Destination};
 pub(crate) use settings::read_signing_key;
-pub use settings::{DestinationSettings, FunctionSettings};
+pub use settings::{DestinationSettings, FunctionSettings, SecretFiles};
 
 use crate::config::SettingsError;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use vivarium_schema::database::{Endpoints, MAIN_NAME};
+use vivarium_schema::database::{Endpoints, MAIN_NAME, NamedSecret};
 
 /// The loaded `[functions]` settings of all databases.
 pub struct FunctionServices {
@@ -23,7 +26,8 @@ pub struct FunctionServices {
 
 struct Services {
     destinations: BTreeMap<String, Arc<Destination>>,
-    secrets: BTreeMap<String, Vec<u8>>,
+    secrets: BTreeMap<String, NamedSecret>,
+    env: BTreeMap<String, String>,
     allows_modules: bool,
 }
 
@@ -59,11 +63,13 @@ impl FunctionServices {
 
     /// What the databases need to know, by name.
     pub fn endpoints(&self) -> BTreeMap<String, Endpoints> {
-        let endpoints = |services: &Services| Endpoints {
-            destinations: services.destinations.keys().cloned().collect(),
+        let endpoints = |database: &str, services: &Services| Endpoints {
+            destinations: services.destinations.iter().map(|(name, it)| (name.clone(), it.limits.clone())).collect(),
             secrets: services.secrets.clone(),
+            env: services.env.clone(),
+            section: Self::section(database).trim_start_matches("functions").to_owned(),
         };
-        self.databases.iter().map(|(name, services)| (name.clone(), endpoints(services))).collect()
+        self.databases.iter().map(|(name, services)| (name.clone(), endpoints(name, services))).collect()
     }
 
     pub(crate) fn destination(&self, database: &str, name: &str) -> Result<Arc<Destination>, String> {
@@ -74,19 +80,24 @@ impl FunctionServices {
 
 impl Services {
     fn load(database: &str, settings: &FunctionSettings) -> Result<Services, SettingsError> {
-        let invalid = |table: &str, name: &str, reason: String| {
+        let invalid = |setting: &str, reason: String| {
             let section = FunctionServices::section(database);
-            SettingsError::invalid(format!("The setting {section}.{table}.{name} is invalid: {reason}."))
+            SettingsError::invalid(format!("The setting {section}.{setting} is invalid: {reason}."))
         };
-        let (mut destinations, mut secrets) = (BTreeMap::new(), BTreeMap::new());
+        let mut secrets = BTreeMap::new();
+        for (name, files) in &settings.secret_files {
+            let values = files.read().map_err(|reason| invalid(&format!("secret_files.{name}"), reason))?;
+            secrets.insert(name.clone(), NamedSecret { values, is_readable: settings.readable_secrets.contains(name) });
+        }
+        for name in &settings.readable_secrets {
+            settings::secret_text(&secrets, name).map_err(|reason| invalid("readable_secrets", reason))?;
+        }
+        let mut destinations = BTreeMap::new();
         for (name, settings) in &settings.destinations {
-            let destination = settings.load().map_err(|reason| invalid("destinations", name, reason))?;
+            let destination =
+                settings.load(&secrets).map_err(|reason| invalid(&format!("destinations.{name}"), reason))?;
             destinations.insert(name.clone(), Arc::new(destination));
         }
-        for (name, path) in &settings.secret_files {
-            let secret = settings::read_hook_secret(path).map_err(|reason| invalid("secret_files", name, reason))?;
-            secrets.insert(name.clone(), secret);
-        }
-        Ok(Services { destinations, secrets, allows_modules: settings.allow_modules })
+        Ok(Services { destinations, secrets, env: settings.env.clone(), allows_modules: settings.allow_modules })
     }
 }

@@ -2,16 +2,19 @@
 //!
 //! Invariant: no error quotes a URL or the content of a file. Either may be a secret.
 
-use super::destination::{Destination, is_reserved};
+use super::destination::{Credentials, Destination, is_reserved};
+use super::private_network::is_private;
 use crate::config::expand_home;
 use crate::{https, text_file};
 use ring::hmac;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Uri};
+use vivarium_schema::database::{DestinationLimits, NamedSecret};
 
 /// 128 bits in hexadecimal.
 const SIGNING_KEY_BYTES_MIN: usize = 32;
@@ -19,6 +22,12 @@ const SIGNING_KEY_BYTES_MIN: usize = 32;
 const HOOK_SECRET_BYTES_MIN: usize = 16;
 /// More than servers accept in a header.
 const FILE_BYTES_MAX: u64 = 16 << 10;
+/// Each request in flight has a thread and a socket.
+const CONCURRENCY_MAX: usize = 1_000;
+/// An hour.
+const TIMEOUT_MS_MAX: usize = 3_600_000;
+/// An engine holds an answer as text and as values.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// The settings of one database.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -26,14 +35,28 @@ const FILE_BYTES_MAX: u64 = 16 << 10;
 pub struct FunctionSettings {
     /// Where `tx.send` may send, by name.
     pub destinations: BTreeMap<String, DestinationSettings>,
-    /// The files with the secrets that `@hook(secret:)` names.
-    pub secret_files: BTreeMap<String, PathBuf>,
+    /// The files with the secrets that `@hook(secret:)` and `tx` name.
+    pub secret_files: BTreeMap<String, SecretFiles>,
+    /// The secrets that `tx.verifyWith` gives to code.
+    pub readable_secrets: BTreeSet<String>,
+    /// `tx.env`.
+    pub env: BTreeMap<String, String>,
     /// Whether the database's own admins may apply a module.
     pub allow_modules: bool,
 }
 
-/// A service that functions may call.
+/// Where the values of one secret are.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(untagged, expecting = "a path, or a list of paths")]
+pub enum SecretFiles {
+    /// Its only value.
+    One(PathBuf),
+    /// The current one, and then those that are still accepted.
+    Several(Vec<PathBuf>),
+}
+
+/// A service that functions may call.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DestinationSettings {
     /// The base URL of its requests.
@@ -45,17 +68,35 @@ pub struct DestinationSettings {
     pub signing_key_file: Option<PathBuf>,
     /// The certificate authorities to trust instead of the system's.
     pub ca_file: Option<PathBuf>,
+    /// Whether `url` may be plain http, to a private address.
+    #[serde(default)]
+    pub private_network: bool,
+    /// For one attempt, until the end of its answer.
+    pub timeout_ms: Option<usize>,
+    /// The largest body that a function gets.
+    pub answer_bytes_max: Option<usize>,
+    /// How many requests of the queue are in flight.
+    pub concurrency: Option<usize>,
+    /// The secrets that its requests may carry.
+    #[serde(default)]
+    pub secrets: BTreeSet<String>,
+}
+
+impl SecretFiles {
+    /// The error is a message fragment.
+    pub(super) fn read(&self) -> Result<Vec<Vec<u8>>, String> {
+        match self {
+            SecretFiles::One(path) => Ok(vec![read_hook_secret(path)?]),
+            SecretFiles::Several(paths) if paths.is_empty() => Err("it names no file".to_owned()),
+            SecretFiles::Several(paths) => paths.iter().map(|path| read_hook_secret(path)).collect(),
+        }
+    }
 }
 
 impl DestinationSettings {
     /// Reads the files. The error is a message fragment.
-    pub(super) fn load(&self) -> Result<Destination, String> {
-        let url: Uri = (self.url.parse().ok())
-            .filter(https::is_confidential)
-            .ok_or("url must be an https URL, or an http URL of localhost")?;
-        if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
-            return Err("url must not have a user or a password; put them into a file of header_files".to_owned());
-        }
+    pub(super) fn load(&self, all_secrets: &BTreeMap<String, NamedSecret>) -> Result<Destination, String> {
+        let url = self.url()?;
         let mut headers = HeaderMap::new();
         for (name, path) in &self.header_files {
             if headers.insert(header_name(name)?, read_header(path)?).is_some() {
@@ -63,8 +104,48 @@ impl DestinationSettings {
             }
         }
         let key = self.signing_key_file.as_deref().map(read_signing_key).transpose()?;
-        Destination::new(url, headers, key, self.ca_file.as_deref().map(expanded).transpose()?.as_deref())
+        let secrets = self.secrets.iter().map(|name| Ok((name.clone(), secret_text(all_secrets, name)?)));
+        let credentials = Credentials { headers, key, secrets: secrets.collect::<Result<_, String>>()? };
+        let ca_file = self.ca_file.as_deref().map(expanded).transpose()?;
+        Destination::new(url, credentials, self.limits()?, ca_file.as_deref())
     }
+
+    fn url(&self) -> Result<Uri, &'static str> {
+        // A name is checked whenever it is resolved.
+        let may_be_private = |host: &str| host.trim_matches(['[', ']']).parse().ok().is_none_or(is_private);
+        let is_plain = |url: &Uri| url.scheme_str() == Some("http") && url.host().is_some_and(may_be_private);
+        let url: Uri = (self.url.parse().ok())
+            .filter(|url| https::is_confidential(url) || self.private_network && is_plain(url))
+            .ok_or("url must be an https URL, an http URL of localhost, or with private_network = true one of a private address")?;
+        if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
+            return Err("url must not have a user or a password; put them into a file of header_files");
+        }
+        Ok(url)
+    }
+
+    fn limits(&self) -> Result<DestinationLimits, String> {
+        let within = |name: &str, given: Option<usize>, max: usize| match given {
+            Some(value) if !(1..=max).contains(&value) => Err(format!("{name} must be from 1 to {max}")),
+            given => Ok(given),
+        };
+        let usual = DestinationLimits::default();
+        let timeout_ms = within("timeout_ms", self.timeout_ms, TIMEOUT_MS_MAX)?;
+        let answer_bytes_max = within("answer_bytes_max", self.answer_bytes_max, ANSWER_BYTES_MAX)?;
+        Ok(DestinationLimits {
+            timeout: timeout_ms.map_or(usual.timeout, |ms| Duration::from_millis(ms as u64)),
+            answer_bytes_max: answer_bytes_max.unwrap_or(usual.answer_bytes_max),
+            concurrency: within("concurrency", self.concurrency, CONCURRENCY_MAX)?.unwrap_or(usual.concurrency),
+            secrets: self.secrets.clone(),
+        })
+    }
+}
+
+/// The current value of a secret that is sent or read. The error is a message fragment.
+pub(super) fn secret_text(secrets: &BTreeMap<String, NamedSecret>, name: &str) -> Result<String, String> {
+    // What is no name may be the secret itself.
+    let secret = secrets.get(name).ok_or("it lists a secret that is no key of secret_files")?;
+    let texts: Result<Vec<_>, _> = secret.values.iter().cloned().map(String::from_utf8).collect();
+    Ok(texts.map_err(|_| format!("the secret {name} is not UTF-8"))?.swap_remove(0))
 }
 
 /// Reads the key with which this node signs its requests.
@@ -80,7 +161,7 @@ pub(crate) fn read_signing_key(path: &Path) -> Result<hmac::Key, String> {
 }
 
 /// Reads the secret with which a provider signs its requests.
-pub(super) fn read_hook_secret(path: &Path) -> Result<Vec<u8>, String> {
+fn read_hook_secret(path: &Path) -> Result<Vec<u8>, String> {
     let secret = read_secret(path)?;
     if secret.len() < HOOK_SECRET_BYTES_MIN {
         return Err(format!("{} has fewer than {HOOK_SECRET_BYTES_MIN} bytes", path.display()));
@@ -141,7 +222,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, content).unwrap();
         let header_files = [(header.to_owned(), file.path().to_owned())].into();
-        DestinationSettings { url: url.into(), header_files, signing_key_file: None, ca_file: None }.load().err()
+        DestinationSettings { url: url.into(), header_files, ..Default::default() }.load(&BTreeMap::new()).err()
     }
 
     #[test]

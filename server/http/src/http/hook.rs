@@ -1,9 +1,9 @@
-//! `/hooks/NAME`: the signed requests of other services, for the function that a `@hook` names.
+//! `/hooks/NAME`: the requests of other services, for the function that a `@hook` names.
 //!
 //! Invariant: the caller is public, whatever credential it sends. The function gets the body as it was sent.
 
 use super::accept::ResponseMediaType;
-use super::body::{self, BodyError};
+use super::body;
 use super::context::RequestContext;
 use super::credential::{FORWARDED, percent_decode};
 use super::execution::Allowance;
@@ -11,10 +11,10 @@ use super::graphql::body_refusal;
 use super::response::{self, HttpError};
 use crate::auth::Caller;
 use crate::running::{Failure, Operation, Work};
-use poem::http::{HeaderValue, Method, StatusCode, header};
+use poem::http::{HeaderName, HeaderValue, StatusCode, header};
 use poem::{Request, Response};
 use tokio::time::Instant;
-use vivarium_schema::database::{HookRequest, PAYLOAD_BYTES_MAX};
+use vivarium_schema::database::{HookRequest, HookResponse};
 use vivarium_schema::{ApiError, Code};
 
 /// Runs the hook's function, and answers with its result once that is committed.
@@ -23,10 +23,6 @@ pub async fn handle(
     caller: &Caller,
     mut request: Request,
 ) -> Result<Response, HttpError> {
-    if request.method() != Method::POST {
-        let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "A hook only accepts POST.");
-        return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
-    }
     let (service, database) = (context.service, context.service.database(caller)?);
     let name = percent_decode(context.route.split(request.uri().path()).1).filter(|name| !name.is_empty());
     let name = name.ok_or_else(|| HttpError::of(Code::NotFound, "The path of a hook is /hooks/NAME."))?;
@@ -37,11 +33,15 @@ pub async fn handle(
     let headers = headers.map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into()));
     let call = HookRequest {
         name: name.clone(),
+        method: request.method().to_string(),
+        url: request.original_uri().path_and_query().map(ToString::to_string).unwrap_or_default(),
+        query: query_pairs(request.uri().query().unwrap_or_default()),
         headers: headers.collect(),
         body,
         request_id: context.request_id.to_owned(),
         timeout: Some(allowance.timeout),
         has_diagnostics: context.is_development(),
+        visitor_percent: allowance.visitor_percent,
     };
     let began = Instant::now();
     let answer = service.admission().run_write(slot, database.call_hook(call)).await;
@@ -49,27 +49,44 @@ pub async fn handle(
     service.counters().answered(true, elapsed, &[]);
     database.counters().count_operation(elapsed, answer.is_err());
     if elapsed >= service.options().slow() {
-        let work = Work::Hook(format!("POST /hooks/{name}"));
+        let work = Work::Hook(format!("{} /hooks/{name}", request.method()));
         Operation::new(caller, context.address(), context.request_id, began, work).log_slow(code.map(Failure::Code));
     }
     if code == Some(Code::Unauthenticated) {
         context.audit("hook.refused", &format!("the request to {name} was not verified"));
     }
-    let body = answer.map_err(refusal)?.into_bytes();
+    let answer = answer.map_err(refusal)?;
     tracing::debug!(context.request_id, hook = name, duration_ms = elapsed.as_secs_f64() * 1e3, "hook answered");
-    Ok(response::respond(StatusCode::OK, ResponseMediaType::Json, body, context.request_id))
+    Ok(respond(answer, context.request_id))
+}
+
+fn respond(HookResponse { status, headers, body }: HookResponse, request_id: &str) -> Response {
+    let status = StatusCode::from_u16(status).expect("the database has checked the status");
+    let mut response = response::respond(status, ResponseMediaType::Json, body.into_bytes(), request_id);
+    // They replace the usual ones, and a name may repeat among them.
+    for (name, _) in &headers {
+        response.headers_mut().remove(name.as_str());
+    }
+    for (name, value) in headers {
+        let name = HeaderName::try_from(name).expect("the database has checked the name");
+        response.headers_mut().append(name, HeaderValue::try_from(value).expect("the database has checked the value"));
+    }
+    // A handshake quotes its request, and a page of this origin could read the playground's key.
+    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox"));
+    response
+}
+
+/// A part that is not percent-encoded UTF-8 stays as it was sent.
+fn query_pairs(query: &str) -> Vec<(String, String)> {
+    let decode = |text: &str| percent_decode(&text.replace('+', " ")).unwrap_or_else(|| text.to_owned());
+    let pairs = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+    pairs.map(|(name, value)| (decode(name), decode(value))).collect()
 }
 
 async fn read_text(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<String, HttpError> {
-    let bytes_max = context.service.options().http.body_bytes_max.min(PAYLOAD_BYTES_MAX);
-    let body = body::read_counted(context, caller, request, bytes_max).await.map_err(|error| match error {
-        // No setting raises this bound.
-        BodyError::TooLarge if bytes_max == PAYLOAD_BYTES_MAX => {
-            let message = format!("The body of a hook has at most {PAYLOAD_BYTES_MAX} bytes.");
-            HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BadUserInput, message)
-        }
-        error => body_refusal(error, bytes_max),
-    })?;
+    let bytes_max = context.service.options().http.body_bytes_max;
+    let body = body::read_counted(context, caller, request, bytes_max).await;
+    let body = body.map_err(|error| body_refusal(error, bytes_max))?;
     String::from_utf8(body.into()).map_err(|_| HttpError::bad_request("The body of a hook must be UTF-8."))
 }
 
@@ -77,6 +94,10 @@ async fn read_text(context: &RequestContext<'_>, caller: &Caller, request: &mut 
 fn refusal(failure: ApiError) -> HttpError {
     use Code::{NotFound, RateLimited, Rejected, Unauthenticated, Unavailable};
     let mut refusal = HttpError::from(failure);
+    if let Some(allow) = refusal.extra.get("allow").and_then(|allow| HeaderValue::from_str(allow.as_str()?).ok()) {
+        refusal.status = StatusCode::METHOD_NOT_ALLOWED;
+        return refusal.with_header(header::ALLOW, allow);
+    }
     if !matches!(refusal.code, Rejected | Unauthenticated | NotFound | RateLimited | Unavailable) {
         refusal.status = StatusCode::INTERNAL_SERVER_ERROR;
     }

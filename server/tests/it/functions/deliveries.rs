@@ -5,7 +5,7 @@ use crate::app::{ADA, UNLIMITED, sign_up, token};
 use crate::harness::cluster::until;
 use serde_json::{Value, json};
 use std::time::Instant;
-use vivarium_schema::database::DELIVERY_TIMEOUT;
+use vivarium_schema::database::DestinationLimits;
 
 #[test]
 fn a_request_is_signed_and_repeated_under_one_key_until_its_reply_is_committed() {
@@ -54,15 +54,16 @@ fn a_redirect_is_not_followed() {
 #[test]
 fn a_hanging_destination_holds_up_no_request_no_other_destination_and_no_shutdown() {
     let app = Application::start();
-    (0..20).for_each(|_| app.mutate("send(request: {})"));
+    let limits = DestinationLimits::default();
+    (0..limits.concurrency + 2).for_each(|_| app.mutate("send(request: {})"));
     let began = Instant::now();
-    let _unanswered = Vec::from_iter((0..8).map(|_| app.provider.receive()));
+    let _unanswered = Vec::from_iter((0..limits.concurrency).map(|_| app.provider.receive()));
     app.mutate(r#"send(request: { to: "other", then: "onReply" })"#);
     app.other.receive().answer("200 OK", "fine");
     app.await_entries(&["200 fine 7"]);
-    assert!(app.provider.is_idle(), "at most 8 requests are in flight");
+    assert!(app.provider.is_idle(), "no further request is in flight");
     assert!(app.server.stop().0.success());
-    assert!(began.elapsed() < DELIVERY_TIMEOUT / 2, "{:?}", began.elapsed());
+    assert!(began.elapsed() < limits.timeout / 2, "{:?}", began.elapsed());
 }
 
 #[test]

@@ -4,7 +4,6 @@ use super::fixture::*;
 use crate::app::refused;
 use crate::harness::Reply;
 use serde_json::json;
-use vivarium_schema::database::PAYLOAD_BYTES_MAX;
 
 fn post(app: &Application, path: &str, body: &str, headers: &[(&str, &str)]) -> Reply {
     let signature = sign(HOOK_SECRET, body);
@@ -40,7 +39,7 @@ fn a_bad_request_gets_its_status_and_writes_nothing() {
     app.server.await_log("hook.refused");
     refused(&send("GET", &[], b""), 405, "BAD_USER_INPUT");
     refused(&send("POST", &[], b"\xff"), 400, "BAD_USER_INPUT");
-    refused(&post(&app, "/hooks/events", &"a".repeat(PAYLOAD_BYTES_MAX + 1), &[]), 413, "BAD_USER_INPUT");
+    refused(&post(&app, "/hooks/events", &"a".repeat((1 << 20) + 1), &[]), 413, "BAD_USER_INPUT");
     for path in ["/hooks", "/hooks/", "/hooks/other", "/hooks/events/more", "/db/other/hooks/events"] {
         refused(&post(&app, path, "a", &[]), 404, "NOT_FOUND");
     }

@@ -3,6 +3,7 @@
 mod bundles;
 mod commands;
 mod deliveries;
+mod destinations;
 mod fixture;
 mod hooks;
 mod limits;

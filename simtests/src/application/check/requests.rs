@@ -38,8 +38,8 @@ pub(super) fn note(log: &mut Log, origins: &BTreeMap<String, Origin>) {
         let count = attempts.entry(&sent.key).or_default();
         let attempt = RequestAttempt { number: origin.number.unwrap_or(0), earlier: *count, ..sent.attempt.clone() };
         *count += 1;
-        let is_new =
-            attempt.status.is_some_and(|status| status < 300) && accepted.iter().all(|it| it.0.key != sent.key);
+        let is_new = attempt.status.is_some_and(|status| status < 300)
+            && accepted.iter().all(|it| it.0.idempotency_key() != sent.idempotency_key());
         let may_double = is_new && NOT_IDEMPOTENT.contains(&sent.request.method.as_str());
         let mut equal = accepted.iter().filter(|(other, _)| may_double && other.request == sent.request);
         let repeated = equal.clone().find(|(_, other)| origin.repeats(other) || other.repeats(origin));

@@ -14,6 +14,7 @@ use std::ops::Range;
 use vivarium_schema::{Catalog, plan, sdl};
 
 const DESTINATION: &str = "destination";
+const ENV: &str = "env";
 /// The deepest nesting of a file, as of a request. It guards the parser's stack.
 const RECURSION_MAX: usize = 128;
 /// The parser's names for tokens, and the reader's.
@@ -37,6 +38,8 @@ pub(crate) struct Definitions<'a> {
     pub(crate) start: Position,
     /// Each `@destination`, with the name of its type.
     destinations: Vec<(Located<'a, Directive>, Option<String>)>,
+    /// Each `@env`, by its name.
+    pub(super) env: BTreeMap<String, String>,
     /// The object types by name. Those that record requests have their SDL, since a next schema needs them too.
     pub(super) types: BTreeMap<String, Option<String>>,
 }
@@ -54,7 +57,7 @@ impl<'a> Definitions<'a> {
         let file = sources.first().map(|source| source.name.clone()).unwrap_or_default();
         let start = Position { file, line: 1, column: 1 };
         let (schema, operations, fragments, destinations, types) = Default::default();
-        let mut found = Self { schema, operations, fragments, start, destinations, types };
+        let mut found = Self { schema, operations, fragments, start, destinations, env: BTreeMap::new(), types };
         let mut errors = Vec::new();
         let mut bytes = 0;
         for (at, source) in sources.iter().enumerate() {
@@ -102,7 +105,8 @@ impl<'a> Definitions<'a> {
     fn add(&mut self, source: &'a Source, document: Document, errors: &mut Vec<Error>) {
         let is_of_workload = |definition: &&Definition| match definition {
             Definition::SchemaExtension(it) => {
-                it.root_operations.is_empty() && it.directives.iter().all(|each| each.name == DESTINATION)
+                it.root_operations.is_empty()
+                    && it.directives.iter().all(|each| each.name == DESTINATION || each.name == ENV)
             }
             _ => definition.is_executable_definition(),
         };
@@ -110,7 +114,7 @@ impl<'a> Definitions<'a> {
             Vec::from_iter(document.definitions.iter().filter(is_of_workload).map(|it| range(it.location())));
         let has_schema = cuts.len() < document.definitions.len();
         for definition in &document.definitions {
-            cuts.extend(self.add_destinations(source, definition, errors));
+            cuts.extend(self.add_outside(source, definition, errors));
         }
         if has_schema {
             self.schema.push(source, source.content(), cuts);
@@ -130,8 +134,8 @@ impl<'a> Definitions<'a> {
         }
     }
 
-    /// Returns their places, since the server must not see them.
-    fn add_destinations(&mut self, source: &'a Source, at: &Definition, errors: &mut Vec<Error>) -> Vec<Range<usize>> {
+    /// Adds each `@destination` and `@env`. Returns their places, since the server must not see them.
+    fn add_outside(&mut self, source: &'a Source, at: &Definition, errors: &mut Vec<Error>) -> Vec<Range<usize>> {
         let (owner, location) = match at {
             Definition::ObjectTypeDefinition(object) => (Some(object.name.to_string()), DirectiveLocation::Object),
             Definition::SchemaExtension(_) => (None, DirectiveLocation::Schema),
@@ -142,6 +146,11 @@ impl<'a> Definitions<'a> {
         for node in at.directives().get_all(DESTINATION) {
             cuts.push(range(node.location()));
             self.destinations.push((Located { source, node: node.clone() }, owner.clone()));
+        }
+        for node in at.directives().get_all(ENV) {
+            cuts.push(range(node.location()));
+            let text = |argument| Use { source, node }.text(argument).map(str::to_owned);
+            self.env.extend(text("name").zip(text("value")));
         }
         if let Some(owner) = owner {
             let mut sdl = Excerpt::default();

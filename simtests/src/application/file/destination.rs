@@ -4,15 +4,19 @@ use super::directive::Use;
 use super::source::{Error, Position};
 use super::variable::template;
 use serde_json::{Map, Value as Json};
+use std::time::Duration;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
-use vivarium_schema::database::Outgoing;
+use vivarium_schema::database::{Outgoing, Reply};
 
 const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 /// In an answer, this text stands for the request's `Idempotency-Key`.
 const KEY: &str = "$key";
 /// In an answer, this and a name stand for a value of the request.
 const OF_REQUEST: &str = "$request.";
+
+/// The longest work on a request. It is within the default timeout of a destination.
+const TAKES_MS_MAX: u64 = 60_000;
 
 /// The requests to a destination that one `@destination` is about.
 #[derive(Clone, Debug)]
@@ -34,6 +38,9 @@ pub struct Route {
 pub struct Answer {
     status: u16,
     json: Option<Json>,
+    headers: Vec<(String, String)>,
+    /// How long the destination works on the request.
+    pub takes: Duration,
 }
 
 impl Route {
@@ -53,7 +60,8 @@ impl Route {
         }
         let given = used.given("answers").and_then(|answers| answers.as_list()).unwrap_or_default();
         let answers = given.iter().map(|answer| {
-            let usage = "An answer has a status from 200 to 599 and may have a body, as in { status: 402, json: {} }.";
+            let usage = "An answer has a status from 200 to 599, and may have json, headers as [{ name, value }], and \
+                         takesMs up to 60000.";
             Answer::parse(&template(answer)).ok_or_else(|| used.source.error(answer.location(), usage))
         });
         Ok(Route {
@@ -112,15 +120,23 @@ impl Route {
 }
 
 impl Answer {
-    /// Its status, and its body for a request with this key and these values.
-    pub fn to(&self, key: &str, values: &Map<String, Json>) -> (u16, String) {
-        (self.status, self.json.as_ref().map(|json| filled(json, key, values).to_string()).unwrap_or_default())
+    /// The reply to a request with this key and these values.
+    pub fn to(&self, key: &str, values: &Map<String, Json>) -> Reply {
+        let body = self.json.as_ref().map(|json| filled(json, key, values).to_string()).unwrap_or_default();
+        Reply { headers: self.headers.clone(), ..Reply::new(self.status, body) }
     }
 
     fn parse(given: &Json) -> Option<Answer> {
-        let is_known = given.as_object()?.keys().all(|name| name == "status" || name == "json");
+        let is_known =
+            given.as_object()?.keys().all(|name| ["status", "json", "headers", "takesMs"].contains(&&**name));
         let status = u16::try_from(given["status"].as_u64()?).ok()?;
-        (is_known && (200..600).contains(&status)).then(|| Answer { status, json: given.get("json").cloned() })
+        let header = |it: &Json| Some((it["name"].as_str()?.to_ascii_lowercase(), it["value"].as_str()?.to_owned()));
+        let headers =
+            given.get("headers").map_or(Some(Vec::new()), |all| all.as_array()?.iter().map(header).collect())?;
+        let takes_ms = given.get("takesMs").map_or(Some(0), Json::as_u64).filter(|ms| *ms <= TAKES_MS_MAX)?;
+        let answer =
+            Answer { status, json: given.get("json").cloned(), headers, takes: Duration::from_millis(takes_ms) };
+        (is_known && (200..600).contains(&status)).then_some(answer)
     }
 }
 
@@ -200,7 +216,7 @@ query All { refunds { totalCount } }"#;
     fn post(path: &str, body: &str) -> Outgoing {
         let destination = "pay".into();
         let method = "POST".into();
-        Outgoing { destination, method, path: path.into(), headers: Vec::new(), body: Some(body.into()) }
+        Outgoing { destination, method, path: path.into(), body: Some(body.into()), ..Outgoing::default() }
     }
 
     #[test]
@@ -212,8 +228,9 @@ query All { refunds { totalCount } }"#;
             let values = route.values(&post("/orders/o%2F1/refunds?x=1", body)).unwrap();
             let (_, variables) = route.recording(&values).unwrap();
             assert_eq!(variables, json!({ "data": { "order": "o/1", "cents": 5, "meta_by": "a b" } }));
-            assert_eq!(route.answers[0].to("k", &values), (201, r#"{"id":"k","of":["o/1"]}"#.to_owned()));
-            assert_eq!(route.answers[1].to("k", &values), (402, String::new()));
+            let [first, second] = [0, 1].map(|nth| route.answers[nth].to("k", &values));
+            assert_eq!((first.status, first.body), (201, br#"{"id":"k","of":["o/1"]}"#.to_vec()));
+            assert_eq!((second.status, second.body), (402, Vec::new()));
         }
         let (mutation, _) = route.recording(&Map::new()).unwrap();
         assert!(parse(&format!("{REFUND} {mutation}")).is_ok(), "{mutation}");
@@ -240,6 +257,8 @@ query All { refunds { totalCount } }"#;
             ("Refund @collection", "Refund", "w:2:1: Refund records requests, so it needs @collection too."),
             ("402", "99", "w:3:66: An answer has a status"),
             ("status: 402", "status: 402, body: 1", "w:3:66: An answer has a status"),
+            ("status: 402", "status: 402, takesMs: 60001", "w:3:66: An answer has a status"),
+            ("status: 402", "status: 402, headers: [{ name: \"a\" }]", "w:3:66: An answer has a status"),
             ("\"post\"", "\"send\"", "w:2:35: `method` is one of"),
             ("\"/orders", "\"orders", "w:2:49: `path` begins with a slash"),
             ("name: \"sms\"", "nam: \"sms\"", "w:5:55: @destination has no argument nam"),

@@ -82,6 +82,8 @@ pub struct Application {
     pub invariants: Vec<Invariant>,
     /// In file order. A request takes the first that matches.
     pub routes: Vec<Route>,
+    /// `tx.env`.
+    pub env: BTreeMap<String, String>,
     /// As [`Definitions::types`].
     types: BTreeMap<String, Option<String>>,
 }
@@ -181,6 +183,7 @@ impl Application {
             sources: sources.to_vec(),
             schema: definitions.schema.text.clone(),
             routes,
+            env: definitions.env.clone(),
             types: definitions.types.clone(),
             claims: Claim::all(&catalog),
             catalog,

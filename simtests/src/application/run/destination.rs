@@ -1,17 +1,18 @@
 //! The destinations of an application. They answer as its files declare, and fail as its plan says.
 //!
-//! A destination decides once for each `Idempotency-Key`, and repeats that answer. It records a request that it accepts
-//! before it answers, so an invariant never sees the effect of an answer without the request.
+//! A destination decides once for each `Idempotency-Key`, and repeats that answer, or 409 while it works on it. It records
+//! a request that it accepts before it answers, so an invariant never sees the effect of an answer without the request.
 
 use super::{Run, outcome_of};
 use crate::application::destination_fault::DestinationFaultKind as Kind;
 use crate::application::event::RequestAttempt;
 use crate::application::record::Outcome;
+use crate::destinations::LOST_TIME;
 use crate::trace;
 use madsim::time::sleep;
 use serde_json::Value;
 use std::time::Duration;
-use vivarium_schema::database::{DELIVERY_TIMEOUT, Delivery, Outgoing, Reply};
+use vivarium_schema::database::{Delivery, Outgoing, Reply};
 use vivarium_schema::{Database, Request, Session};
 
 /// The way of a request, and of its answer, without a fault.
@@ -24,7 +25,7 @@ const MISFITS: [&str; 4] = ["BAD_USER_INPUT", "CHECK_VIOLATION", "UNIQUE_VIOLATI
 /// One attempt of a request.
 #[derive(Clone)]
 pub struct SentRequest {
-    /// Its `Idempotency-Key`.
+    /// The id of its job.
     pub key: String,
     pub request: Outgoing,
     /// The index of its route in the workload.
@@ -38,6 +39,16 @@ pub struct SentRequest {
     pub misfit: Option<String>,
 }
 
+/// The final answer of a destination to an `Idempotency-Key`.
+#[derive(Clone)]
+pub struct Decision {
+    status: u16,
+    headers: Vec<(String, String)>,
+    body: Vec<u8>,
+    /// Until then the destination works on it.
+    ready_micros: u64,
+}
+
 /// What the faults of its moment do to an attempt.
 #[derive(Debug, Default)]
 struct Fate {
@@ -49,6 +60,13 @@ struct Fate {
     answer: usize,
 }
 
+impl SentRequest {
+    /// By which its destination knows a repeat.
+    pub fn idempotency_key(&self) -> &str {
+        self.request.idempotency_key().unwrap_or(&self.key)
+    }
+}
+
 impl Run {
     /// Takes a request from a node to its destination, and the answer back.
     pub async fn carry(self, database: Database, delivery: Delivery) {
@@ -58,11 +76,13 @@ impl Run {
         trace::event(&delivery.request.destination, &format!("request {}: {fate:?}", delivery.id), body.as_bytes());
         let mut reply = None;
         if fate.is_request_lost {
-            sleep(DELIVERY_TIMEOUT).await;
+            sleep(LOST_TIME).await;
         } else {
             sleep(Duration::from_millis(WAY_MS + fate.there_ms)).await;
-            reply = self.receive(&database, sent, &fate).await;
-            sleep(Duration::from_millis(WAY_MS + fate.back_ms)).await;
+            let (answer, takes) = self.receive(&database, sent, &fate).await.unzip();
+            reply = answer;
+            let takes = takes.filter(|_| !fate.is_answer_lost).unwrap_or_default();
+            sleep(takes + Duration::from_millis(WAY_MS + fate.back_ms)).await;
         }
         let mut log = self.log();
         let attempt = &mut log.requests[sent].attempt;
@@ -76,7 +96,9 @@ impl Run {
 
     /// Waits for the requests that left before the queue was paused.
     pub(super) async fn await_requests(&self) {
-        let given_up = |sent: &RequestAttempt| sent.sent_micros + 2 * DELIVERY_TIMEOUT.as_micros() as u64;
+        let answers = self.workload.routes.iter().flat_map(|route| &route.answers);
+        let longest = 2 * LOST_TIME + answers.map(|answer| answer.takes).max().unwrap_or_default();
+        let given_up = |sent: &RequestAttempt| sent.sent_micros + longest.as_micros() as u64;
         let is_settled = |sent: &SentRequest| {
             sent.attempt.ended_micros.unwrap_or(given_up(&sent.attempt)) + SETTLED_MICROS <= trace::micros()
         };
@@ -128,24 +150,32 @@ impl Run {
         log.requests.len() - 1
     }
 
-    /// `None` if the request cannot be recorded now. For its sender it is then lost.
-    async fn receive(&self, database: &Database, sent: usize, fate: &Fate) -> Option<Reply> {
+    /// The reply, and how long it takes. `None` if the request cannot be recorded now, and so is lost.
+    async fn receive(&self, database: &Database, sent: usize, fate: &Fate) -> Option<(Reply, Duration)> {
         let arrived_micros = trace::micros();
-        let SentRequest { key, request, route, .. } = self.log().requests[sent].clone();
+        let SentRequest { request, route, .. } = self.log().requests[sent].clone();
+        let key = self.log().requests[sent].idempotency_key().to_owned();
         let route = route.map(|route| &self.workload.routes[route]);
         let values = route.and_then(|route| route.values(&request)).unwrap_or_default();
         let decided = self.log().decisions.get(&key).cloned();
         let declared = route.and_then(|route| route.answers.get(fate.answer).or(route.answers.first()));
-        let (status, body) = match (decided, declared) {
-            _ if fate.is_overloaded => (503, String::new()),
-            (Some(decided), _) => decided,
-            (None, Some(answer)) => answer.to(&key, &values),
-            (None, None) => (200, request.body.unwrap_or_default()),
+        let is_running = decided.as_ref().is_some_and(|decided| arrived_micros < decided.ready_micros);
+        let (reply, takes) = match (decided, declared) {
+            _ if fate.is_overloaded => (Reply::new(503, ""), Duration::ZERO),
+            _ if is_running => (Reply::new(409, ""), Duration::ZERO),
+            (Some(Decision { status, headers, body, .. }), _) => {
+                (Reply { headers, ..Reply::new(status, body) }, Duration::ZERO)
+            }
+            (None, Some(answer)) => (answer.to(&key, &values), answer.takes),
+            (None, None) => (Reply::new(200, request.body.unwrap_or_default()), Duration::ZERO),
         };
+        let status = reply.status;
         // The others ask the sender to try again.
-        let is_final = !matches!(status, 408 | 429 | 500..);
+        let is_final = !is_running && !matches!(status, 408 | 429 | 500..);
         if is_final {
-            self.log().decisions.insert(key.clone(), (status, body.clone()));
+            let ready_micros = arrived_micros + takes.as_micros() as u64;
+            let decision = Decision { status, headers: reply.headers.clone(), body: reply.body.clone(), ready_micros };
+            self.log().decisions.insert(key.clone(), decision);
         }
         if let Some(recording) = route.filter(|_| status < 300).and_then(|route| route.recording(&values)) {
             match record(database, &key, recording).await {
@@ -157,12 +187,13 @@ impl Run {
             }
         }
         let mut log = self.log();
-        let is_first = log.requests.iter().all(|other| other.key != key || other.attempt.status != Some(status));
+        let is_first =
+            log.requests.iter().all(|other| other.idempotency_key() != key || other.attempt.status != Some(status));
         let sent = &mut log.requests[sent];
         sent.arrived_micros = Some(arrived_micros);
         sent.attempt.status = Some(status);
         sent.attempt.is_known = is_final && !is_first;
-        Some(Reply { status, body: body.into_bytes() })
+        Some((reply, takes))
     }
 }
 

@@ -38,7 +38,7 @@ pub struct Log {
     /// In the order of their sending, until the checkers have run.
     pub requests: Vec<SentRequest>,
     /// The status and the body that a destination answers to each key.
-    pub decisions: BTreeMap<String, (u16, String)>,
+    pub decisions: BTreeMap<String, super::destination::Decision>,
     pub events: Vec<Event>,
     pub invariants: Vec<InvariantRecord>,
     pub findings: Vec<Finding>,

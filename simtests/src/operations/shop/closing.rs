@@ -3,8 +3,8 @@
 
 use super::{CUSTOMERS, RETRY_DELAY, Shop};
 use crate::check::Violation;
-use crate::check::shop::{AUDIT, CHANGES, Queue, Sent, check_trigger, ensure, violation};
-use crate::destinations::{self, Received};
+use crate::check::shop::{AUDIT, CHANGES, Queue, Sent, TEXTS, check_trigger, ensure, violation};
+use crate::destinations::{self, RETRY_AFTER, Received};
 use madsim::time::{Instant, sleep};
 use serde_json::Value;
 use std::time::Duration;
@@ -30,6 +30,7 @@ impl Shop {
         // The violation that kept it from opening is reported already.
         let Some(opened) = self.state.opened.get() else { return Ok(()) };
         destinations::heal();
+        self.check_attempts().await?;
         let (_, last) = self.check_out(self.pick(&CUSTOMERS)).await?;
         self.settle_watcher().await?;
         let queue = self.drain().await?;
@@ -45,6 +46,25 @@ impl Shop {
             Some(problem) => Err(violation("inconsistent", problem.clone())),
             None => Ok(()),
         }
+    }
+
+    /// Call it before an admin makes requests due, which ends their pauses.
+    async fn check_attempts(&self) -> Result<(), Violation> {
+        let most = destinations::most_attempts(TEXTS);
+        ensure(most <= 1, "attempts", || format!("a request with one attempt was sent {most} times"))?;
+        let list = |database: Database| async move {
+            database.jobs(&Session::admin(), JobState::Waiting, JOBS_MAX).await.ok()
+        };
+        for job in self.insist(list).await {
+            let is_spent = job.name == TEXTS && job.error.is_some();
+            ensure(!is_spent, "attempts", || format!("{job:?} waits after its only attempt"))?;
+            let is_limited =
+                self.has_right_clocks && job.error.as_ref().is_some_and(|error| error.contains("HTTP 429"));
+            // Half, since the clocks of two leaders differ.
+            let waits = job.due_micros - job.created_micros >= RETRY_AFTER.as_micros() as i64 / 2;
+            ensure(!is_limited || waits, "retry-after", || format!("{job:?} does not wait for {RETRY_AFTER:?}"))?;
+        }
+        Ok(())
     }
 
     async fn settle_watcher(&self) -> Result<(), Violation> {

@@ -11,7 +11,7 @@ use super::request::{code, execute, is_fault, on_database};
 use super::{Nodes, RETRY_DELAY, note};
 use crate::check::Violation;
 use crate::check::canary::{self, CANARY};
-use crate::check::shop::{Books, Order, SKUS, STOCK, ensure, violation};
+use crate::check::shop::{Books, Order, SKUS, STOCK, TEXTS, ensure, violation};
 use crate::destinations;
 use crate::node::{NodeHandle, relabel_lines};
 use crate::plan::{Operation, Plan, ShopStep};
@@ -64,8 +64,7 @@ impl Shop {
     /// The shop of a plan that has one. Call it before any node starts.
     pub fn new(nodes: Nodes, backups: Backups, plan: &Plan) -> Option<Shop> {
         plan.operations.iter().find(|scheduled| matches!(scheduled.operation, Operation::Shop { .. }))?;
-        let (names, secret) = (["payments", "mail"].map(str::to_owned), ("payments".to_owned(), SECRET.to_vec()));
-        destinations::begin(plan.seed, NAME, Endpoints { destinations: names.into(), secrets: [secret].into() });
+        destinations::begin(plan.seed, NAME, Endpoints::new(["payments", "mail", TEXTS], [("payments", SECRET)]));
         let (is_encrypted, has_right_clocks) = (plan.knobs.encrypted > 0, !plan.has_clock_jumps());
         Some(Shop { nodes, backups, is_encrypted, has_right_clocks, state: Rc::default() })
     }
@@ -207,9 +206,8 @@ impl Shop {
         let body = json!({ "token": token }).to_string();
         let headers = Vec::from_iter(secret.map(|secret| ("signature".to_owned(), sign(secret, &body))));
         let call = |database: Database| async move {
-            let (name, request_id) = ("payments".to_owned(), String::new());
-            let request = HookRequest { name, headers, body, request_id, timeout: None, has_diagnostics: false };
-            let answer = database.call_hook(request).await;
+            let request = HookRequest { name: "payments".to_owned(), headers, body, ..HookRequest::default() };
+            let answer = database.call_hook(request).await.map(|response| response.body);
             Some(answer.map_err(|error| json!(error.code).as_str().unwrap_or_default().to_owned()))
         };
         let attempt = async |handle: NodeHandle| {

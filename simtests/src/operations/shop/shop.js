@@ -29,6 +29,7 @@ export async function checkout({ key, address, items, regrets }, tx) {
   const token = tx.token();
   const total = lines.reduce((sum, line) => sum + line.price * line.quantity, 0);
   tx.send("payments", { json: { token, address }, then: "charged", context: { token, address } });
+  tx.send("texts", { json: { token }, attempts: 1, then: "texted", onGiveUp: "texted", context: { token } });
   tx.later("review", { token, address }, "PT1S");
   const customer = { connect: { id: tx.user.id } };
   const data = { key, address, token, total, calls, caught, customer, luck: Math.random(), lines: { create: lines } };
@@ -85,6 +86,11 @@ export async function review({ token }, tx) {
 export async function charged({ status, body, context }, tx) {
   const isRight = status === 200 && JSON.parse(body).token === context.token;
   await tx.admin(RUN, { job: isRight ? "charged" : "misanswered", subject: context.token });
+}
+
+// The shop hears of each text exactly once: that it was answered, or that it was given up.
+export async function texted({ context }, tx) {
+  await tx.admin(RUN, { job: "texted", subject: context.token });
 }
 
 export async function tick({ time }, tx) {

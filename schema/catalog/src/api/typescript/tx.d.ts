@@ -16,9 +16,33 @@ export interface Tx {
   later(name: string, argument?: unknown, delay?: string): void;
   /** Sends a request after the commit, at least once, to a destination of the node's configuration. */
   send(destination: string, request?: Request): void;
-  /** In a hook: whether `signature`, in hexadecimal or base64, is the HMAC-SHA256 of `text` under its secret. */
-  verify(text: string, signature: string | undefined): boolean;
+  /** The public values of the node's configuration. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Stands for a secret in the `json`, `form`, `query` or `headers` of a request. The sender puts it in. */
+  secret(name: string, options?: { prefix?: string }): Secret;
+  /** The HMAC of a text under a secret. The defaults are SHA-256 and hexadecimal. */
+  sign(name: string, text: string, options?: { algorithm?: Hash; encoding?: "hex" | "base64" | "base64url" }): string;
+  /** Whether a signature, in hexadecimal or base64, is that of `text`. The defaults are HMAC-SHA256 and the hook's secret. */
+  verify(text: string, signature: string | undefined | (string | undefined)[], options?: { algorithm?: Hash | "Ed25519"; secret?: string }): boolean;
+  /** Whether `token` is the secret. */
+  verifyToken(token: string | undefined, options?: { secret?: string }): boolean;
+  /** In a hook: whether the header `Authorization` is the secret, or has it after `Bearer` or `Basic`. */
+  verifyAuthorization(options?: { secret?: string }): boolean;
+  /** In a hook: gives a secret of `readable_secrets` to a package's check. Throws unless that returns a true value. */
+  verifyWith<Result>(check: (secret: string) => Result | Promise<Result>, options?: { secret?: string }): Promise<Result>;
+  /** In a hook: chooses the response that follows the commit. Without `body`, it has the result as JSON. */
+  respond(response: { status?: number; headers?: Record<string, string>; body?: string }): void;
 }
+
+type Hash = "SHA-1" | "SHA-256" | "SHA-512";
+
+declare const isSecret: unique symbol;
+/** The result of `tx.secret`. It has no text. */
+export interface Secret {
+  readonly [isSecret]: true;
+}
+
+type FormValue = string | number | boolean | null | undefined | Secret | readonly FormValue[] | { [name: string]: FormValue };
 
 export interface User {
   /** The caller's record; null for an API key. */
@@ -40,25 +64,50 @@ export interface Request {
   method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** Appended to the destination's URL. */
   path?: string;
-  headers?: Record<string, string>;
+  query?: Record<string, FormValue>;
+  /** It may have an `Idempotency-Key`. */
+  headers?: Record<string, string | Secret>;
   json?: unknown;
-  form?: Record<string, string | number | boolean | (string | number | boolean)[]>;
+  /** Nested values are named as in `a[b][0]`, and null is empty. */
+  form?: Record<string, FormValue>;
+  /** Any text. Give its `content-type` in `headers`. */
+  body?: string;
+  /** How `form` and `query` name the items of an array. The default is "indexed" if they are nested. */
+  arrays?: "indexed" | "repeated";
   /** The export that gets the {@link Reply}. */
   then?: string;
-  /** Passed on to `then`, and not sent. */
+  /** It is sent at most so many times. */
+  attempts?: number;
+  /** The export that gets a {@link GivenUp} if no answer reaches `then`. */
+  onGiveUp?: string;
+  /** Passed on to `then` and `onGiveUp`, and not sent. */
   context?: unknown;
 }
 
-/** The argument of a `then`. */
+/** The argument of a `then`. The names of headers are in lower case. */
 export interface Reply<Context = any> {
   status: number;
-  /** Null if it is not UTF-8, or longer than 256 KiB. */
+  headers: Record<string, string | undefined>;
+  /** Null if it is not UTF-8. */
   body: string | null;
+  context: Context;
+}
+
+/** The argument of an `onGiveUp`. */
+export interface GivenUp<Context = any> {
+  /** Why its last attempt failed. It is meant for admins. */
+  error: string;
+  /** False if the destination has refused every attempt with a 4xx. */
+  mayHaveSucceeded: boolean;
   context: Context;
 }
 
 /** The argument of a hook. The names of headers are in lower case. */
 export interface HookRequest {
+  method: string;
+  /** The path and the query, as they were sent. */
+  url: string;
+  query: Record<string, string | undefined>;
   headers: Record<string, string | undefined>;
   body: string;
 }

@@ -153,7 +153,7 @@ structs! {
     InputType @ 7 { name, description, fields }
     Argument @ 7 { name, description, kind, required, list, default }
     Trigger @ 7 { collection, run, on }
-    Hook @ 7 { name, run, secret }
+    Hook @ 7 { name, run, secret, methods @ 9 }
     Schedule @ 7 { run, every_micros, offset_micros }
     Searchable @ 8 { language, weight }
     VectorSpace @ 8 { dimensions, metric }

@@ -67,6 +67,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases cannot read a computed field that converts floats.",
     },
     Feature {
+        is_used: |catalog| catalog.logic.hooks.iter().any(|hook| !hook.methods.is_empty()),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand the methods of a hook.",
+    },
+    Feature {
         is_used: measures_bytes,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand the length of Bytes.",

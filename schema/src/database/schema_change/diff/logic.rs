@@ -28,6 +28,13 @@ impl Differ<'_> {
         for known in previous.hooks.iter().filter(|known| next.hooks.iter().all(|new| new.name != known.name)) {
             self.add(format!("hooks.{}", known.name), Safety::Breaking, "Removes the hook. Its sender will get 404.");
         }
+        for known in &previous.hooks {
+            let Some(new) = next.hooks.iter().find(|new| new.name == known.name) else { continue };
+            for method in known.accepted_methods().iter().filter(|method| !new.accepted_methods().contains(method)) {
+                let sentence = format!("No longer accepts {method}. Its sender will get 405.");
+                self.add(format!("hooks.{}", known.name), Safety::Breaking, sentence);
+            }
+        }
         for (verb, catalog, other) in [("Removes", self.previous, next), ("Adds", self.next, previous)] {
             for trigger in catalog.logic.triggers.iter().filter(|each| !other.triggers.contains(each)) {
                 let name = &catalog.collection(trigger.collection).expect("a catalog resolves its triggers").name;
@@ -144,8 +151,11 @@ pub(super) fn access_changes(previous: &Catalog, next: &Catalog) -> Vec<(String,
     }
     for hook in next.hooks.iter().filter(|hook| !previous.hooks.contains(hook)) {
         let (name, run, secret) = (&hook.name, &hook.run, &hook.secret);
-        changes
-            .push((format!("hooks.{name}"), format!("POST /hooks/{name} runs {run}, with the secret \"{secret}\".")));
+        let methods = hook.accepted_methods().join(" or ");
+        changes.push((
+            format!("hooks.{name}"),
+            format!("{methods} /hooks/{name} runs {run}, with the secret \"{secret}\"."),
+        ));
     }
     if previous.mail != next.mail {
         let sender = next.mail.as_deref().unwrap_or("the mail hook");

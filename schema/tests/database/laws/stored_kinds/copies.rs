@@ -51,7 +51,7 @@ async fn sent(host: &Host, count: usize) -> BTreeMap<String, String> {
     while keys.len() < count {
         let delivery = runtime::timeout(Duration::from_secs(30), host.main.next_delivery()).await.unwrap();
         keys.insert(delivery.request.path.clone(), delivery.id.clone());
-        delivery.finish(Ok(Reply { status: 200, body: Vec::new() }));
+        delivery.finish(Ok(Reply::new(200, "")));
     }
     keys
 }
@@ -119,7 +119,7 @@ fn every_later_run_of_a_schedule_has_the_same_key_in_a_copy() {
                 each.travel_to(Duration::from_secs(seconds));
                 let delivery = each.main.next_delivery().await;
                 keys.push(delivery.id.clone());
-                delivery.finish(Ok(Reply { status: 200, body: Vec::new() }));
+                delivery.finish(Ok(Reply::new(200, "")));
                 until("the request is done", async || each.main.job_status().await.unwrap().waiting == 1).await;
             }
         }
@@ -138,15 +138,14 @@ fn no_two_runs_databases_or_clusters_of_a_schedule_share_a_key() {
             for database in [&host.main, &other] {
                 apply(database, &format!("type Log @collection {{ id: ID! }} {schema}"), Some(module)).await.unwrap();
             }
-            let endpoints =
-                vivarium_schema::database::Endpoints { destinations: ["out".into()].into(), ..Default::default() };
+            let endpoints = vivarium_schema::database::Endpoints::new(["out"], []);
             host.main.start_jobs(["main", "other"].map(|name| (name.to_owned(), endpoints.clone())).into());
             for seconds in [5_400, 12_600] {
                 host.travel_to(Duration::from_secs(seconds));
                 for _ in 0..2 {
                     let delivery = host.main.next_delivery().await;
                     keys.insert(delivery.id.clone());
-                    delivery.finish(Ok(Reply { status: 200, body: Vec::new() }));
+                    delivery.finish(Ok(Reply::new(200, "")));
                 }
                 for database in [&host.main, &other] {
                     until("the request is done", async || database.job_status().await.unwrap().waiting == 1).await;

@@ -1,0 +1,214 @@
+//! The values of a request as a form or as JSON, and the places where the sender puts secrets into them.
+//!
+//! Invariant: a secret has a place only where the call has put a `tx.secret`. No value or name is read as syntax.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use vivarium_storage::runtime::mutant;
+
+/// A form repeats its keys, so it can be far larger than its values. No request may be this large.
+const FORM_BYTES_MAX: usize = super::JSON_BYTES_MAX;
+
+/// A `tx.secret` in the options of a request. The string at its place is its prefix.
+#[derive(Deserialize)]
+pub(super) struct GivenSecret {
+    pub(super) name: String,
+    /// The names of members and the indexes of items, from the options down.
+    at: Vec<String>,
+}
+
+/// Where the sender inserts a secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SecretSlot {
+    /// The secret's name.
+    pub name: String,
+    pub(super) part: Part,
+    /// In the text of that part. Those of one part ascend.
+    pub(super) offset: usize,
+}
+
+/// A text of a request, with its syntax.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Part {
+    Query,
+    /// By its index.
+    Header(usize),
+    Form,
+    Json,
+}
+
+/// How a form names the items of an array.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Arrays {
+    /// `a[0]=x&a[1]=y`, as Stripe takes them.
+    Indexed,
+    /// `a=x&a=y`, as a browser sends them.
+    Repeated,
+}
+
+/// Writes one part of a request.
+pub(super) struct Encoder<'a> {
+    secrets: &'a [GivenSecret],
+    slots: &'a mut Vec<SecretSlot>,
+    part: Part,
+    /// The place of the current value in the options.
+    at: Vec<String>,
+    text: String,
+}
+
+impl Part {
+    /// A secret, as it stands in this part.
+    pub(super) fn escape(self, secret: &str) -> String {
+        match self {
+            Part::Query | Part::Form => percent_encode(secret),
+            Part::Header(_) => secret.to_owned(),
+            Part::Json => {
+                let quoted = json!(secret).to_string();
+                quoted[1..quoted.len() - 1].to_owned()
+            }
+        }
+    }
+}
+
+impl<'a> Encoder<'a> {
+    pub(super) fn new(part: Part, secrets: &'a [GivenSecret], slots: &'a mut Vec<SecretSlot>) -> Encoder<'a> {
+        let option = match part {
+            Part::Query => "query",
+            Part::Header(_) => "headers",
+            Part::Form => "form",
+            Part::Json => "json",
+        };
+        Encoder { secrets, slots, part, at: vec![option.to_owned()], text: String::new() }
+    }
+
+    /// The value of a header, by the name that the options have.
+    pub(super) fn header(mut self, name: &str, value: String) -> String {
+        self.at.push(name.to_owned());
+        self.text = value;
+        self.note_secret();
+        self.text
+    }
+
+    pub(super) fn json(mut self, value: &Value) -> String {
+        self.write_json(value);
+        self.text
+    }
+
+    /// Appends a form to `start`. A flat form repeats names unless `arrays` says otherwise, and a nested one has indexes.
+    /// The error is a message fragment.
+    pub(super) fn form(
+        mut self,
+        start: String,
+        form: &Map<String, Value>,
+        arrays: Option<Arrays>,
+    ) -> Result<String, String> {
+        let is_nested = |value: &Value| match value {
+            Value::Array(items) => items.iter().any(|item| item.is_object() || item.is_array()),
+            value => value.is_object(),
+        };
+        let usual = if form.values().any(is_nested) { Arrays::Indexed } else { Arrays::Repeated };
+        self.text = start;
+        for (name, value) in form {
+            self.below(name, |it| it.write_pairs(&percent_encode(name), value, arrays.unwrap_or(usual)))?;
+        }
+        Ok(self.text)
+    }
+
+    fn write_json(&mut self, value: &Value) {
+        match value {
+            Value::Array(items) => {
+                self.text.push('[');
+                for (index, item) in items.iter().enumerate() {
+                    self.text.push_str(if index == 0 { "" } else { "," });
+                    self.below(&index.to_string(), |it| it.write_json(item));
+                }
+                self.text.push(']');
+            }
+            Value::Object(members) => {
+                self.text.push('{');
+                for (index, (name, member)) in members.iter().enumerate() {
+                    self.text.push_str(if index == 0 { "" } else { "," });
+                    self.text.push_str(&format!("{}:", json!(name)));
+                    self.below(name, |it| it.write_json(member));
+                }
+                self.text.push('}');
+            }
+            Value::String(text) => {
+                self.text.extend(["\"", &Part::Json.escape(text)]);
+                self.note_secret();
+                self.text.push('"');
+            }
+            scalar => self.text.push_str(&scalar.to_string()),
+        }
+    }
+
+    /// `key` is encoded.
+    fn write_pairs(&mut self, key: &str, value: &Value, arrays: Arrays) -> Result<(), String> {
+        match value {
+            Value::Array(items) => items.iter().enumerate().try_for_each(|(index, item)| {
+                let key = if matches!(arrays, Arrays::Indexed) { format!("{key}[{index}]") } else { key.to_owned() };
+                self.below(&index.to_string(), |it| it.write_pairs(&key, item, arrays))
+            }),
+            Value::Object(members) if members.contains_key("secret") && mutant("data-names-a-secret") => {
+                self.write_pairs(key, &Value::Null, arrays)?;
+                let name = members["secret"].as_str().unwrap_or_default().to_owned();
+                self.slots.push(SecretSlot { name, part: self.part, offset: self.text.len() });
+                Ok(())
+            }
+            Value::Object(members) => members.iter().try_for_each(|(name, member)| {
+                // The receiver decodes a key before it splits it, so no escape would help.
+                if name.is_empty() || name.contains(['[', ']']) {
+                    return Err(format!(
+                        "a name in {} is empty or has a bracket, which a form cannot express",
+                        self.at.join(".")
+                    ));
+                }
+                self.below(name, |it| it.write_pairs(&format!("{key}[{}]", percent_encode(name)), member, arrays))
+            }),
+            scalar => {
+                let separator = if self.text.is_empty() || self.text.ends_with(['?', '&']) { "" } else { "&" };
+                self.text.extend([separator, key, "=", &percent_encode(&text(scalar).unwrap_or_default())]);
+                self.note_secret();
+                if self.text.len() > FORM_BYTES_MAX {
+                    return Err(format!("{} has more than {FORM_BYTES_MAX} bytes", self.at[0]));
+                }
+                Ok(())
+            }
+        }
+    }
+
+    fn below<T>(&mut self, step: &str, write: impl FnOnce(&mut Self) -> T) -> T {
+        self.at.push(step.to_owned());
+        let written = write(self);
+        self.at.pop();
+        written
+    }
+
+    /// Gives the secret of the current value, if it has one, its place at the end of the text.
+    fn note_secret(&mut self) {
+        if let Some(secret) = self.secrets.iter().find(|secret| secret.at == self.at) {
+            self.slots.push(SecretSlot { name: secret.name.clone(), part: self.part, offset: self.text.len() });
+        }
+    }
+}
+
+/// A string, a number or a boolean as text.
+pub(super) fn text(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
+        _ => None,
+    }
+}
+
+fn percent_encode(text: &str) -> String {
+    let mut encoded = String::new();
+    for byte in text.bytes() {
+        match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            true => encoded.push(char::from(byte)),
+            false => encoded.push_str(&format!("%{byte:02X}")),
+        }
+    }
+    encoded
+}

@@ -1,0 +1,82 @@
+//! The answer of a destination, as the queue judges it and as a function gets it.
+
+use crate::database::functions::{DestinationLimits, header_object};
+use serde_json::json;
+use std::time::{Duration, UNIX_EPOCH};
+use vivarium_storage::meter::BodyClaim;
+
+/// Of the body of a refusal, in a job's error.
+const QUOTED_BYTES_MAX: usize = 300;
+/// Daily quotas ask for this long. Two more attempts then fit into the three days of a request.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
+
+/// The answer of a destination.
+pub struct Reply {
+    /// Its HTTP status.
+    pub status: u16,
+    /// With names in lower case.
+    pub headers: Vec<(String, String)>,
+    /// Empty for a 2xx unless it was wanted. The sender may stop reading one byte past the destination's limit.
+    pub body: Vec<u8>,
+    /// What a large body holds of the node's memory.
+    pub memory: Option<BodyClaim>,
+}
+
+impl Reply {
+    /// An answer without headers.
+    pub fn new(status: u16, body: impl Into<Vec<u8>>) -> Reply {
+        Reply { status, headers: Vec::new(), body: body.into(), memory: None }
+    }
+
+    /// Adds a header, whose name is in lower case.
+    #[must_use]
+    pub fn with_header(mut self, name: &str, value: &str) -> Reply {
+        self.headers.push((name.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// `status`, `headers` and `body`, as the members of a JSON object.
+    ///
+    /// # Errors
+    /// A sentence, if the body is too large.
+    pub(in crate::database) fn members(&self, limits: &DestinationLimits) -> Result<String, String> {
+        let Reply { status, headers, body, .. } = self;
+        if body.len() > limits.answer_bytes_max {
+            return Err(format!(
+                "The answer was HTTP {status}, with more than {} bytes. Ask for less, or raise answer_bytes_max of the \
+                 destination.",
+                limits.answer_bytes_max
+            ));
+        }
+        let headers = json!(header_object(headers));
+        let body = serde_json::to_string(&str::from_utf8(body).ok()).expect("a text is JSON");
+        Ok(format!(r#""status":{status},"headers":{headers},"body":{body}"#))
+    }
+
+    /// A refusal, with the start of its body on one line: that is where a service says why.
+    pub(super) fn describe(&self) -> String {
+        let start = String::from_utf8_lossy(&self.body[..self.body.len().min(QUOTED_BYTES_MAX)]);
+        let words = start.split(|letter: char| letter.is_whitespace() || letter.is_control());
+        match Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ") {
+            none if none.is_empty() => format!("The answer was HTTP {}.", self.status),
+            reason => format!("The answer was HTTP {}: {reason}", self.status),
+        }
+    }
+
+    /// The pause that it asks for. A date counts from the answer's own `Date`, since the two clocks may differ.
+    pub(super) fn retry_after(&self, now_micros: u64) -> Option<Duration> {
+        let asked = self.header("retry-after").filter(|asked| !asked.is_empty())?;
+        let pause = if asked.bytes().all(|byte| byte.is_ascii_digit()) {
+            asked.parse().map_or(RETRY_AFTER_MAX, Duration::from_secs)
+        } else {
+            let sent = self.header("date").and_then(|date| httpdate::parse_http_date(date).ok());
+            let sent = sent.unwrap_or(UNIX_EPOCH + Duration::from_micros(now_micros));
+            httpdate::parse_http_date(asked).ok()?.duration_since(sent).ok()?
+        };
+        Some(pause.min(RETRY_AFTER_MAX))
+    }
+
+    fn header(&self, name: &str) -> Option<&str> {
+        self.headers.iter().find(|(other, _)| other == name).map(|(_, value)| value.trim())
+    }
+}

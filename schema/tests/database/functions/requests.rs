@@ -1,0 +1,223 @@
+//! What follows from the answers of a destination: further attempts, `then`, or `onGiveUp`.
+
+use super::fixture::*;
+use super::jobs::{HOUR, await_empty, await_error, jobs, next};
+use crate::auth::fixture::{DAY, begin};
+use serde_json::json;
+use std::time::Duration;
+use vivarium_consensus::FeatureLevel;
+use vivarium_schema::database::{DestinationLimits, JobAction, JobInfo, JobSelection, JobSet, JobState, Reply};
+use vivarium_storage::runtime;
+
+/// Ends the next attempt. Returns its row, if it still waits. Its error must differ from that of the attempt before.
+async fn answer(database: &Database, outcome: Result<Reply, &str>) -> Option<JobInfo> {
+    let delivery = next(database).await;
+    let id = delivery.id.clone();
+    let row = async || jobs(database, JobState::Waiting).await.into_iter().find(|job| job.id == id);
+    let error = row().await.unwrap().error;
+    delivery.finish(outcome.map_err(str::to_owned));
+    until("the outcome is committed", async || row().await.is_none_or(|job| job.error != error)).await;
+    row().await
+}
+
+async fn logged_json(database: &Database) -> Vec<Json> {
+    await_empty(database).await;
+    logged(database).await.iter().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+#[test]
+fn a_conflict_is_retried_after_an_unknown_outcome_but_not_for_ever() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { then: 'record' })").await;
+        answer(db, Ok(Reply::new(504, ""))).await.unwrap();
+        for nth in 1..=6 {
+            host.travel_to(nth * HOUR);
+            assert_eq!(answer(db, Ok(Reply::new(409, nth.to_string()))).await.is_some(), nth < 6, "{nth}");
+        }
+        result(db, "tx.send('out', { then: 'record' })").await;
+        answer(db, Ok(Reply::new(429, ""))).await.unwrap();
+        host.travel_to(7 * HOUR);
+        assert_eq!(answer(db, Ok(Reply::new(409, "exists").with_header("location", "/a"))).await, None);
+        let conflict = |headers, body| json!({ "status": 409, "headers": headers, "body": body, "context": null });
+        assert_eq!(logged_json(db).await, [conflict(json!({}), "6"), conflict(json!({ "location": "/a" }), "exists")]);
+    });
+}
+
+#[test]
+fn retry_after_delays_the_next_attempt_by_up_to_a_day() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        for (asked, pause) in [
+            ("7200", 2 * HOUR),
+            ("Sun, 06 Nov 1994 11:49:37 GMT", 3 * HOUR),
+            ("Sunday, 06-Nov-94 12:49:37 GMT", 4 * HOUR),
+            ("99999999999999999999999", DAY),
+            ("soon", Duration::from_secs(10)),
+        ] {
+            result(db, "tx.send('out')").await;
+            let reply = Reply::new(503, "").with_header("date", "Sun, 06 Nov 1994 08:49:37 GMT");
+            let job = answer(db, Ok(reply.with_header("retry-after", asked))).await.unwrap();
+            let waits = Duration::from_micros(job.due_micros.abs_diff(job.created_micros));
+            assert!((pause..pause + HOUR / 2).contains(&waits), "{asked}: {waits:?}");
+        }
+    });
+}
+
+#[test]
+fn a_request_that_is_given_up_is_reported_once() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { attempts: 2, onGiveUp: 'record', context: 7 })").await;
+        answer(db, Ok(Reply::new(429, ""))).await.unwrap();
+        host.travel_to(HOUR);
+        assert_eq!(answer(db, Err("refused")).await, None);
+        let told = [json!({ "error": "No answer: refused", "mayHaveSucceeded": true, "context": 7 })];
+        assert_eq!(logged_json(db).await, told);
+        assert_eq!(db.retry_jobs(&Session::admin(), None).await.unwrap(), 1);
+        assert_eq!(answer(db, Ok(Reply::new(400, ""))).await, None);
+        assert_eq!(db.drop_jobs(&Session::admin(), None).await.unwrap(), 1);
+        assert_eq!(logged_json(db).await, told);
+    });
+}
+
+#[test]
+fn a_refusal_a_flood_and_a_drop_are_reported_too() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { onGiveUp: 'record' })").await;
+        answer(db, Ok(Reply::new(402, "declined"))).await;
+        await_logged(db, 1).await;
+        result(db, "tx.send('out', { then: 'echo', onGiveUp: 'record' })").await;
+        answer(db, Ok(Reply::new(200, vec![b'x'; DestinationLimits::default().answer_bytes_max + 1]))).await;
+        await_error(db, JobState::Failed, "raise answer_bytes_max").await;
+        await_logged(db, 2).await;
+        result(db, "tx.send('out', { onGiveUp: 'record' })").await;
+        let waiting = answer(db, Ok(Reply::new(429, "").with_header("retry-after", "3600"))).await.unwrap();
+        let without_export = MODULE.replace("export const record", "const record");
+        let refusal = format!("{:?}", apply(db, SCHEMA, Some(&without_export)).await.map(drop).unwrap_err());
+        assert!(refusal.contains("is still needed by 1 job"), "{refusal}");
+        db.drop_jobs(&Session::admin(), Some(&[waiting.id])).await.unwrap();
+        let told = logged_json(db).await;
+        assert_eq!(told.len(), 3);
+        for (told, (words, may_have_succeeded)) in
+            told.iter().zip([("402: declined", false), ("more than", true), ("dropped", false)])
+        {
+            assert!(
+                told["error"].as_str().unwrap().contains(words) && told["mayHaveSucceeded"] == may_have_succeeded,
+                "{told}"
+            );
+        }
+    });
+}
+
+#[test]
+fn a_last_attempt_whose_node_is_lost_is_not_repeated() {
+    run(async {
+        let host = open().await;
+        result(&host.main, "tx.send('out', { attempts: 1, onGiveUp: 'record' })").await;
+        let _unanswered = next(&host.main).await;
+        let copy = host.restored(None).await;
+        start_jobs(&copy.main);
+        copy.main.resume_jobs(&Session::admin()).await.unwrap();
+        copy.travel_to(HOUR);
+        assert!(await_logged(&copy.main, 1).await[0].contains(r#"has not reported","mayHaveSucceeded":true"#));
+        assert_eq!(jobs(&copy.main, JobState::Failed).await[0].attempts, 1);
+    });
+}
+
+#[test]
+fn a_slow_request_keeps_its_lease() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { then: 'record' })").await;
+        let delivery = next(db).await;
+        let renewed = async {
+            // The first lease has 10 s.
+            while jobs(db, JobState::Waiting).await.iter().all(|job| job.due_micros - job.created_micros < 25_000_000) {
+                runtime::sleep(Duration::from_millis(250)).await;
+            }
+        };
+        runtime::timeout(Duration::from_secs(40), renewed).await.expect("the lease is renewed");
+        assert_eq!(jobs(db, JobState::Waiting).await[0].attempts, 1);
+        delivery.finish(Ok(Reply::new(200, "late")));
+        assert_eq!(logged_json(db).await[0]["body"], "late");
+    });
+}
+
+#[test]
+fn only_a_request_that_older_releases_would_misread_needs_their_upgrade() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { query: { a: 1 }, form: { b: [{ c: null }] }, then: 'record' })").await;
+        answer(db, Ok(Reply::new(429, ""))).await.unwrap();
+        assert_eq!(begin(db).await.0.required_level().unwrap(), FeatureLevel::FUNCTIONS);
+        result(db, "tx.send('out', { headers: { 'Idempotency-Key': 'order-1' } })").await;
+        assert_eq!(begin(db).await.0.required_level().unwrap(), FeatureLevel::EXACT_RESULTS);
+    });
+}
+
+#[test]
+fn forms_queries_and_texts_are_encoded() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        for (options, path, body) in [
+            ("form: { a: [1, 2], b: null, c: undefined }", "", "a=1&a=2&b="),
+            ("form: { a: [1, 2] }, arrays: 'indexed'", "", "a[0]=1&a[1]=2"),
+            ("form: { a: [1], b: { 'c d': [{ e: '&' }], f: {} } }", "", "a[0]=1&b[c%20d][0][e]=%26"),
+            ("path: '/a?b=1', query: { c: 'ä?' }, body: '<a/>'", "/a?b=1&c=%C3%A4%3F", "<a/>"),
+            ("query: { c: [true, 1.5] }, json: []", "?c=true&c=1.5", "[]"),
+        ] {
+            result(db, &format!("tx.send('out', {{ {options} }})")).await;
+            let delivery = next(db).await;
+            assert_eq!((&*delivery.request.path, delivery.request.body.as_deref()), (path, Some(body)));
+            delivery.finish(Ok(Reply::new(200, "")));
+        }
+        for (options, words) in [
+            ("form: { metadata: { 'a][price': 1 } }", "a name in form.metadata is empty or has a bracket"),
+            ("json: 1, body: 'a'", "give one of json, form and body"),
+            ("method: 'GET', body: 'a'", "has no body"),
+            ("headers: { 'Idempotency-Key': 'a', 'idempotency-key': 'b' }", "one Idempotency-Key"),
+            ("attempts: 0", "nonzero"),
+            ("onGiveUp: 'recrod'", "Did you mean record?"),
+        ] {
+            let response = call(db, &Session::admin(), &format!("tx.send('out', {{ {options} }})")).await;
+            assert_error(&response, "FUNCTION_FAILED", words);
+        }
+    });
+}
+
+#[test]
+fn an_early_retry_keeps_the_count_of_attempts_and_leaves_a_request_in_flight() {
+    run(async {
+        let host = open().await;
+        let (db, admin) = (&host.main, &Session::admin());
+        let retry =
+            async |set| db.change_jobs(admin, JobSelection { set, name: None }, JobAction::Retry).await.unwrap();
+        let busy = |body: &str| Ok(Reply::new(429, body.to_owned()).with_header("retry-after", "3600"));
+        result(db, "tx.send('out', { attempts: 3 })").await;
+        let first = next(db).await;
+        let ids = [first.id.clone()];
+        first.finish(busy("first"));
+        await_error(db, JobState::Waiting, "first").await;
+        assert_eq!(retry(JobSet::Retrying).await, 1);
+
+        let second = next(db).await;
+        assert_eq!(retry(JobSet::Retrying).await, 0, "it is in flight");
+        second.finish(busy("second"));
+        assert_eq!(await_error(db, JobState::Waiting, "second").await.attempts, 2);
+        assert_eq!(retry(JobSet::Retrying).await, 1);
+
+        let last = next(db).await;
+        assert_eq!(db.retry_jobs(admin, Some(&ids)).await.unwrap(), 0, "it has had all its attempts");
+        last.finish(busy("last"));
+        assert_eq!(await_error(db, JobState::Failed, "last").await.attempts, 3);
+    });
+}
