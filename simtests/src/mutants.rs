@@ -5,6 +5,9 @@ use crate::plan::{Plan, Profile, RunOptions};
 use crate::workload::Workloads;
 use serde::Deserialize;
 
+/// Each bug must be killed by one of so many first seeds.
+pub const SEEDS_MAX: u64 = 100;
+
 /// One planted bug.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -30,6 +33,9 @@ pub struct Mutant {
     /// Its runs enable the `buggify` sites, as most runs of the swarm do.
     #[serde(default)]
     pub buggify: bool,
+    /// The `buggify` sites that are active in all its runs, and not only in a quarter. Implies `buggify`.
+    #[serde(default)]
+    pub sites: Vec<String>,
     /// It is caught when two processes run one seed differently.
     #[serde(default)]
     pub twice: bool,
@@ -55,7 +61,8 @@ impl Mutant {
             Some(name) => built_in::load(name).expect("the embedded file names built-in ones").draw(seed, &options),
             None => Plan::draw(seed, &options),
         };
-        plan.knobs.buggify |= self.buggify;
+        plan.knobs.buggify |= self.buggify || !self.sites.is_empty();
+        plan.sites.clone_from(&self.sites);
         plan
     }
 
@@ -80,7 +87,15 @@ const FILE: &str = include_str!("../mutants.toml");
 
 /// All planted bugs. A bug has one entry for each profile and workload in which it must be caught.
 pub fn all() -> Vec<Mutant> {
-    toml::from_str::<File>(FILE).expect("the embedded file is valid").mutant
+    parse(FILE).expect("the embedded file is valid")
+}
+
+/// The planted bugs in the text of such a file.
+///
+/// # Errors
+/// What is wrong with the text, with its line.
+pub fn parse(text: &str) -> Result<Vec<Mutant>, String> {
+    toml::from_str::<File>(text).map(|file| file.mutant).map_err(|error| error.to_string())
 }
 
 /// Returns the text of the file with new values of one key of these bugs. Comments and other entries are kept.
@@ -130,6 +145,13 @@ mod tests {
         assert_eq!(toml::from_str::<File>(&twice).unwrap().mutant, expected);
         assert_eq!(twice, once.replace("seed = 1234", "seed = 77"));
         assert_eq!(with_values(FILE, "seed", &[]), FILE);
+    }
+
+    #[test]
+    fn a_recorded_seed_is_among_the_first() {
+        for mutant in all() {
+            assert!(mutant.seed.is_none_or(|seed| seed <= SEEDS_MAX), "{}", mutant.label());
+        }
     }
 
     #[test]

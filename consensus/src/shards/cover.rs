@@ -2,7 +2,7 @@
 
 use super::map::ShardMap;
 use vivarium_storage::engine::ShardSet;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{buggify_setting, mutant};
 
 impl ShardMap {
     /// Chooses the node from which `local` reads each of `shards`: itself first, then the usable node that holds most
@@ -17,10 +17,12 @@ impl ShardMap {
         is_usable: impl Fn(u64) -> bool,
     ) -> Result<Vec<(u64, ShardSet)>, ShardSet> {
         let (mut cover, mut left) = (Vec::new(), shards);
+        let is_scattered = buggify_setting("buggify: a cover takes the smallest parts");
+        let worth = |part: &ShardSet| if is_scattered { !part.len() } else { part.len() };
         while !left.is_empty() {
             let parts = self.assignments().map(|(node, assignment)| (node, assignment.holds & left));
             let parts = parts.filter(|(node, part)| !part.is_empty() && is_usable(*node));
-            let best = parts.max_by_key(|(node, part)| (*node == local, part.len(), local.wrapping_sub(*node)));
+            let best = parts.max_by_key(|(node, part)| (*node == local, worth(part), local.wrapping_sub(*node)));
             let (node, part) = best.ok_or(left)?;
             // A planted bug: two nodes answer for one shard.
             cover.push((

@@ -3,6 +3,8 @@
 use super::{Fault, Target, draw_target};
 use crate::rng::Rng;
 
+/// Longer than the lease of an advisory lock, and too little for the other nodes to outvote.
+pub const TOLERATED_SKEW_MICROS: i64 = 25_000_000;
 /// The drift rates of bad and of very bad clocks.
 const DRIFTS_PPM: [i64; 6] = [-500, 500, -20_000, 20_000, -300_000, 1_000_000];
 
@@ -20,7 +22,7 @@ pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
 
 /// How far a wall clock is off.
 pub fn draw_skew(rng: &mut Rng) -> i64 {
-    *rng.pick(&[0, -10_000, 10_000, -500_000, 500_000, -3_600_000_000, 3_600_000_000])
+    *rng.pick(&[0, -10_000, TOLERATED_SKEW_MICROS, -500_000, 500_000, -3_600_000_000, 3_600_000_000])
 }
 
 /// One clock that steps ahead or back by hours or years.

@@ -5,7 +5,7 @@
 use super::bursts::Bursts;
 use super::founding::{self, Founding};
 use super::sharding::{self, Sharding};
-use super::{BURST_MS, Procedure, Profile};
+use super::{BURST_MS, Procedure, Profile, narrow};
 use crate::defaults::is_default;
 use crate::nemesis::{
     Fault, FaultGenerator, IsolatedFault, Target, calls, clock, disk, machine, membership, partition, process,
@@ -14,7 +14,7 @@ use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
 /// Several nodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cluster {
     /// How many.
     pub nodes: u64,
@@ -260,6 +260,8 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
             FaultKinds { partitions: on(), crashes: on(), pauses: on(), calls: on(), ..FaultKinds::default() }
         }
         Profile::Found => FaultKinds { messages: rng.chance(1, 3), ..FaultKinds::default() },
+        Profile::Lag => return Some(narrow::draw_lag(&mut rng)),
+        Profile::Outage => return Some(narrow::draw_outage(&mut rng)),
         Profile::Mix | Profile::Calm | Profile::Crash | Profile::Disk => return None,
     };
     let nodes = match profile {
@@ -364,7 +366,7 @@ fn draw_machine_faults(nodes: u64, bursts: &Bursts, rng: &mut Rng) -> Vec<TimedF
 }
 
 /// Orders faults by start time, and makes each start relative to the one before.
-fn schedule(mut all: Vec<TimedFault>) -> Vec<ScheduledFault> {
+pub(super) fn schedule(mut all: Vec<TimedFault>) -> Vec<ScheduledFault> {
     all.sort_by_key(|(at_ms, ..)| *at_ms);
     let mut before_ms = 0;
     let follows = |(at_ms, lasts_ms, fault): TimedFault| {

@@ -5,6 +5,7 @@
 mod bursts;
 mod cluster;
 mod founding;
+mod narrow;
 mod operations;
 mod procedure;
 mod sharding;
@@ -75,6 +76,10 @@ pub enum Profile {
     Partition,
     /// Several nodes, of which one at a time has a clock that is off by hours or years.
     Clocks,
+    /// Three nodes with many clients, late messages, clocks that differ by seconds, and a leadership that keeps moving.
+    Lag,
+    /// Several nodes, of which one is cut off or dead for seconds, while others join and backups are made.
+    Outage,
     /// Several nodes that join and leave.
     Membership,
     /// Several nodes whose majority is lost permanently; a survivor is recovered by force.
@@ -120,6 +125,8 @@ impl Profile {
             | Profile::Machine
             | Profile::Partition
             | Profile::Clocks
+            | Profile::Lag
+            | Profile::Outage
             | Profile::Membership
             | Profile::Recover
             | Profile::Found
@@ -313,7 +320,11 @@ impl Plan {
             given => given.unwrap_or_default(),
         };
         let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));
-        let clients = if is_swarm { rng.spread(1, 16).min(12) } else { rng.between(1, 5) };
+        let clients = match options.profile {
+            Profile::Swarm => rng.spread(1, 16).min(12),
+            Profile::Lag => rng.between(7, 12),
+            _ => rng.between(1, 5),
+        };
         let clients = match workload.iter().count() as u64 {
             1 => clients,
             several => clients.max(several * CLIENTS_OF_EACH_MIN),
@@ -517,6 +528,8 @@ mod tests {
                 Profile::Mix,
                 Profile::Cluster,
                 Profile::Recover,
+                Profile::Lag,
+                Profile::Outage,
                 Profile::Found,
                 Profile::Shards,
                 Profile::Procedures,

@@ -286,6 +286,9 @@ pub(super) fn draw(profile: Profile, seed: u64, cluster: Option<&Cluster>, burst
     if profile == Profile::Drawn && Rng::stream(seed, "backups of drawn schemas").chance(1, 3) {
         add(Profile::Drawn, "backups", draw_backups);
     }
+    if profile == Profile::Outage {
+        add(Profile::Outage, "backups in outages", draw_backups_in_outage);
+    }
     add(Profile::Encryption, "vault", draw_vault);
     add(Profile::Erasure, "erasures", draw_erasures);
     add(Profile::Functions, "shop", draw_shop);
@@ -372,6 +375,14 @@ fn draw_backups(draft: &mut Draft) {
     for _ in 0..draft.rng.between(0, 2) {
         let node = draft.rng.between(1, draft.machines);
         draft.scatter(Operation::BackUp { node });
+    }
+}
+
+/// Some are asked of the node that is away, after the others have gone on without it.
+fn draw_backups_in_outage(draft: &mut Draft) {
+    for node in 1..=3 {
+        let at_ms = draft.rng.between(3000, 6000);
+        draft.add(at_ms, Operation::BackUp { node });
     }
 }
 

@@ -207,7 +207,7 @@ impl Workload {
                 Workload::Schema => Action::Schema(schema_change::draw(nth, number, rng)),
                 Workload::Import => Action::Import(import::draw(client, number, rng)),
                 Workload::Access => Action::Access(access::draw(rng)),
-                Workload::Ledger => Action::Ledger(ledger::draw(client * STEPS_MAX + number, rng)),
+                Workload::Ledger => Action::Ledger(ledger::draw(client * STEPS_MAX + number, number, rng)),
                 Workload::Live | Workload::Stream | Workload::Past | Workload::Expiry | Workload::Kv => {
                     Action::Notes(self.note_task(client * STEPS_MAX + number, rng))
                 }

@@ -12,6 +12,8 @@ pub const ERA_NUMBERS: i64 = 1_000_000;
 /// Sizes of the pools: small, for contention.
 const PAYERS: u64 = 12;
 const LOCKS: u64 = 2;
+/// Each client begins with so many locks. Later, a block that stays open nearly always conflicts with a migration.
+const OPENING_STEPS: u64 = 4;
 /// A page holds all that a run creates.
 const READ: &str = "query { \
     invoices(first: 1000) { totalCount nodes { stamp amount total dueTotal number era payerName payer { name } } } \
@@ -82,8 +84,11 @@ impl Task {
     }
 }
 
-/// `stamp` is unique to the step.
-pub(super) fn draw(stamp: u64, rng: &mut Rng) -> Task {
+/// The step `number` of a client. `stamp` is unique to it.
+pub(super) fn draw(stamp: u64, number: u64, rng: &mut Rng) -> Task {
+    if number <= OPENING_STEPS {
+        return Task::Lock { lock: rng.below(LOCKS), is_shared: rng.chance(1, 4), pause_ms: rng.between(16, 256) };
+    }
     let with = match rng.below(24) {
         0 | 1 => return Task::Read,
         2..=6 => {

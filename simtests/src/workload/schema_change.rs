@@ -19,6 +19,8 @@ const THINGS: u64 = 24;
 const CODES: u64 = 16;
 /// Boundary values for size encodings.
 const SIZES: [i64; 7] = [i32::MIN as i64, -256, -1, 0, 1, 255, i32::MAX as i64];
+/// The steps with which the client that declares begins, and those of each other client.
+const OPENING_STEPS: [u64; 2] = [6, 4];
 /// The values of the enum.
 pub const MOODS: [&str; 2] = ["CALM", "WILD"];
 /// Hours of a day.
@@ -266,10 +268,15 @@ pub fn declared(outcome: Result<u64, (&str, String)>) -> Reply {
 
 /// One step.
 pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
-    if client == 1 && number > 2 && rng.chance(1, 3) {
+    let opening_steps = OPENING_STEPS[usize::from(client > 1)];
+    if number <= opening_steps {
+        return if client == 1 { opening_of_declarer(number, rng) } else { opening_of_writer(client, number, rng) };
+    }
+    let is_filling = number <= opening_steps + 2;
+    if client == 1 && !is_filling && rng.chance(1, 3) {
         return Task::Declare(Declaration { number, toggles: toggles(rng), accepted: rng.chance(1, 2) });
     }
-    match if number <= 2 { 0 } else { rng.below(16) } {
+    match if is_filling { 0 } else { rng.below(16) } {
         0..=3 => {
             let name = thing(rng);
             let said = ThingInput { size: Some(size(rng)), ..said(rng) }.of_new(&name);
@@ -291,6 +298,33 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
         }
         _ => Task::ReadShops,
     }
+}
+
+/// Renames a field and back, widens the types, stores values that only those hold, and narrows some again. Drawn steps
+/// rarely come in this order.
+fn opening_of_declarer(number: u64, rng: &mut Rng) -> Task {
+    use Feature::{Back, Joined, Listed, Renamed, Timed, Worded};
+    let declare = |toggles, accepted| Task::Declare(Declaration { number, toggles, accepted });
+    let plain = ThingInput { size: Some(0), ..ThingInput::default() };
+    match number {
+        1 | 2 => declare(vec![Renamed], false),
+        3 => declare(vec![Listed, Worded, Timed, Back], false),
+        4 => {
+            let said = ThingInput { marks: vec![1, 2], mood: Some("odd".into()), day: Some((true, 5)), ..plain };
+            Task::Create { name: "wide".into(), said }
+        }
+        5 => Task::Create { name: "beside".into(), said: ThingInput { back: Some("wide".into()), ..plain } },
+        _ => {
+            let narrowed = [Listed, Worded, Timed, Joined].into_iter().filter(|_| rng.chance(1, 2)).collect();
+            declare(narrowed, rng.chance(1, 3))
+        }
+    }
+}
+
+/// Writes the field that is being renamed.
+fn opening_of_writer(client: u64, number: u64, rng: &mut Rng) -> Task {
+    let title = Some((rng.chance(1, 2), "early".to_owned()));
+    Task::Create { name: format!("early{client}-{number}"), said: ThingInput { title, size: Some(0), ..ThingInput::default() } }
 }
 
 /// Usually one feature. A change that computes or converts may be rolled back only because of another change in it, and
