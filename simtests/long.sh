@@ -75,6 +75,6 @@ case $kind in
   profiles) choose_seeds $PROFILE_SEEDS; keep_reports run_profiles ;;
   marks) require_marks ;;
   mends) choose_seeds $MEND_SEEDS; ${LIST:+echo} simtests/examples.sh mends "$from" "$seeds" ;;
-  rates) choose_bugs; "$sim" mutants --rates --max-seeds 30 "${planted[@]}" ;;
+  rates) choose_bugs; "$sim" mutants --rates "${planted[@]}" ;;
   kills) choose_bugs; "$sim" mutants --swarm --max-seeds 50 --images 10 "${planted[@]}" ;;
 esac

@@ -45,7 +45,8 @@ impl<'a> View<'a> {
         let since = generation.version.min(self.version());
         let changed = self.changed_since(collection, since, scope.is_none()).await;
         let is_old = self.version().0 - since.0 > AGE_MICROS_MAX;
-        let changes_max = if buggify_setting("buggify: one change refreshes the vector cache") { 1 } else { CHANGES_TO_REFRESH };
+        let changes_max =
+            if buggify_setting("buggify: one change refreshes the vector cache") { 1 } else { CHANGES_TO_REFRESH };
         if is_old || changed.as_ref().is_none_or(|changed| changed.len() >= changes_max) {
             field.refresh(self.node, self.database, Some(generation.version));
         }

@@ -348,16 +348,19 @@ pub struct Mutants {
     /// Run all seeds with all checkers muted, and print which checkers detect each bug.
     #[arg(long)]
     pub matrix: bool,
-    /// Run the plain swarm in place of each bug's profile and workload, and print which bugs it kills, and how soon.
+    /// Run the plain swarm in place of each bug's profile and workload, and fail if it kills less than half of the bugs.
     #[arg(long, conflicts_with_all = ["matrix", "record"])]
     pub swarm: bool,
-    /// Run all seeds, print the percentage that detects each bug, and fail if it is far below the recorded one.
+    /// Measure the percentage of seeds that kill each bug, and fail below 10 or below a quarter of the recorded one.
     #[arg(long, conflicts_with_all = ["matrix", "swarm"])]
     pub rates: bool,
-    /// A bug that survives this many seeds counts as not caught.
-    #[arg(long, default_value_t = 100)]
+    /// Measure only the bugs that have no recorded rate, as after an interrupted recording.
+    #[arg(long, requires = "rates")]
+    pub unrecorded: bool,
+    /// A bug that survives this many seeds counts as not caught, also if a later seed is recorded.
+    #[arg(long, default_value_t = crate::mutants::SEEDS_MAX)]
     pub max_seeds: u64,
-    /// Write the killing seeds, or the rates, into this file, usually simtests/mutants.toml.
+    /// Read the bugs from this file, usually simtests/mutants.toml, and write the killing seeds or the rates into it.
     #[arg(long, value_name = "FILE", conflicts_with = "matrix")]
     pub record: Option<PathBuf>,
     /// The number of parallel runs.

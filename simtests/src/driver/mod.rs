@@ -7,6 +7,7 @@ mod campaign;
 mod command;
 mod html_report;
 mod interrupt;
+mod kill_rate;
 mod marks;
 mod matrix;
 mod mutation;

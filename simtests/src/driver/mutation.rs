@@ -5,6 +5,7 @@
 
 use super::campaign::{RUN_LIMIT, is_same};
 use super::command::Mutants;
+use super::kill_rate::KillRate;
 use super::process::{self, Outputs};
 use super::{matrix, print_failure, print_info};
 use crate::mutants::{self, Mutant};
@@ -15,19 +16,25 @@ use std::time::Instant;
 
 /// The checkers of the simulator itself. Their failures say nothing about a bug, unless its entry names them.
 const OWN_CHECKERS: [&str; 2] = ["harness", "workload"];
-/// A kill rate may fall to this part of the recorded one.
-const RATE_FALL_MAX: u64 = 4;
-/// With fewer expected kills, such a fall may be chance.
-const EXPECTED_KILLS_MIN: u64 = 12;
+/// It fails only the last seed that is tried, which proves that the search gets there. So it has no rate.
+const CANARY: &str = "canary";
+/// The percentage of the bugs that the plain swarm must kill. Some need a profile that it does not include.
+const SWARM_KILLS_PERCENT_MIN: usize = 50;
 
-/// Plants the chosen bugs. False if one survives, or its rate has fallen.
+/// Plants the chosen bugs. False if one survives, or its rate is too low.
 pub fn run(arguments: &Mutants) -> Result<bool, String> {
-    let all = mutants::all();
+    let all = match &arguments.record {
+        Some(path) => {
+            let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
+            text.and_then(|text| mutants::parse(&text)).map_err(|error| format!("{}: {error}", path.display()))?
+        }
+        None => mutants::all(),
+    };
     if let Some(unknown) = arguments.only.iter().find(|id| !all.iter().any(|mutant| mutant.id == **id)) {
         return Err(format!("no planted bug is called {unknown}"));
     }
     let chosen = all.iter().filter(|mutant| arguments.only.is_empty() || arguments.only.contains(&mutant.id));
-    let chosen: Vec<&Mutant> = chosen.collect();
+    let chosen: Vec<&Mutant> = chosen.filter(|mutant| !arguments.unrecorded || mutant.rate.is_none()).collect();
     match arguments {
         Mutants { matrix: true, .. } => Ok(matrix::print(&chosen, arguments, RUN_LIMIT)),
         Mutants { swarm: true, .. } => Ok(report_swarm(chosen, arguments)),
@@ -54,7 +61,8 @@ fn kill(mutant: &Mutant, arguments: &Mutants) -> Option<u64> {
     let label = mutant.label();
     let attempt = |seed| Attempt::run(mutant, mutant.plan(seed, arguments.time, arguments.images));
     let is_alone = |attempt: &Attempt| mutant.only.as_ref().is_none_or(|only| attempt.checkers == [only.as_str()]);
-    let recorded = mutant.seed.map(attempt).filter(|attempt| attempt.is_detected() && is_alone(attempt));
+    let recorded = mutant.seed.filter(|seed| *seed <= arguments.max_seeds);
+    let recorded = recorded.map(attempt).filter(|attempt| attempt.is_detected() && is_alone(attempt));
     let mut is_reached = false;
     let detected = recorded.or_else(|| {
         (1..=arguments.max_seeds).map(attempt).inspect(|each| is_reached |= each.is_reached).find(Attempt::is_detected)
@@ -78,7 +86,8 @@ fn kill(mutant: &Mutant, arguments: &Mutants) -> Option<u64> {
     Some(seed)
 }
 
-/// Prints how soon the swarm kills each bug when nothing is chosen for it. False if a plan fails without its bug.
+/// Prints how soon the swarm kills each bug when nothing is chosen for it. False if too many survive, or a plan fails
+/// without its bug.
 fn report_swarm(mut chosen: Vec<&Mutant>, arguments: &Mutants) -> bool {
     chosen.sort_by_key(|mutant| &mutant.id);
     chosen.dedup_by_key(|mutant| &mutant.id);
@@ -100,27 +109,38 @@ fn report_swarm(mut chosen: Vec<&Mutant>, arguments: &Mutants) -> bool {
     });
     let killed = detected.iter().filter(|(_, is_killed)| *is_killed).count();
     print_info(&format!("the swarm kills {killed} of {} bugs within {} seeds", chosen.len(), arguments.max_seeds));
-    killed == detected.len()
+    let required = (chosen.len() * SWARM_KILLS_PERCENT_MIN).div_ceil(100);
+    if killed < required {
+        print_info(&format!("TOO FEW: it must kill {required}"));
+    }
+    killed == detected.len() && killed >= required
 }
 
-/// Prints the percentage of seeds that detect each bug. False if one is far below its recorded rate.
+/// Prints the percentage of seeds that detect each bug, and records each at once. False if one is too low.
 fn measure_rates(chosen: &[&Mutant], arguments: &Mutants) -> Result<bool, String> {
-    let seeds = arguments.max_seeds.max(1);
-    let rates = for_each(chosen, arguments, |mutant| {
-        let attempts =
-            (1..=seeds).map(|seed| Attempt::run(mutant, mutant.plan(seed, arguments.time, arguments.images)));
-        let rate = attempts.filter(Attempt::is_detected).count() as u64 * 100 / seeds;
-        let fall = mutant.rate.filter(|recorded| has_fallen(*recorded, rate, seeds));
-        let fall = fall.map(|recorded| format!(", FALLEN from {recorded} %")).unwrap_or_default();
-        print_info(&format!("{}: {rate} % of {seeds} seeds{fall}", mutant.label()));
-        Some(rate)
+    let began = Instant::now();
+    let recording = Mutex::new(());
+    let chosen = Vec::from_iter(chosen.iter().copied().filter(|mutant| mutant.id != CANARY));
+    let verdicts = for_each(&chosen, arguments, |mutant| {
+        let is_killed = |seed| Attempt::run(mutant, mutant.plan(seed, arguments.time, arguments.images)).is_detected();
+        let required = KillRate::required(mutant.rate);
+        let rate = KillRate::measure(required, (1..=arguments.max_seeds).map(is_killed));
+        let is_enough = rate.percent() >= required;
+        let verdict = if is_enough { String::new() } else { format!(", TOO RARE: it must die in {required} %") };
+        print_info(&format!(
+            "{}: {} %, {} of {} seeds{verdict}",
+            mutant.label(),
+            rate.percent(),
+            rate.kills,
+            rate.seeds
+        ));
+        let _one_writer = recording.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(record(arguments, "rate", &[(mutant, rate.percent())]).map(|()| is_enough))
     });
-    record(arguments, "rate", &rates)?;
-    Ok(!rates.iter().any(|(mutant, rate)| mutant.rate.is_some_and(|recorded| has_fallen(recorded, *rate, seeds))))
-}
-
-fn has_fallen(recorded: u64, rate: u64, seeds: u64) -> bool {
-    recorded * seeds >= EXPECTED_KILLS_MIN * 100 && rate * RATE_FALL_MAX < recorded
+    let verdicts = verdicts.into_iter().map(|(_, verdict)| verdict).collect::<Result<Vec<bool>, String>>()?;
+    let rare = verdicts.iter().filter(|is_enough| !**is_enough).count();
+    print_info(&format!("{} measured, {rare} too rare, {} s", verdicts.len(), began.elapsed().as_secs()));
+    Ok(rare == 0)
 }
 
 /// Returns the bugs for which `search` has a result. Each job works on one bug at a time.
@@ -196,17 +216,4 @@ fn record(arguments: &Mutants, key: &str, values: &[(&Mutant, u64)]) -> Result<(
     let written =
         std::fs::read_to_string(path).and_then(|text| std::fs::write(path, mutants::with_values(&text, key, values)));
     written.map_err(|error| format!("{}: {error}", path.display()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_rate_has_fallen_only_beyond_chance() {
-        assert!(has_fallen(50, 2, 100));
-        assert!(!has_fallen(50, 20, 100));
-        assert!(!has_fallen(5, 0, 100));
-        assert!(!has_fallen(50, 0, 10));
-    }
 }

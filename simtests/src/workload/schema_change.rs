@@ -324,7 +324,10 @@ fn opening_of_declarer(number: u64, rng: &mut Rng) -> Task {
 /// Writes the field that is being renamed.
 fn opening_of_writer(client: u64, number: u64, rng: &mut Rng) -> Task {
     let title = Some((rng.chance(1, 2), "early".to_owned()));
-    Task::Create { name: format!("early{client}-{number}"), said: ThingInput { title, size: Some(0), ..ThingInput::default() } }
+    Task::Create {
+        name: format!("early{client}-{number}"),
+        said: ThingInput { title, size: Some(0), ..ThingInput::default() },
+    }
 }
 
 /// Usually one feature. A change that computes or converts may be rolled back only because of another change in it, and
