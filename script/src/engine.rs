@@ -5,7 +5,6 @@ use crate::{Host, Thrown};
 use rquickjs::context::intrinsic::{Date, Eval, Json, MapSet, Promise, Proxy, RegExp, RegExpCompiler, TypedArrays};
 use rquickjs::{Context, Ctx, Runtime};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Some hundred nested calls. The threads that run engines have several times as much.
 const STACK_BYTES_MAX: usize = 256 << 10;
@@ -17,9 +16,12 @@ pub(crate) struct Engine(Context);
 
 impl Engine {
     pub(crate) fn new(host: &Arc<dyn Host>) -> Result<Engine, Thrown> {
+        Engine::with_heap(host, Heap::new(host.clone()))
+    }
+
+    pub(crate) fn with_heap(host: &Arc<dyn Host>, heap: Heap) -> Result<Engine, Thrown> {
         let failed = |error: rquickjs::Error| Thrown::new(error.to_string());
-        let needs_spare = Arc::new(AtomicBool::new(false));
-        let runtime = Runtime::new_with_alloc(Heap::new(host.clone(), needs_spare.clone())).map_err(failed)?;
+        let runtime = Runtime::new_with_alloc(heap.clone()).map_err(failed)?;
         runtime.set_max_stack_size(STACK_BYTES_MAX);
         let context = Context::custom::<BuiltIns>(&runtime).map_err(failed)?;
         let (host, stack) = (host.clone(), Stack(context.get_runtime_ptr()));
@@ -27,7 +29,7 @@ impl Engine {
             let is_stopped = !host.may_continue();
             if is_stopped {
                 stack.forbid_calls();
-                needs_spare.store(true, Ordering::Relaxed);
+                heap.allow_spare();
             }
             is_stopped
         })));

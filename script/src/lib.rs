@@ -1,18 +1,21 @@
-//! Runs one export of a JavaScript module in a new QuickJS engine, step by step.
+//! Runs the exports of a JavaScript module in QuickJS, step by step. Each call finds the heap as top-level code left it.
 //!
 //! Invariant: only JSON text crosses between an engine and its [`Host`]. An engine has no clock, entropy, file or
 //! socket of its own, so a call is a function of its module and of the host's answers.
 
-mod call;
 mod engine;
+mod extents;
 mod heap;
+mod instance;
 mod module;
 #[cfg(test)]
 mod tests;
 mod thrown;
 
-pub use call::{Call, Step};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 pub use heap::HEAP_STEP_BYTES;
+pub use instance::{Instance, Step};
 pub use module::Module;
 pub use thrown::Thrown;
 
@@ -29,4 +32,9 @@ pub trait Host: Send + Sync + 'static {
 
     /// Whether the heap may have this size. It is asked in steps of [`HEAP_STEP_BYTES`], beyond the first.
     fn may_grow(&self, heap_bytes: usize) -> bool;
+}
+
+/// No holder of these locks leaves a state half changed.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

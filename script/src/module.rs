@@ -1,4 +1,4 @@
-//! A module as bytecode, from which each call starts.
+//! A module as bytecode, from which each engine starts.
 //!
 //! Invariant: bytecode is made by this process, and is never stored or received. QuickJS does not validate it.
 
@@ -70,7 +70,7 @@ impl Module {
 
 fn evaluate<'js>(context: &Ctx<'js>, bytecode: &[u8]) -> rquickjs::Result<Object<'js>> {
     // SAFETY: `Module::compile` has written these bytes, with this build of the engine.
-    #[expect(unsafe_code, reason = "parsing the source for each call takes ten times as long")]
+    #[expect(unsafe_code, reason = "parsing the source for each engine takes ten times as long")]
     let (module, finished) = unsafe { rquickjs::Module::load(context.clone(), bytecode) }?.eval()?;
     settle(context)?;
     let unsettled = || Err(rquickjs::Exception::throw_message(context, "the top-level code awaits for ever"));

@@ -27,6 +27,7 @@ export function connect(answer) {
 /** @param {(argument: unknown, tx: unknown) => unknown} run @param {string} argument */
 export function start(run, argument) {
   isCalled = true;
+  generator = undefined;
   queue = [];
   errors = [];
   outcome = undefined;
@@ -124,10 +125,17 @@ function showError(error, shown) {
 
 /** @param {unknown} question */
 function ask(question) {
-  if (!isCalled) throw new Error("top-level code has no clock and no random numbers");
+  if (!isCalled) return askAtTopLevel(question);
   const { value, error } = parse(host(encode(question)) ?? '{ "error": "the call has ended" }');
   if (error !== undefined) throw new Error(error);
   return value;
+}
+
+/** Every call starts from what top-level code has left, so nothing there can be unique. @param {unknown} question */
+function askAtTopLevel(question) {
+  if (question === "now") return "1970-01-01T00:00:00Z";
+  if (question === "seed") return [0x243f6a88, 0x13198a2e, 0x299f31d0, 1];
+  throw new Error("top-level code has no secure random numbers, since all calls would share them: draw them inside a function");
 }
 
 /** @param {boolean} isAdmin @param {unknown} document @param {unknown} variables */

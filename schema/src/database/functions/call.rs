@@ -1,11 +1,12 @@
-//! One call of an export: starts an engine, runs the operations that it asks for, and queues what it sends.
+//! One call of an export: starts it in an engine, runs the operations that it asks for, and queues what it sends.
 
-use super::engine::{Claim, Engine};
+use super::JSON_BYTES_MAX;
+use super::engine::Claim;
 use super::fair_queue::Party;
 use super::meter::exceeded;
 use super::operation::{FailedOperation, Refusal};
+use super::steps::Call;
 use super::tx::{Purpose, Tx};
-use super::{JSON_BYTES_MAX, lock};
 use crate::database::jobs::{self, Work};
 use crate::database::request::execution::Execution;
 use crate::{ApiError, Code, TransactionError};
@@ -13,8 +14,8 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use vivarium_consensus::{ReadLimit, Transaction};
-use vivarium_script::{Call, Module, Step, Thrown};
-use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
+use vivarium_script::{Step, Thrown};
+use vivarium_storage::runtime::{BoxFuture, sometimes};
 
 /// An export with its argument as JSON.
 pub(super) struct Invocation<'a> {
@@ -83,14 +84,14 @@ impl Execution<'_> {
             };
             transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline: self.deadline });
             let party = self.party.clone().unwrap_or_else(|| Party::of(database.id(), &self.caller.principal));
-            let module = database.compiled(module, &party, self.deadline).await?;
-            let mut engine = Engine::admit(Claim::new(database, party, export), self.meter(), self.deadline).await?;
-            engine.allow_argument(argument.len());
-            engine.connect(Tx::new(self, export, purpose.clone()));
-            let ended = self.drive(transaction, &mut engine, module, Invocation { export, argument, purpose }).await;
+            let claim = Claim::new(database, party, export);
+            let mut call = Call::admit(database, module, claim, self.meter(), self.deadline).await?;
+            call.engine.allow_argument(argument.len());
+            call.engine.connect(Tx::new(self, export, purpose.clone()));
+            let ended = self.drive(transaction, &mut call, Invocation { export, argument, purpose }).await;
             database.counters().function_calls.fetch_add(1, Relaxed);
-            database.counters().function_micros.fetch_add(engine.took.as_micros() as u64, Relaxed);
-            let (verified, jobs) = engine.with_tx(|tx| (tx.require_verified(), std::mem::take(&mut tx.jobs)));
+            database.counters().function_micros.fetch_add(call.engine.took.as_micros() as u64, Relaxed);
+            let (verified, jobs) = call.engine.with_tx(|tx| (tx.require_verified(), std::mem::take(&mut tx.jobs)));
             match (ended, verified) {
                 (Ok(result), Ok(())) => Ok(Finished { result, jobs }),
                 (Err(ending), Ok(())) => Err(self.report(export, ending)),
@@ -102,22 +103,14 @@ impl Execution<'_> {
     async fn drive(
         &mut self,
         transaction: &mut Transaction,
-        engine: &mut Engine,
-        module: Module,
+        call: &mut Call,
         Invocation { export, argument, purpose }: Invocation<'_>,
     ) -> Result<String, Ending> {
-        let (export, kept) = (export.to_owned(), &self.database.inner.functions.kept);
-        let reused =
-            mutant("engine-kept-for-next-call").then(|| lock(kept).take()).flatten().map(|it| engine.reuse(it));
-        let start = engine.step(move |host| match reused.map_or_else(|| Call::new(&module, host), Ok) {
-            Ok(mut call) => unless_ended(call.start(&export, &argument), call),
-            Err(thrown) => (Step::Threw(thrown), None),
-        });
-        let (mut step, mut call) = start.await?;
+        let mut step = call.start(export, argument).await?;
         let mut failures = BTreeMap::new();
         for number in 0.. {
             let Step::Ask(ask) = &step else { break };
-            engine.with_tx(|tx| tx.require_verified())?;
+            call.engine.with_tx(|tx| tx.require_verified())?;
             let answer = match self.operate(transaction, ask, &purpose).await {
                 Ok(data) => data,
                 Err(Refusal::Failed(failed)) => {
@@ -127,11 +120,7 @@ impl Execution<'_> {
                 Err(Refusal::Misuse(message)) => json!({ "abort": message }).to_string(),
                 Err(Refusal::Fatal(abort)) => return Err(abort.into()),
             };
-            let mut waiting = call.take().expect("a call that asks is alive");
-            (step, call) = engine.step(move |_| unless_ended(waiting.resume(&answer), waiting)).await?;
-        }
-        if let Some(call) = call {
-            *lock(kept) = Some(engine.keep(call));
+            step = call.resume(answer).await?;
         }
         match step {
             Step::Done(result) if result.len() <= JSON_BYTES_MAX => Ok(result),
@@ -155,10 +144,4 @@ impl Execution<'_> {
         }
         unverified.into()
     }
-}
-
-/// Frees the engine of a call that has ended, on the engine's thread.
-fn unless_ended(step: Step, call: Call) -> (Step, Option<Call>) {
-    let goes_on = matches!(step, Step::Ask(_)) || mutant("engine-kept-for-next-call");
-    (step, goes_on.then_some(call))
 }

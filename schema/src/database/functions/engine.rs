@@ -1,9 +1,10 @@
 //! The host of one engine: holds it to its limits, and runs its steps on threads that take turns at the cores.
 //!
-//! Invariant: an engine's permit and memory are given back only when the engine is gone, also if it was abandoned.
+//! Invariant: an engine's permit and memory are given back only when the engine is gone or reset, also if it was abandoned.
 
 use super::fair_queue::{Class, Party, Ticket};
 use super::meter::{Meter, exceeded};
+use super::pool::Pool;
 use super::scheduler::{Abandoned, Origin, Scheduler};
 use super::tx::Tx;
 use super::{PAYLOAD_BYTES_MAX, lock};
@@ -13,9 +14,9 @@ use crate::plan::Limits;
 use crate::{ApiError, Code, Database, TransactionError};
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
-use tokio::sync::oneshot::error::TryRecvError;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 use vivarium_consensus::Error;
-use vivarium_script::{Call, HEAP_STEP_BYTES, Host};
+use vivarium_script::{HEAP_STEP_BYTES, Host};
 use vivarium_storage::meter::wait_unless_blocking;
 use vivarium_storage::runtime::{self, Instant};
 
@@ -33,14 +34,13 @@ pub(super) struct Engine {
     pub(super) took: Duration,
 }
 
-/// An engine after its call, for a planted bug.
-pub(super) struct Kept(Call, Arc<EngineHost>);
-
 struct EngineHost(Mutex<State>);
 
 struct State {
     meter: Arc<Meter>,
     heap_bytes_max: usize,
+    /// What the heap was last allowed.
+    heap_bytes: usize,
     claim: Claim,
     /// `None` if it could not wait for one, because their holders may wait for its request's memory.
     _permit: Option<Ticket>,
@@ -52,8 +52,28 @@ struct State {
     abandoned: Option<Abandoned>,
     /// `None` for top-level code alone.
     tx: Option<Tx>,
+    /// `None` unless the call may be replayed.
+    record: Option<Record>,
     /// Why the call has to end. Whatever it does afterwards is ignored.
     stop: Option<ApiError>,
+}
+
+/// The answers that `tx` has given, in order.
+#[derive(Default)]
+struct Record {
+    answers: Vec<String>,
+    /// The next one to give again. It is behind the last, except during a replay.
+    position: usize,
+    /// They may take as much as the heap.
+    answer_bytes: usize,
+    /// Of the inputs of the call's steps, which have limits of their own.
+    input_bytes: usize,
+}
+
+impl Record {
+    fn bytes(&self) -> usize {
+        self.answer_bytes + self.input_bytes
+    }
 }
 
 /// Who wants an engine, and what it draws on.
@@ -61,8 +81,8 @@ pub(super) struct Claim {
     scheduler: Arc<Scheduler>,
     party: Party,
     origin: Origin,
-    /// `None` while a module is checked for a schema change.
-    memory: Option<Reservation>,
+    /// With the kept engines, which make room for it. `None` while a module is checked for a schema change.
+    memory: Option<(Reservation, Arc<Pool>)>,
 }
 
 impl Claim {
@@ -73,7 +93,7 @@ impl Claim {
             scheduler: engines.scheduler.clone(),
             origin: Origin::new(&party, export),
             party,
-            memory: Some(budget.reserve()),
+            memory: Some((budget.reserve(), engines.pool.clone())),
         }
     }
 
@@ -83,30 +103,30 @@ impl Claim {
         let party = Party::background(MAIN);
         Claim { scheduler: CHECKS.clone(), origin: Origin::new(&party, digest), party, memory: None }
     }
+
+    pub(super) fn party(&self) -> &Party {
+        &self.party
+    }
 }
 
 impl Engine {
     /// Waits until it is the claim's turn for an engine. Meanwhile its request needs no slot of admission control.
     pub(super) async fn admit(claim: Claim, meter: Arc<Meter>, deadline: Instant) -> Result<Engine, TransactionError> {
         claim.scheduler.check_abandoned(&claim.origin)?;
-        let (permit, mut granted) = claim.scheduler.engines.join(&claim.party);
-        let permit = if granted.try_recv().is_ok() {
-            Some(permit)
-        } else {
-            let overloaded = || ApiError::new(Code::Unavailable, "Too many calls wait for an engine. Try again later.");
-            let _queued = runtime::enter_queue().ok_or_else(overloaded)?;
-            let granted = until(deadline, wait_unless_blocking(granted)).await?;
-            granted.map(|granted| granted.map(|()| permit).expect("the ticket is alive"))
-        };
+        let overloaded = || ApiError::new(Code::Unavailable, "Too many calls wait for an engine. Try again later.");
+        let joined = claim.scheduler.engines.join(&claim.party);
+        let permit = await_permit(joined, || runtime::enter_queue().ok_or_else(overloaded), deadline).await?;
         let mut state = State {
             meter: meter.clone(),
             heap_bytes_max: meter.heap_bytes_max,
+            heap_bytes: 0,
             claim,
             _permit: permit,
             turn: None,
             interrupts: 0,
             abandoned: None,
             tx: None,
+            record: None,
             stop: None,
         };
         state.grow(HEAP_STEP_BYTES)?;
@@ -147,22 +167,70 @@ impl Engine {
         let took = ran.as_ref().map_or(left, |(_, took)| *took);
         self.meter.count_time(took);
         self.took += took;
-        match (lock(&self.host.0).stop.clone(), ran) {
+        let stop = lock(&self.host.0).stop.clone();
+        match (stop, ran) {
             (Some(stop), _) => Err(stop.into()),
             (None, Some((Some(value), took))) if took <= left => Ok(value),
             (None, _) => Err(self.meter.out_of_time().into()),
         }
     }
 
-    pub(super) fn keep(&self, call: Call) -> Kept {
-        Kept(call, self.host.clone())
+    /// As [`Engine::step`], for work that is not the call's own: it counts against `meter`.
+    pub(super) async fn step_aside<T: Send + 'static>(
+        &mut self,
+        meter: Meter,
+        work: impl FnOnce(&Arc<dyn Host>) -> T + Send + 'static,
+    ) -> Result<T, TransactionError> {
+        let own = self.replace_meter(Arc::new(meter));
+        // After a failure the work may still run, and the call is over.
+        let value = self.step(work).await?;
+        self.replace_meter(own);
+        Ok(value)
     }
 
-    /// Continues in an engine that has had a call already.
-    pub(super) fn reuse(&mut self, Kept(call, host): Kept) -> Call {
-        std::mem::swap(&mut *lock(&host.0), &mut *lock(&self.host.0));
-        self.host = host;
-        call
+    fn replace_meter(&mut self, meter: Arc<Meter>) -> Arc<Meter> {
+        lock(&self.host.0).meter = meter.clone();
+        std::mem::replace(&mut self.meter, meter)
+    }
+
+    pub(super) fn record_answers(&self) {
+        lock(&self.host.0).record = Some(Record::default());
+    }
+
+    /// Counts a text that is kept for a replay. The next step reserves the memory.
+    pub(super) fn count_recorded(&self, bytes: usize) {
+        lock(&self.host.0).record.as_mut().expect("the call is recorded").input_bytes += bytes;
+    }
+
+    /// As [`Engine::step_aside`], for work that asks the recorded questions again. They do not reach `tx`.
+    pub(super) async fn replay<T: Send + 'static>(
+        &mut self,
+        meter: Meter,
+        work: impl FnOnce(&Arc<dyn Host>) -> T + Send + 'static,
+    ) -> Result<T, TransactionError> {
+        lock(&self.host.0).record.as_mut().expect("the call is recorded").position = 0;
+        self.step_aside(meter, work).await
+    }
+
+    /// Gives back the permit, and all memory but the record's. For a call that has left its engine.
+    pub(super) fn release(&self) {
+        let state = &mut *lock(&self.host.0);
+        state._permit = None;
+        if let (Some((reservation, _)), Some(record)) = (&mut state.claim.memory, &state.record) {
+            reservation.set(record.bytes());
+        }
+    }
+
+    /// Waits for a permit again. The call has had effects, so a full queue does not refuse it.
+    pub(super) async fn readmit(&self) -> Result<(), TransactionError> {
+        let joined = {
+            let claim = &lock(&self.host.0).claim;
+            claim.scheduler.engines.join(&claim.party)
+        };
+        let permit = await_permit(joined, || Ok(runtime::enter_queue()), self.deadline).await?;
+        let mut state = lock(&self.host.0);
+        state._permit = permit;
+        Ok(state.grow(HEAP_STEP_BYTES)?)
     }
 }
 
@@ -199,6 +267,30 @@ impl EngineHost {
 }
 
 impl State {
+    fn answer(&mut self, question: &str) -> Result<String, ApiError> {
+        let Some(tx) = &mut self.tx else {
+            return Err(ApiError::new(Code::InternalServerError, "top-level code has reached the host"));
+        };
+        let Some(record) = &mut self.record else { return tx.answer(question, &self.meter) };
+        record.position += 1;
+        if let Some(answer) = record.answers.get(record.position - 1) {
+            return Ok(answer.clone());
+        }
+        let answer = tx.answer(question, &self.meter)?;
+        record.answer_bytes += size_of::<String>() + answer.len();
+        let limit = self.heap_bytes_max;
+        if record.answer_bytes > limit {
+            let what = format!(
+                "gets more than {limit} bytes of times, random numbers, settings and errors from ctx \
+                 (limits.function_heap_bytes_max)"
+            );
+            return Err(exceeded(&what, limit));
+        }
+        record.answers.push(answer.clone());
+        self.reserve()?;
+        Ok(answer)
+    }
+
     fn grow(&mut self, heap_bytes: usize) -> Result<(), ApiError> {
         let limit = self.heap_bytes_max;
         if heap_bytes > limit.max(HEAP_STEP_BYTES) {
@@ -207,8 +299,18 @@ impl State {
                 limit,
             ));
         }
-        let Some(reservation) = &mut self.claim.memory else { return Ok(()) };
-        reservation.resize(heap_bytes).map_err(|short| {
+        self.heap_bytes = heap_bytes;
+        self.reserve()
+    }
+
+    /// Takes the memory of the heap and the record from the budget.
+    fn reserve(&mut self) -> Result<(), ApiError> {
+        let Some((reservation, pool)) = &mut self.claim.memory else { return Ok(()) };
+        let bytes = self.heap_bytes.saturating_add(self.record.as_ref().map_or(0, Record::bytes));
+        if bytes > reservation.bytes() {
+            pool.yield_to(bytes - reservation.bytes());
+        }
+        reservation.resize(bytes).map_err(|short| {
             let message = format!("There is no memory left for a function in {}. Try again later.", short.name);
             ApiError::new(Code::Unavailable, message).with("limit", short.bytes_max)
         })
@@ -225,10 +327,7 @@ impl State {
 
 impl Host for EngineHost {
     fn answer(&self, question: &str) -> Option<String> {
-        lock(&self.0).unless_stopped(|state| match &mut state.tx {
-            Some(tx) => tx.answer(question, &state.meter),
-            None => Err(ApiError::new(Code::InternalServerError, "top-level code has reached the host")),
-        })
+        lock(&self.0).unless_stopped(|state| state.answer(question))
     }
 
     fn may_continue(&self) -> bool {
@@ -247,6 +346,20 @@ impl Host for EngineHost {
     fn may_grow(&self, heap_bytes: usize) -> bool {
         lock(&self.0).unless_stopped(|state| state.grow(heap_bytes)).is_some()
     }
+}
+
+/// If it has to wait, it holds what `enter_queue` returns for so long. `None` if its request must go on without.
+async fn await_permit<T>(
+    (permit, mut granted): (Ticket, oneshot::Receiver<()>),
+    enter_queue: impl FnOnce() -> Result<T, ApiError>,
+    deadline: Instant,
+) -> Result<Option<Ticket>, TransactionError> {
+    if granted.try_recv().is_ok() {
+        return Ok(Some(permit));
+    }
+    let _queued = enter_queue()?;
+    let granted = until(deadline, wait_unless_blocking(granted)).await?;
+    Ok(granted.map(|granted| granted.map(|()| permit).expect("the ticket is alive")))
 }
 
 async fn until<T>(deadline: Instant, future: impl Future<Output = T>) -> Result<T, Error> {

@@ -19,9 +19,11 @@ mod meter;
 mod module;
 mod operation;
 mod outgoing;
+mod pool;
 mod root;
 mod scheduler;
 mod secret;
+mod steps;
 mod trigger;
 mod tx;
 
@@ -56,6 +58,7 @@ const JSON_BYTES_MAX: usize = 4 << 20;
 /// What the functions of all databases of a node share.
 pub(super) struct Engines {
     scheduler: Arc<scheduler::Scheduler>,
+    pool: Arc<pool::Pool>,
     /// The part of the node's budget that the heaps of `public` may take.
     public_memory: MemoryBudget,
     /// By database name.
@@ -68,8 +71,7 @@ pub(super) struct Functions {
     /// The module that was used last, with its digest.
     compiled: Mutex<Option<(String, vivarium_script::Module)>>,
     log: Arc<log::Log>,
-    /// Only a planted bug keeps an engine.
-    kept: Mutex<Option<engine::Kept>>,
+    current: Mutex<Option<pool::Current>>,
 }
 
 impl Engines {
@@ -79,7 +81,12 @@ impl Engines {
             name: "the share of public (rate_limits.public_share_percent)",
             bytes_max: share.max(limits.function_heap_bytes_max),
         });
-        Engines { scheduler: scheduler::Scheduler::new(limits), public_memory, endpoints: OnceLock::new() }
+        Engines {
+            scheduler: scheduler::Scheduler::new(limits),
+            pool: pool::Pool::new(memory),
+            public_memory,
+            endpoints: OnceLock::new(),
+        }
     }
 }
 

@@ -13,10 +13,10 @@ use std::time::Duration;
 use vivarium_script::Thrown;
 use vivarium_storage::runtime::{self, Instant};
 
-/// As for the SDL. Every call loads all of it.
-const MODULE_BYTES_MAX: usize = 1 << 20;
 /// The commit of a schema has the module twice.
 const SOURCE_MAP_BYTES_MAX: usize = 2 << 20;
+/// The commit of a schema has it twice, and may have 16 MiB. Its compilation must fit into the default heap.
+const MODULE_BYTES_MAX: usize = 3 << 20;
 const NAME_CHARS_MAX: usize = 100;
 
 /// A JavaScript module, as a client gives it.

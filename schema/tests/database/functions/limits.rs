@@ -48,7 +48,7 @@ fn no_limit_can_be_caught() {
         assert_error(&call(db, &public(), &" ".repeat(64 << 10)).await, "QUERY_TOO_COMPLEX", "arguments");
         assert_eq!((logged(db).await.len(), db.job_status().await.unwrap().waiting), (0, 0));
         assert_eq!(db.counters().function_failures.load(Relaxed), 6);
-        until("all engines are gone", async || db.memory().bytes() == 0).await;
+        until("all calls are gone", async || db.memory().bytes() == db.kept_engine_bytes()).await;
     });
 }
 
@@ -61,7 +61,7 @@ fn a_slow_built_in_is_abandoned_and_holds_up_no_other_request() {
         assert_error(&call(db, &public(), slow).await, "QUERY_TOO_COMPLEX", "limits.function_time_ms");
         create(db, "Note", "a", "").await;
         assert_eq!(logged(db).await, [""; 0]);
-        assert!(db.memory().bytes() > 0, "the engine still runs, and still counts");
+        assert!(db.memory().bytes() > db.kept_engine_bytes(), "the engine still runs, and still counts");
     });
 }
 

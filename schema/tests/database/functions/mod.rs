@@ -4,6 +4,7 @@ mod calls;
 pub mod fixture;
 mod hooks;
 mod jobs;
+mod kept_engines;
 pub mod limits;
 mod requests;
 mod schema_changes;

@@ -42,7 +42,7 @@ fn a_bad_module_is_refused_with_its_line() {
         assert!(outcome(db, schema, Some("exports.answer = () => 42")).await.contains("Write an ES module"));
         assert!(outcome(db, schema, Some("\n\nexport function answer( {}")).await.starts_with("3:"));
         assert!(
-            outcome(db, schema, Some(&format!("//{}", "x".repeat(1 << 20)))).await.contains("the limit is 1048576")
+            outcome(db, schema, Some(&format!("//{}", "x".repeat(3 << 20)))).await.contains("the limit is 3145728")
         );
         apply(db, schema, Some("\u{feff}export const answer = () => 42;\r\n")).await.unwrap();
         assert_eq!(values(&ask(db, &public(), "{ answer }").await), "42");

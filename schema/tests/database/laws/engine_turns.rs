@@ -76,6 +76,31 @@ fn callers_take_turns_and_visitors_get_their_share() {
 }
 
 #[test]
+fn clients_go_before_the_jobs_that_have_waited_longer() {
+    run(async {
+        let server = with_engines(1).await;
+        let db = &server.database;
+        let endless_job = "console.log('job'); tx.later('write', argument)";
+        result(db, &format!("for (let n = 0; n < 40; n++) tx.later('write', {{ code: `{endless_job}` }})")).await;
+        until("the jobs run", async || !lines(db, "job").is_empty()).await;
+        let (blocker, _) = start(db, "dan", "first", "for (;;);");
+        until("the engine is taken", async || !lines(db, "first").is_empty()).await;
+        let mut calls = Vec::new();
+        // The last one keeps the engine, so that the jobs do not fill the log.
+        for (line, rest) in [("ann", ""); 9].into_iter().chain([("last", "for (;;);")]) {
+            let (call, meter) = start(db, "ann", line, rest);
+            meter.until_queued().await;
+            calls.push(call);
+        }
+        blocker.end().await;
+        until("all clients are served", async || !lines(db, "last").is_empty()).await;
+        let served = Vec::from_iter(lines(db, "").into_iter().skip_while(|line| line != "first"));
+        let count = |line: &str| served.iter().filter(|each| *each == line).count();
+        assert!(count("ann") == 9 && count("job") <= 1, "{served:?}");
+    });
+}
+
+#[test]
 fn endless_calls_of_some_leave_engines_and_turns_to_others() {
     run(async {
         let server = with_engines(8).await;

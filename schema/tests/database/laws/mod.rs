@@ -9,5 +9,6 @@ mod data_and_guards;
 mod engine_turns;
 mod previews;
 mod refused_changes;
+mod reused_engines;
 mod stored_kinds;
 mod stream_copies;

@@ -51,6 +51,7 @@ pub async fn metrics(service: &HttpService, request: &Request) -> Response {
     let main = service.state().databases().main();
     service.metrics().live.sample(&main.live_metrics());
     service.metrics().sample_memory(main.memory(), main.vector_cache_bytes());
+    service.metrics().kept_engine_bytes.set(i64::try_from(main.kept_engine_bytes()).unwrap_or(i64::MAX));
     let expiry_lag = service.state().databases().expiry_lag();
     service.metrics().expiry_lag_seconds.set(expiry_lag.as_secs().try_into().unwrap_or(i64::MAX));
     let metrics = service.metrics().encode(service.state().node());

@@ -11,10 +11,11 @@ use vivarium_schema::database::{Counters, JobStatus};
 /// A gauge's name, its help text, its value, and how the values of databases that share a label are combined.
 type Measured = (&'static str, &'static str, fn(&JobStatus) -> u64, fn(i64, i64) -> i64);
 
-const COUNTERS: [Sampled; 3] = [
+const COUNTERS: [Sampled; 4] = [
     ("calls", "Calls of the module's functions", |all| &all.function_calls, 1.0),
     ("failures", "Calls of the module's functions that failed", |all| &all.function_failures, 1.0),
     ("seconds", "The total duration of those calls", |all| &all.function_micros, 1e6),
+    ("loads", "Engines that have run the module's top-level code", |all| &all.function_loads, 1.0),
 ];
 const GAUGES: [Measured; 4] = [
     ("waiting", "Jobs and deliveries that are queued, due or not", |jobs| jobs.waiting, i64::saturating_add),

@@ -54,6 +54,8 @@ pub struct Metrics {
     pub memory_budget_bytes: Gauge,
     /// What the vector cache holds of it.
     pub vector_cache_bytes: Gauge,
+    /// The part of that which engines hold between calls of functions.
+    pub kept_engine_bytes: Gauge,
     /// How far the deletion of expired data is behind.
     pub expiry_lag_seconds: Gauge,
     /// Subscriptions.
@@ -197,6 +199,8 @@ impl Default for Metrics {
         registry.register("memory_budget_used_bytes", "What is reserved of that", memory_budget_used_bytes.clone());
         let vector_cache_bytes = Gauge::default();
         registry.register("vector_cache_bytes", "What cached vectors take of that", vector_cache_bytes.clone());
+        let kept_engine_bytes = Gauge::default();
+        registry.register("kept_engine_bytes", "What engines take of that between calls", kept_engine_bytes.clone());
         let live = LiveGauges::default();
         live.register(&mut registry);
         let backups = BackupGauges::default();
@@ -219,6 +223,7 @@ impl Default for Metrics {
             memory_budget_used_bytes,
             memory_budget_bytes,
             vector_cache_bytes,
+            kept_engine_bytes,
             expiry_lag_seconds,
             live,
             backups,

@@ -1,8 +1,12 @@
 //! Calls against a host that counts, and answers from a table.
 
+mod reuse;
+
 use super::*;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
+
+const HEAP_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Default)]
 struct Table {
@@ -33,7 +37,7 @@ impl Host for Table {
     }
 
     fn may_grow(&self, heap_bytes: usize) -> bool {
-        self.allow(heap_bytes <= 8 << 20)
+        self.allow(heap_bytes <= HEAP_BYTES_MAX)
     }
 }
 
@@ -44,7 +48,7 @@ fn compile(source: &str) -> Result<Module, Thrown> {
 /// The steps of `f`, which gets these answers in turn.
 fn run_with(table: &Arc<Table>, body: &str, answers: &[&str]) -> Vec<Step> {
     let module = compile(&format!("export async function f(argument, tx) {{\n{body}\n}}")).unwrap();
-    let mut call = Call::new(&module, &(table.clone() as Arc<dyn Host>)).unwrap();
+    let mut call = Instance::new(&module, &(table.clone() as Arc<dyn Host>), HEAP_BYTES_MAX).unwrap();
     let first = call.start("f", "{\"n\":2}");
     std::iter::once(first).chain(answers.iter().map(|answer| call.resume(answer))).collect()
 }
@@ -174,10 +178,6 @@ fn a_bad_module_is_refused_with_its_line() {
         (Some(3), "cannot import \"a.js\": bundle all code into one file".into())
     );
     assert_eq!(refusal("\nthrow new Error('no');"), (Some(2), "Error: no".to_owned()));
-    assert_eq!(
-        refusal("\nconst at = Date.now();"),
-        (Some(2), "Error: top-level code has no clock and no random numbers".into())
-    );
     assert_eq!(refusal("await new Promise(() => {});").1, "Error: the top-level code awaits for ever");
     assert_eq!(refusal("\n'\0'").0, Some(2));
     let module = compile("\u{feff}export const b = () => 1, c = 2; export function a() {}").unwrap();
@@ -189,11 +189,17 @@ fn a_bad_module_is_refused_with_its_line() {
 #[expect(clippy::disallowed_methods, reason = "measures time")]
 fn costs() {
     const CALLS: u32 = 5_000;
-    let module = compile("export function f() {}").unwrap();
-    let began = std::time::Instant::now();
-    for _ in 0..CALLS {
-        let host: Arc<dyn Host> = Arc::new(Table::default());
-        assert_eq!(Call::new(&module, &host).unwrap().start("f", "{}"), Step::Done("null".to_owned()));
+    for objects in [0, 20_000] {
+        let source =
+            format!("const all = Array.from({{ length: {objects} }}, (_, n) => ({{ n }})); export function f() {{}}");
+        let module = compile(&source).unwrap();
+        let mut instance =
+            Instance::new(&module, &(Arc::new(Table::default()) as Arc<dyn Host>), HEAP_BYTES_MAX).unwrap();
+        let began = std::time::Instant::now();
+        for _ in 0..CALLS {
+            assert_eq!(instance.start("f", "{}"), Step::Done("null".to_owned()));
+            instance = instance.reset().unwrap();
+        }
+        println!("an empty call with an image of {} kB: {:?}", instance.image_bytes() / 1000, began.elapsed() / CALLS);
     }
-    println!("an empty call in a new engine: {:?}", began.elapsed() / CALLS);
 }
