@@ -18,9 +18,9 @@ export function frameOf(text: string): Frame | undefined {
   return { file, line: Number(line), column: Number(column) };
 }
 
-/** The address of a place in the applied module. */
-export const moduleHref = ({ line, column }: Omit<Frame, 'file'>): string =>
-  href('functions', 'module', { line: String(line), column: String(column) });
+/** The address of a place in the applied module, or in a file that it was bundled from. */
+export const moduleHref = ({ file, line, column }: Omit<Frame, 'file'> & { file?: string }): string =>
+  href('functions', 'module', { line: String(line), column: String(column), ...(file && { file }) });
 
 export function Stack({ frames }: { frames: readonly string[] | undefined }) {
   if (!frames?.length) return null;

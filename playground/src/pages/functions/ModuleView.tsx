@@ -9,6 +9,7 @@ import { saveFile } from '../../ui/download';
 import { Editor, useEditor } from '../../ui/Editor';
 import { Split } from '../../ui/Split';
 import { Exports } from './Exports';
+import { placeInModule, withoutSourceMap } from './source-map';
 
 export function ModuleView({ sdl, module }: { sdl: string; module: Module }) {
   const { parameters } = route.value;
@@ -18,9 +19,10 @@ export function ModuleView({ sdl, module }: { sdl: string; module: Module }) {
     const [line = 0, column = 0] = ['line', 'column'].map(name => Math.trunc(Number(parameters.get(name))) || 0);
     if (line < 1) return;
     setPane('Code');
+    const place = placeInModule(module.text, { file: parameters.get('file') ?? '', line, column: Math.max(column, 1) });
     // In a narrow window the editor is in sight only after the next paint.
     const timer = setTimeout(
-      () => editor.current && reveal(editor.current, offsetOf(editor.current, line, Math.max(column, 1))),
+      () => editor.current && reveal(editor.current, offsetOf(editor.current, place.line, place.column)),
     );
     return () => clearTimeout(timer);
   }, [parameters]);
@@ -40,12 +42,23 @@ export function ModuleView({ sdl, module }: { sdl: string; module: Module }) {
           read-only
         </span>
         <span class="grow" />
-        <button type="button" class="ghost" onClick={() => saveFile(module.name, [module.text])}>
+        <button
+          type="button"
+          class="ghost"
+          onClick={() => saveFile(module.name.replace(/\.[cm]?tsx?$/, '.js'), [module.text])}
+        >
           Download
         </button>
       </div>
       <div class="grow">
-        <Editor key={module.text} label="Module" doc={module.text} language={moduleLanguage()} readOnly view={editor} />
+        <Editor
+          key={module.text}
+          label="Module"
+          doc={withoutSourceMap(module.text)}
+          language={moduleLanguage()}
+          readOnly
+          view={editor}
+        />
       </div>
     </>
   );
