@@ -149,7 +149,13 @@ fn the_console_shows_the_stack_and_the_causes_of_an_error() {
         ask(&host.main, &public(), "{ complain }").await;
         let lines = Vec::from_iter(host.main.function_log().into_iter().map(|line| line.text));
         let has = |line: usize, parts: &[&str]| assert!(parts.iter().all(|it| lines[line].contains(it)), "{lines:#?}");
-        has(0, &["Error: outer\n    at complain (app.js:", "\nCaused by: RangeError: inner {\"status\":402}\n    at complain"]);
+        has(
+            0,
+            &[
+                "Error: outer\n    at complain (app.js:",
+                "\nCaused by: RangeError: inner {\"status\":402}\n    at complain",
+            ],
+        );
         has(1, &[r#"{"inner":"RangeError: inner"#, "AggregateError: all", "Caused by: plain"]);
         assert_eq!(lines[2].matches("RangeError: inner").count(), 9, "{lines:#?}");
         assert!(!lines[0].contains("<prelude>"), "{lines:#?}");
