@@ -5,6 +5,7 @@
 
 mod engine;
 mod extents;
+mod globals;
 mod heap;
 mod instance;
 mod module;

@@ -22,6 +22,8 @@ pub struct Module {
 pub(crate) struct Loaded<'js> {
     pub(crate) prelude: Object<'js>,
     pub(crate) exports: Object<'js>,
+    /// Code can import the prelude and drop its reference. The image must not bring back a closure that has been freed.
+    _answer: Function<'js>,
 }
 
 impl Module {
@@ -63,8 +65,9 @@ impl Module {
     pub(crate) fn load<'js>(&self, context: &Ctx<'js>, host: &Arc<dyn Host>) -> rquickjs::Result<Loaded<'js>> {
         let (prelude, host) = (evaluate(context, &self.prelude)?, host.clone());
         let answer = Function::new(context.clone(), move |question: String| host.answer(&question))?;
-        prelude.get::<_, Function<'_>>("connect")?.call::<_, ()>((answer,))?;
-        Ok(Loaded { prelude, exports: evaluate(context, &self.own)? })
+        prelude.get::<_, Function<'_>>("connect")?.call::<_, ()>((answer.clone(),))?;
+        crate::globals::install(context, prelude.get("ask")?)?;
+        Ok(Loaded { prelude, exports: evaluate(context, &self.own)?, _answer: answer })
     }
 }
 

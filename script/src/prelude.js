@@ -124,7 +124,7 @@ function showError(error, shown) {
 }
 
 /** @param {unknown} question */
-function ask(question) {
+export function ask(question) {
   if (!isCalled) return askAtTopLevel(question);
   const { value, error } = parse(host(encode(question)) ?? '{ "error": "the call has ended" }');
   if (error !== undefined) throw new Error(error);
@@ -225,22 +225,8 @@ function seeded(seed) {
   return () => ((next() >>> 5) * 2 ** 26 + (next() >>> 6)) / 2 ** 53;
 }
 
-/** The engine would ignore a locale or a time zone. @param {unknown[]} options */
-function refuseLocale(options) {
-  if (options.some((each) => each !== undefined)) throw new RangeError("functions have no locales and no time zones");
-}
-
-Number.prototype.toLocaleString = function (/** @type {unknown[]} */ ...options) {
-  refuseLocale(options);
-  return String(this);
-};
-
-// Most calls use no Date, so it is replaced on first use.
 const NativeDate = Date;
-Object.defineProperty(globalThis, "Date", {
-  configurable: true,
-  get: () => Object.defineProperty(globalThis, "Date", { value: utcDate(), writable: true }).Date,
-});
+Object.assign(globalThis, { Date: utcDate() });
 
 /** A Date whose clock is the transaction's, and whose time zone is UTC on every machine. */
 function utcDate() {
@@ -254,8 +240,7 @@ function utcDate() {
   delete methods.setYear;
   methods.getTimezoneOffset = () => 0;
   for (const [name, form] of [["", "$1 $3 $2 $4 $5+0000"], ["Date", "$1 $3 $2 $4"], ["Time", "$5+0000"]]) {
-    methods[`to${name}String`] = methods[`toLocale${name}String`] = function (/** @type {unknown[]} */ ...options) {
-      refuseLocale(options);
+    methods[`to${name}String`] = function () {
       return this.toUTCString().replace(/(\w+), (\d+) (\w+) (\S+) (.*)/, form);
     };
   }

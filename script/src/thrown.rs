@@ -1,5 +1,6 @@
 //! An exception that no code has caught.
 
+use crate::globals;
 use rquickjs::{Coerced, Ctx, Value};
 
 /// What a module or a call has thrown.
@@ -15,7 +16,7 @@ pub struct Thrown {
 
 impl Thrown {
     pub(crate) fn new(message: impl Into<String>) -> Thrown {
-        Thrown { message: message.into(), stack: Vec::new(), operation: None }
+        Thrown { message: globals::explain(message.into()), stack: Vec::new(), operation: None }
     }
 
     pub(crate) fn with_stack(self, stack: &str) -> Thrown {
@@ -43,5 +44,6 @@ impl Thrown {
 fn place(frame: &str) -> Option<(u32, u32)> {
     let mut parts = frame.trim_end_matches(')').rsplit(':');
     let (column, line, file) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?, parts.next()?);
-    (line > 0 && !file.ends_with(crate::module::PRELUDE_NAME)).then_some((line, column))
+    let is_built_in = file.ends_with(crate::module::PRELUDE_NAME) || file.contains(globals::FOLDER);
+    (line > 0 && !is_built_in).then_some((line, column))
 }

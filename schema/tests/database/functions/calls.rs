@@ -89,7 +89,7 @@ fn a_client_sees_only_the_errors_that_are_meant_for_it() {
             ),
             ("await tx.run('{ logs { totalCount } }')", "FORBIDDEN", "No access rule"),
             (
-                "new Date().toLocaleString('de', { timeZone: 'Europe/Berlin' })",
+                "new Date().toLocaleString('de', { timeZone: 'Europe/Nowhere' })",
                 "FUNCTION_FAILED",
                 "The function failed.",
             ),
