@@ -180,11 +180,14 @@ impl Table {
                     }
                 }
                 ["variant", name, rank, like @ ..] => {
-                    table.variants.insert(item(name), (number(rank), like.iter().copied().flat_map(characters).collect()));
+                    table
+                        .variants
+                        .insert(item(name), (number(rank), like.iter().copied().flat_map(characters).collect()));
                 }
                 ["tailored", name, language, after, distance, accent] => {
                     let letter = table.weights_of(item(after).0).letter + u32::from(number(distance));
-                    let weights = Weights { letter, accent: NO_ACCENT + u16::from(number(accent)), ..Weights::default() };
+                    let weights =
+                        Weights { letter, accent: NO_ACCENT + u16::from(number(accent)), ..Weights::default() };
                     table.tailored.entry(*language).or_default().insert(item(name), weights);
                 }
                 _ => unreachable!("the table has four kinds of lines"),

@@ -1,0 +1,54 @@
+// A server whose module is one bundled file of this folder at a time.
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { build } from "esbuild";
+
+const SDL = `type Note @collection { id: ID! }
+type Mutation { run(input: JSON): String @function(role: "admin") }`;
+/** A debug build is slow. The limits on steps and memory are the default ones. */
+const CONFIG = "[limits]\nfunction_time_ms = 120000\ntimeout_ms = 120000\n";
+
+export async function start(binary) {
+  const folder = await mkdtemp(join(tmpdir(), "vivarium-packages-"));
+  const path = (name) => join(folder, name);
+  await writeFile(path("schema.graphql"), SDL);
+  await writeFile(path("vivarium.toml"), CONFIG);
+  const options = ["--data", path("data"), "--listen", "127.0.0.1:0", "--config", path("vivarium.toml")];
+  // No answer may depend on the server's own zone or language.
+  const env = { ...process.env, TZ: "Pacific/Chatham", LC_ALL: "tr_TR.UTF-8" };
+  const server = spawn(binary, ["serve", ...options], { env, stdio: ["ignore", "pipe", "ignore"] });
+  const exited = once(server, "exit");
+  process.once("exit", () => server.kill());
+  const [line] = await Promise.race([once(createInterface(server.stdout), "line"), exited]);
+  if (typeof line !== "string") throw new Error("the server did not start");
+  const url = line.split(" ").at(-1);
+  const key = (await readFile(path("data/admin.key"), "utf8")).trim();
+  return {
+    /** Makes the default export of a file the function `run`. */
+    async apply(file) {
+      const contents = `import main from "./${file}"; export const run = async ({ input }) => JSON.stringify(await main(input));`;
+      const stdin = { contents, resolveDir: fileURLToPath(new URL(".", import.meta.url)) };
+      await build({ stdin, bundle: true, format: "esm", platform: "browser", conditions: ["worker"], outfile: path("app.js") });
+      const command = ["schema", "apply", path("schema.graphql"), "--functions", path("app.js")];
+      await promisify(execFile)(binary, command, { env: { ...process.env, VIVARIUM_URL: url, VIVARIUM_KEY: key } });
+    },
+    async run(input) {
+      const headers = { "content-type": "application/json", authorization: `Bearer ${key}` };
+      const body = JSON.stringify({ query: "mutation ($input: JSON) { run(input: $input) }", variables: { input } });
+      const { data, errors } = await (await fetch(`${url}/graphql`, { method: "POST", headers, body })).json();
+      if (errors) throw new Error(JSON.stringify(errors));
+      return JSON.parse(data.run);
+    },
+    async stop() {
+      server.kill();
+      await exited;
+      await rm(folder, { recursive: true });
+    },
+  };
+}
