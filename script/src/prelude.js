@@ -18,6 +18,18 @@ let queue = [];
 let errors = [];
 /** @type {Step | undefined} */
 let outcome;
+/** Whether it has used `Promise.all`, `race` or `any`, which may settle while awaited operations are outstanding. */
+let mayOutrun = false;
+
+for (const name of /** @type {const} */ (["all", "race", "any"])) {
+  const combine = /** @type {Function} */ (Promise[name]);
+  Object.defineProperty(Promise, name, {
+    value(/** @type {unknown} */ promises) {
+      mayOutrun = true;
+      return combine.call(this, promises);
+    },
+  });
+}
 
 /** @param {typeof host} answer */
 export function connect(answer) {
@@ -31,6 +43,7 @@ export function start(run, argument) {
   queue = [];
   errors = [];
   outcome = undefined;
+  mayOutrun = false;
   finish(run, parse(argument));
 }
 
@@ -54,7 +67,8 @@ export function resume(text) {
 export function next(unhandled) {
   const waiting = queue[0];
   if (outcome?.[0] === "threw") return outcome;
-  if (!outcome) return waiting ? ["ask", waiting.text, "", undefined] : threw(new Error("it awaits a promise that nothing can settle"));
+  if (waiting && (!outcome || mayOutrun)) return ["ask", waiting.text, "", undefined];
+  if (!outcome) return threw(new Error("it awaits a promise that nothing can settle"));
   if (waiting) return threw(Object.assign(waiting.error, { message: "it returned before this operation had run: await it" }));
   return unhandled.length ? threw(unhandled[0]) : outcome;
 }

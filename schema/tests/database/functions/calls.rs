@@ -287,3 +287,25 @@ fn a_live_function_follows_its_reads_for_each_user() {
         assert_eq!([of_ann.next().await, of_bob.next().await], ["1", "8"]);
     });
 }
+
+#[test]
+fn operations_that_a_combinator_has_outrun_still_run() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        let failing = r#"tx.admin('mutation { deleteNote(by: { name: "none" }) { deletedId } }')"#;
+        let chained = "(async () => { await log(tx, 'one'); await log(tx, 'two') })()";
+        let all = format!("try {{ await Promise.all([{failing}, {chained}]) }} catch (error) {{ return error.code }}");
+        assert_eq!(result(db, &all).await, "NOT_FOUND");
+        for name in ["race", "any", "allSettled"] {
+            let code = format!("await Promise.{name}([log(tx, '{name}'), {failing}]); return 1");
+            assert_eq!(result(db, &code).await, "1");
+        }
+        let late = "await Promise.race([1, log(tx, 'lost').then(() => tx.fail('LATE'))])";
+        assert_error(&call(db, &public(), late).await, "REJECTED", "LATE");
+        assert_error(&call(db, &public(), "log(tx, 'lost')").await, "FUNCTION_FAILED", "");
+        let mut lines = logged(db).await;
+        lines.sort();
+        assert_eq!(lines, ["allSettled", "any", "one", "race", "two"]);
+    });
+}
