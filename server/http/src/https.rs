@@ -4,6 +4,8 @@ use crate::text_file;
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -15,16 +17,25 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 /// # Errors
 /// A message fragment, when the file is unreadable or holds no certificate.
 pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, String> {
-    let roots = match ca_file {
-        Some(path) => read_certificates(path)?,
-        // Without system certificates every handshake fails, and reports an unknown issuer.
-        None => rustls_native_certs::load_native_certs().certs,
-    };
-    let roots: Vec<_> = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
+    let roots: Vec<_> = authorities(ca_file)?.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
     Ok(TlsConfig::builder()
         .root_certs(RootCerts::new_with_certs(&roots))
         .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
         .build())
+}
+
+/// As [`client_config`], for connections on tokio.
+pub(crate) fn connector(ca_file: Option<&Path>) -> Result<TlsConnector, String> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(authorities(ca_file)?);
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
+    Ok(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()).into())
+}
+
+fn authorities(ca_file: Option<&Path>) -> Result<Vec<CertificateDer<'static>>, String> {
+    // Without system certificates every handshake fails, and reports an unknown issuer.
+    ca_file.map_or_else(|| Ok(rustls_native_certs::load_native_certs().certs), read_certificates)
 }
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {

@@ -2,10 +2,10 @@
 //!
 //! Invariant: a large body stays in its socket until there is memory for it, and no secret that was sent comes back.
 
+use super::exchange::Body;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
 use tokio::time::timeout;
 use vivarium_schema::database::Reply;
 use vivarium_storage::meter::{RequestMemory, Sender};
@@ -19,13 +19,10 @@ const SLOW: Duration = Duration::from_secs(1);
 const WEIGHT: usize = 4;
 const REDACTED: &str = "[secret]";
 
-/// The parts of a body, as its thread reads them.
-pub(super) type Parts = mpsc::Receiver<io::Result<Vec<u8>>>;
-
 /// Reads the body into `reply`, up to one part past `bytes_max`.
 pub(super) async fn collect(
     reply: &mut Reply,
-    mut parts: Parts,
+    mut parts: Body<'_>,
     bytes_max: usize,
     memory: &Arc<RequestMemory>,
 ) -> io::Result<()> {
@@ -40,8 +37,8 @@ pub(super) async fn collect(
     // The rest of a slow body counts as it comes.
     while reply.body.len() <= bytes_max {
         claim.set(reply.body.len());
-        let Some(part) = parts.recv().await else { break };
-        reply.body.extend(part?);
+        let Some(part) = parts.next().await? else { break };
+        reply.body.extend(part);
     }
     claim.set(reply.body.len() * WEIGHT);
     reply.memory = Some(claim);
@@ -62,11 +59,11 @@ pub(super) fn redact(reply: &mut Reply, secrets: &[String]) {
 }
 
 /// Reads to the end, or until there are more than so many bytes.
-async fn append(parts: &mut Parts, whole: &mut Vec<u8>, bytes: usize) -> io::Result<()> {
+async fn append(parts: &mut Body<'_>, whole: &mut Vec<u8>, bytes: usize) -> io::Result<()> {
     while whole.len() <= bytes
-        && let Some(part) = parts.recv().await
+        && let Some(part) = parts.next().await?
     {
-        whole.extend(part?);
+        whole.extend(part);
     }
     Ok(())
 }

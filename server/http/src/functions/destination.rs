@@ -3,17 +3,13 @@
 //! Invariant: a request goes to the configured host and nowhere else, and no error quotes its URL or a header.
 
 use super::answer::{self, UNCOUNTED_BYTES};
-use super::private_network::PrivateResolver;
-use crate::https;
+use super::exchange::Client;
 use ring::hmac;
 use std::collections::BTreeMap;
-use std::io::{self, Read};
 use std::path::Path;
 use std::sync::Arc;
-use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, header};
-use ureq::unversioned::transport::DefaultConnector;
+use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
 use vivarium_schema::database::{DestinationLimits, Outgoing, Reply};
 use vivarium_storage::meter::RequestMemory;
 
@@ -25,7 +21,7 @@ pub(crate) struct Destination {
     url: Uri,
     credentials: Credentials,
     pub(super) limits: DestinationLimits,
-    agent: ureq::Agent,
+    client: Client,
 }
 
 /// What the sender adds to the requests to one destination.
@@ -60,28 +56,11 @@ impl Destination {
         limits: DestinationLimits,
         ca_file: Option<&Path>,
     ) -> Result<Destination, String> {
-        // A redirect or a proxy from the environment would take secrets to a host that the configuration does not name.
-        let config = ureq::Agent::config_builder()
-            .max_redirects(0)
-            .proxy(None)
-            .timeout_global(Some(limits.timeout))
-            .max_idle_connections(limits.concurrency)
-            .max_idle_connections_per_host(limits.concurrency)
-            .http_status_as_error(false)
-            .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")))
-            .tls_config(https::client_config(ca_file)?)
-            .build();
-        let agent = match https::is_confidential(&url) {
-            true => config.into(),
-            false => ureq::Agent::with_parts(config, DefaultConnector::default(), PrivateResolver::default()),
-        };
-        Ok(Destination { url, credentials, limits, agent })
+        let client = Client::new(url.clone(), ca_file, limits.concurrency)?;
+        Ok(Destination { url, credentials, limits, client })
     }
 
     /// Sends a request once. An error means that there is no complete reply; the request may have arrived.
-    ///
-    /// Each call has a thread of its own, so a service that hangs takes none from a shared pool, and the process exits
-    /// without waiting for it. Callers bound their concurrent calls.
     pub(crate) async fn send(self: Arc<Destination>, call: Call) -> Result<Reply, String> {
         let filled = call.request.with_secrets(|name| self.credentials.secrets.get(name).map(String::as_str));
         let (filled, secrets) =
@@ -97,53 +76,22 @@ impl Destination {
         Ok(reply)
     }
 
-    async fn receive(self: &Arc<Destination>, call: Call) -> Result<Reply, String> {
-        let (head_sender, head) = oneshot::channel();
-        let (part_sender, parts) = mpsc::channel(1);
-        let wants_body = call.wants_body;
-        let memory = call.memory.clone();
-        let destination = Arc::clone(self);
-        // The caller may have gone.
-        let exchange = move || match destination.exchange(&call).map(Response::into_parts) {
-            Ok((head, body)) => {
-                let _ = head_sender.send(Ok(head));
-                pass_on(body.into_reader(), &part_sender);
-            }
-            Err(reason) => drop(head_sender.send(Err(reason))),
-        };
-        let thread = std::thread::Builder::new().name("destination".to_owned());
-        thread.spawn(exchange).map_err(|error| format!("cannot start a thread: {error}"))?;
-        let head = head.await.map_err(|_| "the HTTP client failed".to_owned())??;
+    async fn receive(&self, call: Call) -> Result<Reply, String> {
+        let request = self.request(&call).map_err(|_| "the method, the path or a header is invalid")?;
+        let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
+        let body = call.request.body.as_deref().or(expects_body.then_some("")).map(str::as_bytes);
+        let (head, parts) = self.client.send(request, body).await.map_err(|error| error.to_string())?.into_parts();
         let mut reply = Reply::new(head.status.as_u16(), "");
         let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
         reply.headers.extend(head.headers.iter().map(|(name, value)| (name.to_string(), text(value))));
-        if wants_body {
-            let collected = answer::collect(&mut reply, parts, self.limits.answer_bytes_max, &memory).await;
-            collected.map_err(|error| self.describe(error.into()))?;
+        if call.wants_body {
+            let collected = answer::collect(&mut reply, parts, self.limits.answer_bytes_max, &call.memory).await;
+            collected.map_err(|error| error.to_string())?;
         } else if reply.status >= 300 {
             // It only explains the status, so any part will do.
-            let _ = answer::collect(&mut reply, parts, UNCOUNTED_BYTES, &memory).await;
+            let _ = answer::collect(&mut reply, parts, UNCOUNTED_BYTES, &call.memory).await;
         }
         Ok(reply)
-    }
-
-    fn exchange(&self, call: &Call) -> Result<Response<ureq::Body>, String> {
-        let request = self.request(call).map_err(|_| "the method, the path or a header is invalid")?;
-        let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
-        let response = match call.request.body.as_deref().or(expects_body.then_some("")) {
-            Some(body) => self.agent.run(request.map(|()| body)),
-            None => self.agent.run(request),
-        };
-        response.map_err(|error| self.describe(error))
-    }
-
-    fn describe(&self, error: ureq::Error) -> String {
-        match error {
-            ureq::Error::Timeout(_) => self.too_slow(),
-            ureq::Error::Io(error) => error.to_string(),
-            ureq::Error::BadUri(_) => "the URL is invalid".to_owned(),
-            error => error.to_string(),
-        }
     }
 
     fn too_slow(&self) -> String {
@@ -195,20 +143,6 @@ fn signature(key: &hmac::Key, seconds: u64, body: &str) -> String {
     let tag = hmac::sign(key, format!("{seconds}.{body}").as_bytes());
     let tag: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     format!("t={seconds},v1={tag}")
-}
-
-/// Reads a body until it ends, or nobody takes its parts any more.
-fn pass_on(mut body: impl Read, parts: &mpsc::Sender<io::Result<Vec<u8>>>) {
-    while !parts.is_closed() {
-        let mut part = Vec::new();
-        let read = body.by_ref().take(UNCOUNTED_BYTES as u64).read_to_end(&mut part);
-        let _ = parts.blocking_send(Ok(part));
-        match read {
-            Ok(UNCOUNTED_BYTES) => {}
-            Ok(_) => return,
-            Err(error) => return drop(parts.blocking_send(Err(error))),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod answer;
 mod deliveries;
 mod destination;
+mod exchange;
 mod private_network;
 mod settings;
 

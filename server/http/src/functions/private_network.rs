@@ -3,27 +3,15 @@
 //! Invariant: the addresses that are checked are those that are dialled, whatever DNS answers later.
 
 use std::io;
-use std::net::IpAddr;
-use ureq::config::Config;
-use ureq::http::Uri;
-use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
-use ureq::unversioned::transport::NextTimeout;
+use std::net::{IpAddr, SocketAddr};
 
-/// Resolves a name to its private addresses.
-#[derive(Debug, Default)]
-pub(super) struct PrivateResolver(DefaultResolver);
-
-impl Resolver for PrivateResolver {
-    fn resolve(&self, uri: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        let mut private = self.empty();
-        for address in self.0.resolve(uri, config, timeout)?.iter().filter(|address| is_private(address.ip())) {
-            private.push(*address);
-        }
-        if private.is_empty() {
-            return Err(io::Error::other("its host has no private address, so it needs an https URL").into());
-        }
-        Ok(private)
+/// Leaves only the private ones of a host's addresses.
+pub(super) fn keep_private(addresses: &mut Vec<SocketAddr>) -> io::Result<()> {
+    addresses.retain(|address| is_private(address.ip()));
+    if addresses.is_empty() {
+        return Err(io::Error::other("its host has no private address, so it needs an https URL"));
     }
+    Ok(())
 }
 
 /// Loopback, RFC 1918, the shared space of RFC 6598 that VPNs use, and the unique local addresses of IPv6.
