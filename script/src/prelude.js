@@ -14,19 +14,32 @@ let host;
 let isCalled = false;
 /** @type {Operation[]} */
 let queue = [];
+/** The requests and calls of an action that have no answer yet, by number. @type {Map<number, Operation>} */
+const started = new Map();
 /** The error of each answered operation. @type {(Error | undefined)[]} */
 let errors = [];
 /** @type {Step | undefined} */
 let outcome;
-/** Whether it has used `Promise.all`, `race` or `any`, which may settle while awaited operations are outstanding. */
-let mayOutrun = false;
+/** The outstanding operations that the call may not leave behind: all but those that a combinator has outrun. @type {Set<Operation>} */
+const owed = new Set();
+/** Set during the step that follows an outrun operation. @type {{ before: Step | undefined, issued: Operation[] } | undefined} */
+let sequel;
 
 for (const name of /** @type {const} */ (["all", "race", "any"])) {
   const combine = /** @type {Function} */ (Promise[name]);
   Object.defineProperty(Promise, name, {
     value(/** @type {unknown} */ promises) {
-      mayOutrun = true;
-      return combine.call(this, promises);
+      return combine.call(this, promises).then(
+        (/** @type {unknown} */ value) => {
+          // `all` has waited for each of its promises.
+          if (name !== "all") owed.clear();
+          return value;
+        },
+        (/** @type {unknown} */ error) => {
+          if (name !== "any") owed.clear();
+          throw error;
+        },
+      );
     },
   });
 }
@@ -43,14 +56,18 @@ export function start(run, argument) {
   queue = [];
   errors = [];
   outcome = undefined;
-  mayOutrun = false;
+  owed.clear();
+  sequel = undefined;
   finish(run, parse(argument));
 }
 
 /** @param {string} text */
 export function resume(text) {
-  const { error, resolve, reject } = /** @type {Operation} */ (queue.shift());
   const answer = parse(text);
+  const operation = /** @type {Operation} */ (answer.number ? started.get(answer.number) : queue.shift());
+  const { error, resolve, reject } = operation;
+  sequel = owed.delete(operation) ? undefined : { before: outcome, issued: [] };
+  started.delete(answer.number);
   errors.push(answer.errors && error);
   if (answer.abort) {
     error.message = answer.abort;
@@ -58,6 +75,8 @@ export function resume(text) {
   } else if (answer.errors) {
     const [{ message, extensions }] = answer.errors;
     reject(Object.assign(error, { name: "OperationError", message, code: extensions.code, extensions, errors: answer.errors }));
+  } else if (answer.unanswered) {
+    reject(Object.assign(error, { name: "FetchError", message: answer.unanswered }));
   } else {
     resolve(answer.data);
   }
@@ -65,11 +84,17 @@ export function resume(text) {
 
 /** @param {unknown[]} unhandled The reasons of rejected promises without a handler. @returns {Step} */
 export function next(unhandled) {
-  const waiting = queue[0];
   if (outcome?.[0] === "threw") return outcome;
-  if (waiting && (!outcome || mayOutrun)) return ["ask", waiting.text, "", undefined];
+  // What follows from an outrun operation is outrun too, unless the call itself has awaited that one and returned.
+  if (sequel && sequel.before === outcome) for (const operation of sequel.issued) owed.delete(operation);
+  if (outcome && owed.size) {
+    const [{ error }] = owed;
+    return threw(Object.assign(error, { message: "it returned before this operation had run: await it" }));
+  }
+  // The host finishes what an action has outrun.
+  const waiting = queue[0] ?? (outcome ? undefined : started.values().next().value);
+  if (waiting) return ["ask", waiting.text, "", undefined];
   if (!outcome) return threw(new Error("it awaits a promise that nothing can settle"));
-  if (waiting) return threw(Object.assign(waiting.error, { message: "it returned before this operation had run: await it" }));
   return unhandled.length ? threw(unhandled[0]) : outcome;
 }
 
@@ -98,12 +123,14 @@ function encode(value) {
 /** @this {Record<string, unknown>} @param {string} key @param {unknown} value */
 function checked(key, value) {
   let what;
+  const tag = /** @type {any} */ (value)?.[Symbol.toStringTag];
   if (typeof value === "bigint") return String(value);
   if (typeof value === "number" && !Number.isFinite(value)) what = value;
   else if (typeof value === "function") what = "a function";
   else if (value === null && this[key] !== null) what = "an invalid Date";
   else if (value instanceof Promise) what = "a promise, which must be awaited,";
   else if (value instanceof Map || value instanceof Set) what = "a Map or a Set";
+  else if (tag === "Headers" || tag === "URLSearchParams" || tag === "ArrayBuffer") what = `an instance of ${tag}`;
   else return value;
   throw new TypeError(`${what} has no JSON form${key ? ` (at "${key}")` : ""}`);
 }
@@ -158,7 +185,21 @@ function operate(isAdmin, document, variables) {
   // Made here, so that its stack has the line that issued the operation.
   const error = new Error();
   const text = encode({ document, variables, isAdmin });
-  return new Promise((resolve, reject) => queue.push({ text, error, resolve, reject }));
+  return new Promise((resolve, reject) => queue.push(owe({ text, error, resolve, reject })));
+}
+
+/** @param {Operation} operation */
+function owe(operation) {
+  owed.add(operation);
+  sequel?.issued.push(operation);
+  return operation;
+}
+
+/** Starts a request or a call of an action. @param {unknown} question @param {(data: any) => unknown} wrap */
+function begin(question, wrap) {
+  const error = new Error();
+  const number = ask(question);
+  return new Promise((resolve, reject) => started.set(number, owe({ text: "wait", error, resolve: (data) => resolve(wrap(data)), reject })));
 }
 
 /** A text may have been cut inside a character. @param {unknown} value */
@@ -176,6 +217,7 @@ const { outgoing, methods: providerTx } = providerMethods(ask);
 /** @type {Record<string, any>} */
 const tx = {
   ...providerTx,
+  ...actionMethods(begin, outgoing),
   get env() {
     return ask("env");
   },
@@ -211,7 +253,7 @@ const tx = {
   send(destination, request = {}) {
     checkName(request?.then);
     checkName(request?.onGiveUp);
-    ask({ send: outgoing(destination, request) });
+    ask({ send: outgoing("tx.send", destination, request) });
   },
 };
 

@@ -1,9 +1,9 @@
 //! The closed set of GraphQL error codes, and the error type that carries one. This is the only file that names them.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// `extensions.code`: the machine-readable error code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 #[allow(missing_docs, reason = "the names are the documentation; docs/reference/errors.md explains each")]
 pub enum Code {

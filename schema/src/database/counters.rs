@@ -26,6 +26,8 @@ pub struct Counters {
     pub function_micros: AtomicU64,
     /// Engines that have run the module's top-level code.
     pub function_loads: AtomicU64,
+    /// Actions that have begun.
+    pub function_actions: AtomicU64,
     /// Jobs and deliveries that are done.
     pub jobs_done: AtomicU64,
     /// Their attempts that failed, and will be repeated.

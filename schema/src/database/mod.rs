@@ -62,8 +62,8 @@ pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use functions::{DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, Outgoing, SecretSlot};
 #[cfg(madsim)]
-pub use functions::{Exception, observe_exceptions};
-pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX};
+pub use functions::{Exception, WitnessedCall, observe_exceptions};
+pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX, PendingAction};
 pub use index_usage::IndexUse;
 pub use jobs::{Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobState, JobStatus, Pause, Reply};
 #[cfg(madsim)]
@@ -189,6 +189,24 @@ impl Database {
 
     /// Executes one GraphQL request. Never fails: errors are reported in the response.
     pub fn execute(&self, request: Arc<Request>, session: &Session) -> impl Future<Output = Response> + Send + use<> {
+        let first = self.execute_unless_action(request.clone(), session);
+        let (database, session) = (self.clone(), session.clone());
+        async move {
+            let response = first.await;
+            if response.pending_action.is_none() {
+                return response;
+            }
+            database.execute_action(request.clone(), &session, request.timeout).await
+        }
+    }
+
+    /// As [`Database::execute`], but an action is not begun: its response has [`PendingAction::NotBegun`]. So a server
+    /// may restart any query, and can run an action outside its admission control.
+    pub fn execute_unless_action(
+        &self,
+        request: Arc<Request>,
+        session: &Session,
+    ) -> impl Future<Output = Response> + Send + use<> {
         // The work is boxed already, and starts at the first poll.
         runtime::offload(operation::preparing(&request), operation::execute(self.clone(), request, session.clone()))
     }

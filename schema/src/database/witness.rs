@@ -3,14 +3,14 @@
 //! Each execution of a witnessed mutation draws from a seed of its own, and stores that seed behind its answer.
 
 use super::request::mutate;
-use super::{Database, Request, Response};
+use super::{Database, Request, Response, WitnessedCall};
 use crate::TransactionError;
 use crate::sequence::{Sequences, Tape};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_consensus::IdempotencyKey;
 use vivarium_storage::runtime::Runtime;
 
-/// Observes one delivery of a mutation that has an idempotency key. It outlives the node.
+/// Observes one delivery of a mutation that has an idempotency key, or of an action. It outlives the node.
 #[derive(Debug, Default)]
 pub struct Witness {
     seen: Mutex<Seen>,
@@ -19,10 +19,14 @@ pub struct Witness {
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+pub(super) struct Seen {
     /// The key after its scoping, whether it came from the request or from `@idempotent`.
     key: Option<IdempotencyKey>,
     executions: Vec<Draws>,
+    /// Of an action, the ids of its requests.
+    pub(super) requests: Vec<String>,
+    /// Of an action, each attempt of a call with its mark in the journal.
+    pub(super) calls: Vec<(usize, WitnessedCall)>,
 }
 
 /// All that one execution took from outside its transaction.
@@ -68,7 +72,12 @@ impl Witness {
         answer.extend(self.seen().executions.last().iter().flat_map(|draws| draws.seed.to_be_bytes()));
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
+    /// The ids of the requests that its action has sent.
+    pub fn requests(&self) -> Vec<String> {
+        self.seen().requests.clone()
+    }
+
+    pub(super) fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

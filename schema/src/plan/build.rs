@@ -101,6 +101,7 @@ impl<'d> Builder<'d> {
             let message = format!("The operation has more than {limit} root fields (limits.root_fields_max).");
             return Err(vec![ApiError::new(Code::QueryTooComplex, message).with("limit", limit)]);
         }
+        let is_action = super::call::is_action(operation, &roots).map_err(|failure| vec![failure])?;
         let directive = |name: &str, argument: &str| {
             let directive = operation.directives.get(name)?;
             directive.specified_argument_by_name(argument)
@@ -116,6 +117,7 @@ impl<'d> Builder<'d> {
         Ok(Plan {
             mutation,
             subscription,
+            is_action,
             roots,
             slots,
             followed,

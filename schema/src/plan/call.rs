@@ -7,22 +7,26 @@ use super::build::Builder;
 use super::collect::CollectedField;
 use super::selection::{SelectionScope, location, selected};
 use super::template::Template;
-use super::tree::{Leaf, RecordField, RecordPlan, Root, Slot};
+use super::tree::{Leaf, RecordField, RecordPlan, Root, Selected, Slot};
 use crate::catalog::{FieldKind, RootFunction, Scalar};
 use crate::function::arguments_json;
 use crate::{ApiError, Code, Input};
+use apollo_compiler::executable::Operation;
 use std::borrow::Cow;
 use vivarium_storage::CollectionId;
 
 /// Larger data belongs into records, which a function can read.
 const ARGUMENTS_BYTES_MAX: usize = 64 << 10;
+/// They describe the one transaction of an operation.
+const TRANSACTION_DIRECTIVES: [&str; 4] = ["asOf", "consistency", "preview", "withoutTriggers"];
 
-/// A root field with `@function`.
+/// A root field with `@function` or `@action`.
 #[derive(Debug)]
 pub(crate) struct CallPlan {
     pub(crate) name: Box<str>,
     pub(crate) slot: usize,
     pub(crate) required: bool,
+    pub(crate) is_action: bool,
     /// It has one field. A `ToOne` may hold a list.
     pub(crate) result: RecordPlan,
 }
@@ -80,8 +84,33 @@ impl<'d> Builder<'d> {
         self.within.pop();
         let result =
             RecordPlan { collection: CollectionId(0), fields: vec![selected(self.lines, field, 0, kind?)], children };
-        Ok(Root::Function(Box::new(CallPlan { name, slot, required: declared.required, result })))
+        let is_action = function.is_action;
+        Ok(Root::Function(Box::new(CallPlan { name, slot, required: declared.required, is_action, result })))
     }
+}
+
+/// Whether an operation with these roots is an action.
+///
+/// # Errors
+/// It has an action beside something that belongs to a transaction.
+pub(super) fn is_action(operation: &Operation, roots: &[Selected<Root>]) -> Result<bool, ApiError> {
+    let Some((root, call)) = action_among(roots) else { return Ok(false) };
+    let fields = roots.iter().filter(|root| !matches!(root.kind, Root::Typename(_))).count();
+    let message = match TRANSACTION_DIRECTIVES.into_iter().find(|name| operation.directives.has(name)) {
+        Some(directive) => format!("{} is an action, which runs outside any transaction: leave out @{directive}.", call.name),
+        None if fields > 1 => {
+            format!("{} is an action, which shares no transaction with other fields: send it alone.", call.name)
+        }
+        None => return Ok(true),
+    };
+    Err(ApiError { locations: vec![root.location], ..ApiError::new(Code::GraphqlValidationFailed, message) })
+}
+
+pub(super) fn action_among(roots: &[Selected<Root>]) -> Option<(&Selected<Root>, &CallPlan)> {
+    roots.iter().find_map(|root| match &root.kind {
+        Root::Function(call) if call.is_action => Some((root, &**call)),
+        _ => None,
+    })
 }
 
 impl Binder<'_> {

@@ -88,7 +88,8 @@ impl Explainer<'_> {
             }
             Root::Kv(plan) => key_value(key, self.bound.kv(plan.slot)),
             Root::Function(plan) => {
-                let detail = format!("{key}: function {}, whose operations are planned as it runs", plan.name);
+                let kind = if plan.is_action { "action" } else { "function" };
+                let detail = format!("{key}: {kind} {}, whose operations are planned as it runs", plan.name);
                 PlanNode { children: self.below(&plan.result), ..PlanNode::new("Function", detail) }
             }
         })

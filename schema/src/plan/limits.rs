@@ -70,6 +70,10 @@ pub struct Limits {
     pub function_operations_max: usize,
     /// Engines at once on one node; further calls wait.
     pub engines_max: usize,
+    /// Time for one action, its waits included, in milliseconds.
+    pub action_timeout_ms: u64,
+    /// Actions at once on one node; further ones are refused.
+    pub actions_max: usize,
     /// The part of the engines and of their turns that `public` may take. A server copies it from `[rate_limits]`.
     #[serde(skip)]
     pub public_share_percent: usize,
@@ -137,6 +141,9 @@ impl Default for Limits {
             function_operations_max: 1_000,
             function_heap_bytes_max: 32 << 20,
             engines_max: 64,
+            // Two answers of a language model, each at the timeout of its destination.
+            action_timeout_ms: 300_000,
+            actions_max: 10_000,
             public_share_percent: 25,
             node_memory_bytes_max: usize::MAX,
             vector_cache_bytes_max: 1 << 30,

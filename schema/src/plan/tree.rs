@@ -16,6 +16,8 @@ use vivarium_storage::{CollectionId, FieldId, IndexId};
 pub(crate) struct Plan {
     pub(crate) mutation: bool,
     pub(crate) subscription: bool,
+    /// Its only root field, apart from `__typename`, has `@action`.
+    pub(crate) is_action: bool,
     pub(crate) roots: Vec<Selected<Root>>,
     /// The arguments that remain to be bound. Nodes refer to them by index.
     pub(crate) slots: Vec<Slot>,
@@ -45,6 +47,11 @@ impl Plan {
     /// Whether a root field is a function.
     pub(crate) fn calls_function(&self) -> bool {
         self.roots.iter().any(|root| matches!(root.kind, Root::Function(_)))
+    }
+
+    /// The root field with `@action`.
+    pub(crate) fn action(&self) -> Option<(&Selected<Root>, &CallPlan)> {
+        super::call::action_among(&self.roots)
     }
 }
 

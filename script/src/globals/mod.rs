@@ -20,7 +20,10 @@ const DECODED_BYTES_MAX: usize = 1 << 20;
 /// What functions lack, and what to do instead.
 const ABSENT: [(&[&str], &str); 3] = [
     (&["fetch", "Request", "Response", "XMLHttpRequest"], "use ctx.fetch in an @action, or tx.send"),
-    (&["setTimeout", "setInterval", "setImmediate"], "functions have no timers; use tx.later for later work"),
+    (
+        &["setTimeout", "setInterval", "setImmediate"],
+        "functions have no timers; use tx.later for later work, which an action reaches through ctx.call",
+    ),
     (&["Buffer", "process", "require"], "functions lack Node's own API; bundle with --platform=browser"),
 ];
 

@@ -9,7 +9,8 @@ pub(super) fn subscription(catalog: &Catalog, query: &Definition, names: &TypeNa
         .collections
         .iter()
         .filter(|each| each.operations.subscribe && catalog.root_field_owner(&each.changes_field()).is_none());
-    let members = query.members.iter().cloned().chain(streamed.map(|each| stream(each, names))).collect();
+    let live = query.members.iter().filter(|member| !catalog.logic.is_action(&member.name));
+    let members = live.cloned().chain(streamed.map(|each| stream(each, names))).collect();
     Definition::new(Form::Object(&[]), "Subscription", members)
         .described("A field of Query is a live query here: its whole result is sent again whenever it changes.")
 }

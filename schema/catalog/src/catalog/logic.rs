@@ -10,7 +10,7 @@ use vivarium_storage::CollectionId;
 /// Everything in a schema that runs code.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Logic {
-    /// `@function`, in SDL order.
+    /// `@function` and `@action`, in SDL order.
     pub functions: Vec<RootFunction>,
     /// The `input` types of their arguments, in SDL order.
     pub inputs: Vec<InputType>,
@@ -49,6 +49,9 @@ pub struct RootFunction {
     pub field: Field,
     /// It is a field of `Mutation`.
     pub is_mutation: bool,
+    /// `@action`: it runs outside any transaction.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_action: bool,
     /// In SDL order.
     pub arguments: Vec<Argument>,
     /// The roles that may call it. It has no operations and no conditions.
@@ -139,6 +142,11 @@ impl Logic {
         self.functions.iter().find(|function| function.field.name == name)
     }
 
+    /// Whether this export is an action, which only a client can call.
+    pub fn is_action(&self, name: &str) -> bool {
+        self.function(name).is_some_and(|function| function.is_action)
+    }
+
     /// The input type that an [`ArgumentKind::Input`] names.
     pub fn input(&self, name: &str) -> &InputType {
         self.inputs.iter().find(|input| input.name == name).expect("a catalog resolves its own types")
@@ -222,6 +230,11 @@ impl Hook {
 }
 
 impl RootFunction {
+    /// The name of its directive.
+    pub fn kind(&self) -> &'static str {
+        if self.is_action { "action" } else { "function" }
+    }
+
     /// `Mutation.checkout`.
     pub fn coordinate(&self) -> String {
         format!("{}.{}", if self.is_mutation { "Mutation" } else { "Query" }, self.field.name)

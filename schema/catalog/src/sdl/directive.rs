@@ -226,6 +226,7 @@ const RULES: &[Rule] = &[
         ],
     ),
     now("function", &[Location::RootField], &[("role", ArgumentType::Texts, true)]),
+    now("action", &[Location::RootField], &[("role", ArgumentType::Texts, true)]),
     repeatable(
         "trigger",
         &[Location::Object],

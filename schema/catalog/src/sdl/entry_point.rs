@@ -66,7 +66,8 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
 /// One for each place that names another.
 pub fn check_exports(catalog: &Catalog) -> Result<(), Vec<SchemaError>> {
     let logic = &catalog.logic;
-    if logic.named_exports().all(|name| logic.exports(name)) {
+    let has_actions = logic.functions.iter().any(|function| function.is_action);
+    if !has_actions && logic.named_exports().all(|name| logic.exports(name)) {
         return Ok(());
     }
     let mut parsed = document::parse(&catalog.sdl)?;
@@ -79,6 +80,11 @@ pub fn check_exports(catalog: &Catalog) -> Result<(), Vec<SchemaError>> {
     let runs = triggers.chain(document.hooks.iter().chain(&document.schedules).copied()).map(|each| (each, "run"));
     let mails = document.objects.iter().filter_map(|object| Some((object.uses.one("account")?, "mail")));
     let others = runs.chain(mails).filter_map(|(each, argument)| Some((each.text(argument)?, each.place(argument))));
+    let others = Vec::from_iter(others);
+    for (name, place) in others.iter().filter(|(name, _)| logic.is_action(name)) {
+        let message = format!("\"{name}\" is an action, which only a client can call: name another export.");
+        report.add(*place, "function", message);
+    }
     for (name, place) in functions.chain(others).filter(|(name, _)| !logic.exports(name)) {
         let message = match &logic.module {
             Some(module) => {

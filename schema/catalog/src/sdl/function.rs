@@ -1,4 +1,4 @@
-//! `@function`: the fields of `Query` and `Mutation`, and the `input` types of their arguments.
+//! `@function` and `@action`: the fields of `Query` and `Mutation`, and the `input` types of their arguments.
 
 use super::directive::{self, Location};
 use super::document::RootType;
@@ -63,7 +63,7 @@ impl Resolver<'_> {
     ) -> Option<RootFunction> {
         let (name, before) = (&written.name, report.count());
         let uses = directive::read(&written.directives, Location::RootField, report);
-        let Some(function) = uses.one("function") else {
+        let Some(function) = uses.one("function").or(uses.one("action")) else {
             let message = format!(
                 "{}.{name} needs @function(role: \"user\") and a JavaScript function of that name. The fields that read \
                  and write collections are generated: do not declare those.",
@@ -74,6 +74,10 @@ impl Resolver<'_> {
             }
             return None;
         };
+        if let Some(action) = uses.one("action").filter(|_| uses.one("function").is_some()) {
+            let message = format!("{name} has @function and @action: it runs either in a transaction or outside one.");
+            report.add(action.place("role"), RULE, message);
+        }
         if let Err(reason) = access::check_roles(function) {
             report.add(function.place("role"), RULE, format!("The role of {name} cannot be used: {reason}"));
         }
@@ -114,6 +118,7 @@ impl Resolver<'_> {
         Some(RootFunction {
             field,
             is_mutation: root.name == "Mutation",
+            is_action: uses.one("action").is_some(),
             arguments,
             rule: access::rule_with_role(function),
         })

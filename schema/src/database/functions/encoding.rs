@@ -3,7 +3,7 @@
 //! Invariant: a secret has a place only where the call has put a `tx.secret`. No value or name is read as syntax.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use vivarium_storage::runtime::mutant;
 
 /// A form repeats its keys, so it can be far larger than its values. No request may be this large.
@@ -15,6 +15,38 @@ pub(super) struct GivenSecret {
     pub(super) name: String,
     /// The names of members and the indexes of items, from the options down.
     at: Vec<String>,
+}
+
+/// Headers, a query or a form, in order: an object, or a list of pairs in which a name may repeat.
+#[derive(Deserialize)]
+#[serde(try_from = "Value")]
+pub(super) struct Fields(pub(super) Vec<Field>);
+
+pub(super) struct Field {
+    /// Its step in the place of a secret: the name of a member, or the index of a pair.
+    pub(super) step: String,
+    pub(super) name: String,
+    pub(super) value: Value,
+}
+
+impl TryFrom<Value> for Fields {
+    type Error = &'static str;
+
+    fn try_from(given: Value) -> Result<Fields, Self::Error> {
+        const EXPECTED: &str = "headers, query and form are objects, or lists of pairs";
+        let member = |(name, value): (String, Value)| Field { step: name.clone(), name, value };
+        let pair = |(index, pair): (usize, Value)| match pair.as_array().map(Vec::as_slice) {
+            Some([Value::String(name), value]) => {
+                Ok(Field { step: index.to_string(), name: name.clone(), value: value.clone() })
+            }
+            _ => Err(EXPECTED),
+        };
+        match given {
+            Value::Object(members) => Ok(Fields(members.into_iter().map(member).collect())),
+            Value::Array(pairs) => pairs.into_iter().enumerate().map(pair).collect::<Result<Vec<_>, _>>().map(Fields),
+            _ => Err(EXPECTED),
+        }
+    }
 }
 
 /// Where the sender inserts a secret.
@@ -82,9 +114,9 @@ impl<'a> Encoder<'a> {
         Encoder { secrets, slots, part, at: vec![option.to_owned()], text: String::new() }
     }
 
-    /// The value of a header, by the name that the options have.
-    pub(super) fn header(mut self, name: &str, value: String) -> String {
-        self.at.push(name.to_owned());
+    /// The value of a header, by its step in the options.
+    pub(super) fn header(mut self, step: &str, value: String) -> String {
+        self.at.push(step.to_owned());
         self.text = value;
         self.note_secret();
         self.text
@@ -97,20 +129,15 @@ impl<'a> Encoder<'a> {
 
     /// Appends a form to `start`. A flat form repeats names unless `arrays` says otherwise, and a nested one has indexes.
     /// The error is a message fragment.
-    pub(super) fn form(
-        mut self,
-        start: String,
-        form: &Map<String, Value>,
-        arrays: Option<Arrays>,
-    ) -> Result<String, String> {
+    pub(super) fn form(mut self, start: String, form: &Fields, arrays: Option<Arrays>) -> Result<String, String> {
         let is_nested = |value: &Value| match value {
             Value::Array(items) => items.iter().any(|item| item.is_object() || item.is_array()),
             value => value.is_object(),
         };
-        let usual = if form.values().any(is_nested) { Arrays::Indexed } else { Arrays::Repeated };
+        let usual = if form.0.iter().any(|field| is_nested(&field.value)) { Arrays::Indexed } else { Arrays::Repeated };
         self.text = start;
-        for (name, value) in form {
-            self.below(name, |it| it.write_pairs(&percent_encode(name), value, arrays.unwrap_or(usual)))?;
+        for Field { step, name, value } in &form.0 {
+            self.below(step, |it| it.write_pairs(&percent_encode(name), value, arrays.unwrap_or(usual)))?;
         }
         Ok(self.text)
     }

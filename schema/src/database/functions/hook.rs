@@ -74,7 +74,7 @@ pub(super) struct HookCall {
 #[serde(deny_unknown_fields, expecting = "an object like { status: 202 }")]
 pub(super) struct RespondOptions {
     status: Option<u16>,
-    headers: Option<Map<String, Value>>,
+    headers: Option<Fields>,
     body: Option<String>,
 }
 
@@ -104,7 +104,7 @@ impl HookCall {
         if matches!(status, Some(204 | 205 | 304)) && body.as_ref().is_some_and(|body| !body.is_empty()) {
             return Err("a response with this status has no body".to_owned());
         }
-        let mut headers = checked_headers(headers.iter().flatten())?;
+        let mut headers = checked_headers(headers.iter().flat_map(|headers| &headers.0))?;
         let is_reserved = |name: &str| RESERVED_RESPONSE_HEADERS.iter().any(|start| name.starts_with(start));
         if let Some((name, _)) = headers.iter().find(|(name, _)| is_reserved(name)) {
             return Err(format!("a hook cannot set the header {name}"));

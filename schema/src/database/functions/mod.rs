@@ -2,7 +2,9 @@
 //!
 //! Invariant: a call reaches data only through GraphQL operations in its transaction, and the world only through rows
 //! of the job queue in that transaction. So an attempt that does not commit leaves nothing but lines in the log.
+//! Only an `action` runs outside a transaction.
 
+mod action;
 mod call;
 mod changes;
 mod encoding;
@@ -33,6 +35,9 @@ use crate::plan::Limits;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+pub use action::PendingAction;
+#[cfg(madsim)]
+pub use action::WitnessedCall;
 pub(crate) use changes::Reported;
 pub(super) use changes::write_field;
 pub use encoding::SecretSlot;
@@ -59,6 +64,7 @@ const JSON_BYTES_MAX: usize = 4 << 20;
 pub(super) struct Engines {
     scheduler: Arc<scheduler::Scheduler>,
     pool: Arc<pool::Pool>,
+    actions: action::Places,
     /// The part of the node's budget that the heaps of `public` may take.
     public_memory: MemoryBudget,
     /// By database name.
@@ -84,6 +90,7 @@ impl Engines {
         Engines {
             scheduler: scheduler::Scheduler::new(limits),
             pool: pool::Pool::new(memory),
+            actions: action::Places::new(limits),
             public_memory,
             endpoints: OnceLock::new(),
         }

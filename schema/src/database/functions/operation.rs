@@ -51,12 +51,16 @@ pub(super) struct FailedOperation {
 impl FailedOperation {
     /// `{ errors }`, as a response has them.
     pub(super) fn to_json(&self) -> String {
+        json!({ "errors": self.errors() }).to_string()
+    }
+
+    pub(super) fn errors(&self) -> Value {
         let error = |failure: &ApiError| {
             let extra = failure.extra.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
             let extensions = Map::from_iter([("code".to_owned(), json!(failure.code))].into_iter().chain(extra));
             json!({ "message": failure.message, "path": failure.path, "extensions": extensions })
         };
-        json!({ "errors": Value::from_iter(self.failures.iter().map(error)) }).to_string()
+        self.failures.iter().map(error).collect()
     }
 }
 

@@ -4,10 +4,9 @@
 //! the names of secrets, and never their values.
 
 use super::Endpoints;
-use super::encoding::{Arrays, Encoder, GivenSecret, Part, SecretSlot, text};
+use super::encoding::{Arrays, Encoder, Field, Fields, GivenSecret, Part, SecretSlot, text};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serde_json::{Map, Value};
 use std::num::NonZeroU32;
 use vivarium_storage::runtime::mutant;
 
@@ -66,11 +65,11 @@ pub(super) struct SendQuestion<'a> {
 pub(super) struct SendOptions<'a> {
     method: Option<String>,
     path: Option<String>,
-    query: Option<Map<String, Value>>,
-    headers: Option<Map<String, Value>>,
+    query: Option<Fields>,
+    headers: Option<Fields>,
     #[serde(borrow)]
     json: Option<&'a RawValue>,
-    form: Option<Map<String, Value>>,
+    form: Option<Fields>,
     body: Option<String>,
     arrays: Option<Arrays>,
     pub(super) then: Option<String>,
@@ -163,7 +162,7 @@ impl SendQuestion<'_> {
 
     fn path(&self, slots: &mut Vec<SecretSlot>) -> Result<String, String> {
         let mut path = path(self.request.path.as_deref().unwrap_or_default())?;
-        let Some(query) = self.request.query.as_ref().filter(|query| !query.is_empty()) else { return Ok(path) };
+        let Some(query) = self.request.query.as_ref().filter(|query| !query.0.is_empty()) else { return Ok(path) };
         if !path.contains('?') {
             path.push('?');
         }
@@ -175,10 +174,10 @@ impl SendQuestion<'_> {
     }
 
     fn headers(&self, slots: &mut Vec<SecretSlot>) -> Result<Vec<(String, String)>, String> {
-        let given = self.request.headers.iter().flatten();
+        let given = self.request.headers.iter().flat_map(|headers| &headers.0);
         let mut headers = checked_headers(given.clone())?;
-        for (index, ((given, _), (_, value))) in given.zip(&mut headers).enumerate() {
-            *value = Encoder::new(Part::Header(index), &self.secrets, slots).header(given, std::mem::take(value));
+        for (index, (given, (_, value))) in given.zip(&mut headers).enumerate() {
+            *value = Encoder::new(Part::Header(index), &self.secrets, slots).header(&given.step, std::mem::take(value));
         }
         let keys = Vec::from_iter(headers.iter().filter(|(name, _)| name == IDEMPOTENCY_KEY));
         if keys.len() > 1 || keys.iter().any(|(_, key)| key.trim().is_empty()) {
@@ -207,9 +206,7 @@ impl SendQuestion<'_> {
 }
 
 /// The headers that a function gives, with names in lower case. The error is a message fragment.
-pub(super) fn checked_headers<'h>(
-    given: impl Iterator<Item = (&'h String, &'h Value)>,
-) -> Result<Vec<(String, String)>, String> {
+pub(super) fn checked_headers<'h>(given: impl Iterator<Item = &'h Field>) -> Result<Vec<(String, String)>, String> {
     let headers = given.map(header).collect::<Result<Vec<_>, _>>()?;
     if headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>() > HEAD_BYTES_MAX {
         return Err(format!("the headers take more than {HEAD_BYTES_MAX} bytes"));
@@ -237,7 +234,7 @@ fn path(given: &str) -> Result<String, String> {
     Ok(if given.is_empty() || given.starts_with(['/', '?']) { given.to_owned() } else { format!("/{given}") })
 }
 
-fn header((name, value): (&String, &Value)) -> Result<(String, String), String> {
+fn header(Field { name, value, .. }: &Field) -> Result<(String, String), String> {
     let name = name.to_ascii_lowercase();
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
         return Err(format!("{name:?} is not the name of a header"));

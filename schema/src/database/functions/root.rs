@@ -47,14 +47,16 @@ impl Execution<'_> {
             let invocation =
                 Invocation { export: &plan.name, argument: ready.bound.call(plan.slot).arguments.clone(), purpose };
             match self.call_and_queue(transaction, invocation).await {
-                Ok(result) => {
-                    let misfit = |reason| Box::new(self.failed(&plan.name, reason, Vec::new()));
-                    Ok(self.coerce(&plan.name, &result).map_err(misfit))
-                }
+                Ok(result) => Ok(self.returned(&plan.name, &result)),
                 Err(TransactionError::Failed(failure)) if !is_fatal(failure.code) => Ok(Err(failure)),
                 Err(abort) => Err(abort),
             }
         })
+    }
+
+    /// The JSON result of a root field's export, as a value of its type.
+    pub(super) fn returned(&self, name: &str, result: &str) -> Returned {
+        self.coerce(name, result).map_err(|reason| Box::new(self.failed(name, reason, Vec::new())))
     }
 
     fn coerce(&self, name: &str, result: &str) -> Result<Record, String> {

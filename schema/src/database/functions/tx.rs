@@ -1,6 +1,7 @@
 //! The parts of `tx` and `console` that answer at once. They run on the engine's thread, and touch no transaction.
 
 use super::Endpoints;
+use super::action::{Effect, Effects};
 use super::hook::{HookCall, RespondOptions};
 use super::log::{Log, LogLevel, LogLine};
 use super::meter::Meter;
@@ -32,6 +33,8 @@ pub(super) enum Purpose {
     Hook(Arc<HookCall>),
     /// It only reads and sends.
     Mail,
+    /// It has no transaction, and starts requests and calls.
+    Action,
 }
 
 /// The host's side of one call's `tx`.
@@ -40,6 +43,8 @@ pub(super) struct Tx {
     is_verified: bool,
     /// What it has added to the queue, each with its due time.
     pub(super) jobs: Vec<(i64, Work)>,
+    /// What an action has started.
+    pub(super) effects: Effects,
     /// The part that all its log lines share.
     line: LogLine,
     identity: String,
@@ -73,6 +78,12 @@ enum Question<'a> {
         delay: Option<Value>,
     },
     Send(#[serde(borrow)] Box<SendQuestion<'a>>),
+    Fetch(#[serde(borrow)] Box<SendQuestion<'a>>),
+    Call {
+        name: String,
+        #[serde(borrow)]
+        argument: Option<&'a RawValue>,
+    },
     Env,
     Sign(SignQuestion),
     Verify(VerifyQuestion),
@@ -102,6 +113,7 @@ impl Tx {
             is_verified: !matches!(purpose, Purpose::Hook(_)) || mutant("hook-commits-unverified"),
             purpose,
             jobs: Vec::new(),
+            effects: Effects::default(),
             line: execution.log_line(export),
             identity: execution.caller.identity().expect("the schema has a module"),
             runtime: execution.runtime.clone(),
@@ -148,6 +160,16 @@ impl Tx {
             (Question::Fail { reason: None, .. }, _) if mutant("malformed-fail-can-be-caught") => throw("no reason"),
             (Question::Fail { reason, message }, _) => Err(rejection(reason, message)),
             (Question::Literal(text), _) => Ok(self.catalog.logic.has_literal(&text).to_string()),
+            (Question::Fetch(question), Purpose::Action) => self.start("fetch", Effect::fetch(&question, &self.endpoints)),
+            (Question::Call { name, argument }, Purpose::Action) => {
+                self.start("call", self.check_export(&name).map(|()| Effect::Call(name, json_text(argument))))
+            }
+            (Question::Fetch(_) | Question::Call { .. }, _) => {
+                throw("fetch and call work only in an action, since a transaction may run several times: use tx.send")
+            }
+            (Question::Later { .. } | Question::Send { .. }, Purpose::Action) => {
+                throw("an action has no transaction: use the queue in another export, with ctx.call")
+            }
             (Question::Env, _) => Ok(json!(self.endpoints.env).to_string()),
             (Question::Sign(question), _) => answer_of("sign", question.answer(&self.endpoints)),
             (Question::Verify(question), purpose) => {
@@ -198,7 +220,20 @@ impl Tx {
         Ok(Work::Delivery { request, context: json_text(options.context), then: options.then, retries })
     }
 
+    /// Gives an action the time of the answer that it gets next.
+    pub(super) fn advance_clock(&mut self) {
+        self.line.time_micros = self.line.time_micros.max(self.runtime.now_micros().cast_signed());
+    }
+
+    fn start(&mut self, method: &str, effect: Result<Effect, String>) -> Result<String, Refusal> {
+        let effect = effect.map_err(|reason| Refusal::Throw(format!("ctx.{method}: {reason}")))?;
+        Ok(self.effects.add(effect)?.to_string())
+    }
+
     fn check_export(&self, name: &str) -> Result<(), String> {
+        if self.catalog.logic.is_action(name) {
+            return Err(format!("{name:?} is an action, which only a client can call"));
+        }
         let exports = self.catalog.logic.module.iter().flat_map(|module| &module.exports).map(String::as_str);
         let unknown = || format!("the module exports no function {name:?}.{}", did_you_mean(name, exports));
         self.catalog.logic.exports(name).then_some(()).ok_or_else(unknown)
@@ -230,7 +265,8 @@ fn json_text(value: Option<&RawValue>) -> String {
 /// The exception for arguments of the wrong type. A question begins with the name of its method.
 fn misuse(question: &str, error: &serde_json::Error) -> Refusal {
     let (method, reason) = (question.split('"').nth(1).unwrap_or_default(), error.to_string());
-    Refusal::Throw(format!("tx.{method}: {}", reason.rsplit_once(" at line ").map_or(&*reason, |(reason, _)| reason)))
+    let owner = if ["fetch", "call"].contains(&method) { "ctx" } else { "tx" };
+    Refusal::Throw(format!("{owner}.{method}: {}", reason.rsplit_once(" at line ").map_or(&*reason, |(reason, _)| reason)))
 }
 
 fn rejection(reason: Option<Value>, message: Option<Value>) -> Refusal {

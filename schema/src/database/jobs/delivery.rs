@@ -9,6 +9,7 @@ use super::reply::Reply;
 use super::row::{self, Place, Work};
 use crate::database::functions::{DestinationLimits, Outgoing};
 use crate::{ApiError, Code, Database, TransactionError};
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -35,20 +36,38 @@ pub struct Delivery {
     outcome: oneshot::Sender<Result<Reply, String>>,
 }
 
-/// The deliveries of all databases of a node that wait for the sender. The lanes bound their number.
+/// The deliveries of all databases of a node that wait for the sender. The lanes and the places of actions bound
+/// their number.
 pub(in crate::database) struct Outbox {
     sender: mpsc::UnboundedSender<Delivery>,
     receiver: Mutex<mpsc::UnboundedReceiver<Delivery>>,
+    /// Whether the queues begin no further attempt.
+    is_closed: AtomicBool,
 }
 
 impl Default for Outbox {
     fn default() -> Outbox {
         let (sender, receiver) = mpsc::unbounded_channel();
-        Outbox { sender, receiver: Mutex::new(receiver) }
+        Outbox { sender, receiver: Mutex::new(receiver), is_closed: AtomicBool::new(false) }
+    }
+}
+
+impl Outbox {
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed.load(Relaxed)
+    }
+
+    fn add(&self, delivery: Delivery) {
+        assert!(self.sender.send(delivery).is_ok(), "the outbox holds the receiver");
     }
 }
 
 impl Delivery {
+    /// Resolves once nobody waits for the answer.
+    pub async fn abandoned(&mut self) {
+        self.outcome.closed().await;
+    }
+
     /// Reports the answer, or why there was none. Admins see that text.
     pub fn finish(self, outcome: Result<Reply, String>) {
         // Nobody waits for an answer that is very late. The request is then sent again.
@@ -64,8 +83,18 @@ impl Database {
         })
     }
 
+    /// For a node that stops: no queue of any of its databases begins another attempt at a request. Attempts that have
+    /// begun, and the requests of actions, are still handed out.
+    pub fn close_outbox(&self) {
+        self.inner.shared.outbox.is_closed.store(true, Relaxed);
+    }
+
     /// Sends the request at `place`, if it is still there, and commits what follows from the answer.
     pub(super) async fn attempt_delivery(&self, place: &Place) -> Result<(), TransactionError> {
+        // Its lane may have waited for a slot since before the outbox was closed.
+        if self.inner.shared.outbox.is_closed() {
+            return Ok(());
+        }
         let (place, mut job) = match self.claim(place).await? {
             Claim::Leased(place, job) => (place, job),
             Claim::Spent => {
@@ -110,12 +139,27 @@ impl Database {
         request: Outgoing,
         wants_body: bool,
     ) -> oneshot::Receiver<Result<Reply, String>> {
+        let (delivery, receiver) = self.delivery_of(id, request);
+        self.inner.shared.outbox.add(Delivery { wants_body, ..delivery });
+        receiver
+    }
+
+    /// Gives a request of an action to the sender.
+    pub(in crate::database) fn hand_over_fetch(
+        &self,
+        id: DocumentId,
+        request: Outgoing,
+    ) -> oneshot::Receiver<Result<Reply, String>> {
+        let (delivery, receiver) = self.delivery_of(id, request);
+        self.inner.shared.outbox.add(delivery);
+        receiver
+    }
+
+    fn delivery_of(&self, id: DocumentId, request: Outgoing) -> (Delivery, oneshot::Receiver<Result<Reply, String>>) {
         let (outcome, receiver) = oneshot::channel();
         let limits = self.destination_limits(&request.destination);
-        let delivery =
-            Delivery { database: self.inner.name.clone(), id: row::id_text(id), request, wants_body, limits, outcome };
-        assert!(self.inner.shared.outbox.sender.send(delivery).is_ok(), "the outbox holds the receiver");
-        receiver
+        let (database, id) = (self.inner.name.clone(), row::id_text(id));
+        (Delivery { database, id, request, wants_body: true, limits, outcome }, receiver)
     }
 
     fn destination_limits(&self, destination: &str) -> DestinationLimits {

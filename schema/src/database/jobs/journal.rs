@@ -78,13 +78,32 @@ impl Database {
         if writes.taken.is_none() && writes.put.is_empty() {
             return Ok(());
         }
-        if let Some(attempts) = attempts().as_mut() {
-            let key = self.journal_key(&attempts.len().to_be_bytes());
-            attempts.push(writes);
-            transaction.put(Space::Meta, key.clone(), Vec::new());
-            transaction.exempt(key);
-        }
+        self.note(transaction, writes);
         Ok(())
+    }
+
+    /// Lets [`Database::marked_version`] tell whether a transaction has committed. `None` without a journal.
+    pub(in crate::database) fn mark_commit(&self, transaction: &mut Transaction) -> Option<usize> {
+        self.note(transaction, QueueWrites { submitted: runtime::now(), taken: None, put: Vec::new() })
+    }
+
+    pub(in crate::database) async fn marked_version(
+        &self,
+        snapshot: &mut Transaction,
+        mark: usize,
+    ) -> Result<Option<Version>> {
+        let mut cells = snapshot.get_many(Space::Meta, &[self.journal_key(&mark.to_be_bytes())]).await?;
+        Ok(cells.pop().flatten().map(|cell| cell.version))
+    }
+
+    fn note(&self, transaction: &mut Transaction, writes: QueueWrites) -> Option<usize> {
+        let mut attempts = attempts();
+        let attempts = attempts.as_mut()?;
+        let key = self.journal_key(&attempts.len().to_be_bytes());
+        attempts.push(writes);
+        transaction.put(Space::Meta, key.clone(), Vec::new());
+        transaction.exempt(key);
+        Some(attempts.len() - 1)
     }
 
     fn journal_key(&self, number: &[u8]) -> Key {

@@ -96,6 +96,9 @@ impl Lane {
     }
 
     async fn start_due(&mut self, database: &Database) -> Result<Next, TransactionError> {
+        if !self.name.is_empty() && database.inner.shared.outbox.is_closed() {
+            return Ok(Next::After(POLL_INTERVAL));
+        }
         let Some(now) = database.node().agreed_time().await?.and_then(|now| i64::try_from(now).ok()) else {
             return Ok(Next::After(POLL_INTERVAL));
         };

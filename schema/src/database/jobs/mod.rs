@@ -44,6 +44,8 @@ pub(super) use lineage::Lineage;
 pub use reply::Reply;
 pub(super) use retries::Retries;
 pub use row::JobState;
+#[cfg(madsim)]
+pub(super) use row::id_text;
 pub(super) use row::Work;
 pub use selection::{JobSelection, JobSet};
 

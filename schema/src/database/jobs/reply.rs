@@ -1,6 +1,8 @@
 //! The answer of a destination, as the queue judges it and as a function gets it.
 
 use crate::database::functions::{DestinationLimits, header_object};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 use std::time::{Duration, UNIX_EPOCH};
 use vivarium_storage::meter::BodyClaim;
@@ -51,6 +53,15 @@ impl Reply {
         let headers = json!(header_object(headers));
         let body = serde_json::to_string(&str::from_utf8(body).ok()).expect("a text is JSON");
         Ok(format!(r#""status":{status},"headers":{headers},"body":{body}"#))
+    }
+
+    /// As [`Reply::members`], with `base64` for a body that is no text.
+    pub(in crate::database) fn members_with_bytes(&self, limits: &DestinationLimits) -> Result<String, String> {
+        let members = self.members(limits)?;
+        Ok(match str::from_utf8(&self.body) {
+            Ok(_) => members,
+            Err(_) => format!(r#"{members},"base64":"{}""#, STANDARD.encode(&self.body)),
+        })
     }
 
     /// A refusal, with the start of its body on one line: that is where a service says why.

@@ -260,7 +260,7 @@ pub(super) fn schedule_id(schedule: &Schedule) -> DocumentId {
 }
 
 /// A job's id as a UUID.
-pub(super) fn id_text(id: DocumentId) -> String {
+pub(in crate::database) fn id_text(id: DocumentId) -> String {
     let mut quoted = Vec::new();
     crate::scalar::write_json(crate::scalar::Scalar::Uuid, ValueRef::Uuid(id), &mut quoted);
     String::from_utf8_lossy(&quoted).trim_matches('"').to_owned()

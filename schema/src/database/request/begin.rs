@@ -104,10 +104,11 @@ impl Start<'_> {
     }
 
     /// Whether a mutation may be answered without a commit that would validate its credential: by a replay, or with its plan.
-    /// A preview commits nothing, so nothing would tell it that its snapshot is stale.
+    /// A preview or an action commits nothing there, so nothing would tell it that its snapshot is stale.
     fn may_skip_commit(&self, ready: &PreparedOperation) -> bool {
         let Request { idempotency_key, explain, .. } = self.request;
         ready.plan.is_preview
+            || ready.plan.is_action
             || self.session.is_revocable()
                 && (idempotency_key.is_some() || ready.plan.idempotency.is_some() || explain.is_some())
     }

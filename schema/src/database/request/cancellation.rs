@@ -1,6 +1,7 @@
 //! Cancels a request from another task.
 //!
-//! Invariant: a mutation either submits its commit or is cancelled, never both. `CANCELLED` means that it wrote nothing.
+//! Invariant: a mutation either submits its commit or is cancelled, never both. `CANCELLED` means that it wrote nothing,
+//! unless it is an action.
 
 use super::{Request, Response, response};
 use crate::{ApiError, Code};
@@ -14,6 +15,8 @@ const CANCELLED: u8 = BY_ADMIN | CLIENT_LEFT;
 const COMMITTING: u8 = 4;
 /// A commit under an idempotency key was submitted. Such a commit is resent, and can conflict with its own first copy.
 const SUBMITTED_WITH_KEY: u8 = 8;
+/// The code of its action has begun.
+const ACTION_BEGUN: u8 = 16;
 
 /// Whether a request is cancelled, and whether it can still be. A clone belongs to another request, and starts anew.
 #[derive(Debug, Default)]
@@ -41,8 +44,17 @@ impl Cancellation {
         self.0.load(SeqCst) & CANCELLED != 0
     }
 
+    /// Whether this very request has begun to run an action.
+    pub fn has_action_begun(&self) -> bool {
+        self.0.load(SeqCst) & ACTION_BEGUN != 0
+    }
+
+    pub(in crate::database) fn begin_action(&self) {
+        self.0.fetch_or(ACTION_BEGUN, SeqCst);
+    }
+
     /// Notes that an attempt begins, so that no commit is in flight.
-    pub(super) fn begin_attempt(&self) -> Result<(), ApiError> {
+    pub(in crate::database) fn begin_attempt(&self) -> Result<(), ApiError> {
         let state = self.0.fetch_and(!COMMITTING, SeqCst);
         if state & CANCELLED == 0 { Ok(()) } else { Err(failure(state, true)) }
     }
@@ -73,6 +85,10 @@ fn failure(state: u8, is_mutation: bool) -> ApiError {
         return response::failure(vivarium_consensus::Error::UnknownOutcome.into());
     }
     let cause = if state & BY_ADMIN != 0 { "by an admin" } else { "because its client closed the connection" };
+    if state & ACTION_BEGUN != 0 {
+        let message = format!("The action was cancelled {cause}. Its requests and calls so far are not undone.");
+        return ApiError::new(Code::Cancelled, message).with("outcome", "PARTIAL");
+    }
     let effect = if is_mutation { " It wrote nothing." } else { "" };
     ApiError::new(Code::Cancelled, format!("The operation was cancelled {cause}.{effect}"))
 }

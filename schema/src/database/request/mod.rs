@@ -21,6 +21,7 @@ pub use cancellation::Cancellation;
 pub use operation_kind::OperationKind;
 pub use versioned_record::VersionedRecord;
 
+use super::PendingAction;
 use crate::{Code, ResumeToken};
 use std::time::Duration;
 use vivarium_storage::Version;
@@ -118,6 +119,8 @@ pub struct Response {
     pub retry_after: Option<Duration>,
     /// The time per phase; `None` if nothing was executed.
     pub timing: Option<Timing>,
+    /// Set if the operation is an action whose response is still to come.
+    pub pending_action: Option<PendingAction>,
 }
 
 /// The time per phase of an executed operation.

@@ -49,7 +49,7 @@ pub(in crate::database) async fn remembered(
 }
 
 /// A response as it is stored under an idempotency key, with placeholders for the commit's version and time.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct StoredResponse {
     /// Covers the request as sent: a different request under the same key is an error. The canonical fingerprint
     /// follows the encoded struct, where older releases ignore it. They omit it if it is the same.
@@ -266,12 +266,9 @@ pub(in crate::database) fn replayed(
     outcome: &CommitOutcome,
     logs: Vec<String>,
 ) -> Result<Response, TransactionError> {
-    check_not_erased(outcome)?;
-    let (remembered, rest) =
-        postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
-    if !fingerprint::is_of(rest.first_chunk().unwrap_or(&remembered.fingerprint), request) {
-        let message = "The idempotency key was used with another operation: choose a new key for each.";
-        return Err(ApiError::new(Code::BadUserInput, message).into());
+    let (remembered, _) = stored(request, outcome)?;
+    if remembered.data.is_empty() {
+        return Ok(response::rolled_back(request, vec![interrupted_action()]));
     }
     let place = |patch: Placeholder| move |at: u32| (at as usize, patch);
     let mut patches: Vec<(usize, Placeholder)> =
@@ -281,6 +278,42 @@ pub(in crate::database) fn replayed(
     let answer = ResponseData { data: remembered.data, patches, logs, ..ResponseData::default() };
     let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, ..Extensions::default() };
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
+}
+
+/// What the key of this very request holds, and the bytes behind its fingerprints.
+fn stored<'o>(request: &Request, outcome: &'o CommitOutcome) -> Result<(StoredResponse, &'o [u8]), TransactionError> {
+    check_not_erased(outcome)?;
+    let (remembered, rest) =
+        postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
+    let (canonical, rest) = rest.split_first_chunk().unwrap_or((&remembered.fingerprint, &[][..]));
+    if !fingerprint::is_of(canonical, request) {
+        let message = "The idempotency key was used with another operation: choose a new key for each.";
+        return Err(ApiError::new(Code::BadUserInput, message).into());
+    }
+    Ok((remembered, rest))
+}
+
+/// How the answer begins with which an action claims its key: as a response without data.
+pub(in crate::database) fn claim_of(request: &Request) -> Result<Vec<u8>, TransactionError> {
+    let empty = StoredResponse { fingerprint: fingerprint::verbatim(request), ..StoredResponse::default() };
+    let mut bytes = postcard::to_stdvec(&empty).map_err(|error| unreadable(&error))?;
+    bytes.extend(fingerprint::of(request));
+    Ok(bytes)
+}
+
+/// What follows [`claim_of`] in an outcome; `None` for that of a mutation.
+pub(in crate::database) fn claim_in<'o>(
+    request: &Request,
+    outcome: &'o CommitOutcome,
+) -> Result<Option<&'o [u8]>, TransactionError> {
+    stored(request, outcome).map(|(remembered, rest)| remembered.data.is_empty().then_some(rest))
+}
+
+/// The error for a key that an action has claimed, and that has no response.
+pub(in crate::database) fn interrupted_action() -> ApiError {
+    let message = "The action of this idempotency key has begun, and its response is lost. It is not run again: check \
+                   what it has done.";
+    ApiError::new(Code::Unavailable, message).with("outcome", "UNKNOWN")
 }
 
 pub(in crate::database) fn check_not_erased(outcome: &CommitOutcome) -> Result<(), ApiError> {
@@ -299,7 +332,7 @@ pub(in crate::database) fn unreadable(error: &postcard::Error) -> TransactionErr
 }
 
 /// The operation's idempotency key, scoped to its database and its caller. A preview has none.
-fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, ApiError> {
+pub(in crate::database) fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, ApiError> {
     if ready.plan.is_preview {
         return Ok(None);
     }

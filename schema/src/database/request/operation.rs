@@ -103,6 +103,9 @@ async fn run(database: &Database, request: &Request, session: &Session, deadline
                 "A subscription needs a stream: use a WebSocket, or accept text/event-stream or application/x-ndjson.";
             return response::refused(request, false, vec![ApiError::new(Code::OperationNotAllowed, message)]);
         }
+        if ready.plan.is_action {
+            return response::before_action(request, ready.plan.mutation);
+        }
         if !ready.plan.mutation {
             transaction.read_only();
             let version = ready.caller.as_of.unwrap_or(transaction.version());

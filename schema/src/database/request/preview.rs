@@ -29,6 +29,9 @@ pub(super) fn check(plan: &Plan, request: &Request, caller: &Authorization) -> R
         let message = "Only admins may preview a mutation. For a preview under a user's rules, send Vivarium-As.";
         return Err(ApiError::new(Code::Forbidden, message));
     }
+    if has_token && plan.is_action {
+        return Err(ApiError::new(Code::BadUserInput, "An action has no preview: leave out extensions.ifPreview."));
+    }
     if has_token && (plan.is_preview || !plan.mutation) {
         let message = "extensions.ifPreview is a condition of a commit: send it with the mutation, without @preview.";
         return Err(ApiError::new(Code::BadUserInput, message));

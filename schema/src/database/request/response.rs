@@ -40,6 +40,7 @@ pub(in crate::database) fn refused(request: &Request, mutation: bool, failures: 
         mutation,
         retry_after: retry_after(&failures),
         timing: None,
+        pending_action: None,
     }
 }
 
@@ -50,6 +51,13 @@ pub(in crate::database) fn rolled_back(request: &Request, failures: Vec<ApiError
     body.pop();
     body.extend_from_slice(b",\"data\":null}");
     Response { body, refused: None, ..refused }
+}
+
+/// The response of an operation that has turned out to be an action, before that begins.
+#[cold]
+pub(super) fn before_action(request: &Request, mutation: bool) -> Response {
+    let failure = ApiError::new(Code::OperationNotAllowed, "An action cannot be called here.");
+    Response { pending_action: Some(super::PendingAction::NotBegun), ..refused(request, mutation, vec![failure]) }
 }
 
 /// A response with data, which begins with [`DATA`].
@@ -80,6 +88,7 @@ pub(in crate::database) fn executed(
         mutation,
         retry_after: None,
         timing: None,
+        pending_action: None,
     }
 }
 
@@ -209,7 +218,7 @@ fn retryable(failure: &ApiError) -> bool {
         failure.code,
         Code::TransactionConflict | Code::DeadlineExceeded | Code::RateLimited | Code::Unavailable
     );
-    // A mutation with an unknown outcome is safe to retry only with an idempotency key.
+    // A mutation with an unknown outcome is safe to retry only with an idempotency key, and an action never is.
     transient && !failure.extra.iter().any(|(name, _)| *name == "outcome")
 }
 

@@ -309,3 +309,27 @@ fn operations_that_a_combinator_has_outrun_still_run() {
         assert_eq!(lines, ["allSettled", "any", "one", "race", "two"]);
     });
 }
+
+#[test]
+fn a_combinator_excuses_only_what_it_has_outrun() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        for before in [
+            "await Promise.all([1])",
+            "await Promise.race([1, log(tx, 'outrun')])",
+            "const slow = log(tx, 'outrun'); await Promise.any([1, slow]); await slow",
+        ] {
+            let response = call(db, &Session::admin(), &format!("{before}; log(tx, 'forgotten')")).await;
+            assert_error(&response, "FUNCTION_FAILED", "await it");
+        }
+        let chained = "(async () => { for (const text of 'abc') await log(tx, text) })()";
+        assert_eq!(
+            result(db, &format!("await Promise.race([1, {chained}]); await log(tx, 'own'); return 1")).await,
+            "1"
+        );
+        let mut lines = logged(db).await;
+        lines.sort();
+        assert_eq!(lines, ["a", "b", "c", "own"]);
+    });
+}

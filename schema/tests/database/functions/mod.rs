@@ -1,5 +1,6 @@
 //! Functions, triggers, jobs and hooks, against one schema whose functions run the code that a test gives them.
 
+mod actions;
 mod calls;
 pub mod fixture;
 mod hooks;
@@ -41,6 +42,9 @@ mod planted_bugs {
         data_names_a_secret: "secrets::data_cannot_name_a_secret",
         secret_goes_to_any_destination: "secrets::a_secret_goes_only_where_the_configuration_allows",
         code_reads_any_secret: "secrets::a_sender_proves_itself_by_a_signature_a_token_or_a_check",
+        repeated_key_runs_action_again: "actions::a_key_runs_its_action_once",
+        action_sends_request_again: "actions::a_request_without_a_usable_answer_throws_and_is_not_repeated",
+        paused_database_runs_actions: "actions::a_restored_copy_runs_no_action_until_it_is_resumed",
         hook_commits_unverified: "hooks::nothing_happens_before_a_signature_is_verified",
     }
 }

@@ -173,6 +173,12 @@ fn forms_queries_and_texts_are_encoded() {
             ("form: { a: [1, 2] }, arrays: 'indexed'", "", "a[0]=1&a[1]=2"),
             ("form: { a: [1], b: { 'c d': [{ e: '&' }], f: {} } }", "", "a[0]=1&b[c%20d][0][e]=%26"),
             ("path: '/a?b=1', query: { c: 'ä?' }, body: '<a/>'", "/a?b=1&c=%C3%A4%3F", "<a/>"),
+            (
+                "form: new URLSearchParams('b=1&a=2&b=3'), query: new URLSearchParams('z=1&2=y&z=')",
+                "?z=1&2=y&z=",
+                "b=1&a=2&b=3",
+            ),
+            ("query: new Map([['u', new URL('a:b')]]), body: new URLSearchParams({ a: 'b c' })", "?u=a%3Ab", "a=b+c"),
             ("query: { c: [true, 1.5] }, json: []", "?c=true&c=1.5", "[]"),
         ] {
             result(db, &format!("tx.send('out', {{ {options} }})")).await;
@@ -185,6 +191,13 @@ fn forms_queries_and_texts_are_encoded() {
             ("json: 1, body: 'a'", "give one of json, form and body"),
             ("method: 'GET', body: 'a'", "has no body"),
             ("headers: { 'Idempotency-Key': 'a', 'idempotency-key': 'b' }", "one Idempotency-Key"),
+            ("body: { a: 1 }", "body must be text or URLSearchParams; give an object as json or form"),
+            ("body: new Uint8Array(1)", "(got Uint8Array)"),
+            ("path: 1", "path must be a string"),
+            ("headers: ['ab']", "headers must be an object, or pairs"),
+            ("query: /a/", "query must be an object, or pairs"),
+            ("form: { a: [new Uint8Array(1)] }", "form has a value that cannot be sent (Uint8Array)"),
+            ("json: { a: new Headers() }", "Headers has no JSON form"),
             ("attempts: 0", "nonzero"),
             ("onGiveUp: 'recrod'", "Did you mean record?"),
         ] {
@@ -219,5 +232,24 @@ fn an_early_retry_keeps_the_count_of_attempts_and_leaves_a_request_in_flight() {
         assert_eq!(db.retry_jobs(admin, Some(&ids)).await.unwrap(), 0, "it has had all its attempts");
         last.finish(busy("last"));
         assert_eq!(await_error(db, JobState::Failed, "last").await.attempts, 3);
+    });
+}
+
+#[test]
+fn headers_may_be_pairs() {
+    run(async {
+        let host = open().await;
+        let db = &host.main;
+        let form = ("content-type", "application/x-www-form-urlencoded;charset=UTF-8");
+        for (options, headers) in [
+            ("headers: new Headers([['B', '1'], ['a', '2'], ['b', '3']])", [("a", "2"), ("b", "1, 3")]),
+            ("headers: [['B', '1'], ['b', new URL('a:b')]]", [("b", "1"), ("b", "a:b")]),
+            ("headers: new Map([['a', '1']]), body: new URLSearchParams('a=1')", [("a", "1"), form]),
+        ] {
+            result(db, &format!("tx.send('out', {{ {options} }})")).await;
+            let delivery = next(db).await;
+            assert_eq!(delivery.request.headers, headers.map(|(name, value)| (name.to_owned(), value.to_owned())));
+            delivery.finish(Ok(Reply::new(200, "")));
+        }
     });
 }

@@ -1,31 +1,37 @@
 //! Sends the requests that the databases' outboxes hand out, and reports the replies.
 //!
-//! Invariant: no request waits for another. The databases bound those in flight, for each destination.
+//! Invariant: no request waits for another. The databases bound those in flight, for each destination
+//! and for each action.
 
 use super::Call;
 use crate::HttpService;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 use vivarium_schema::database::Delivery;
 use vivarium_storage::runtime::BoxFuture;
 
-/// Sends until the server begins to stop. Dropping it abandons the requests in flight, which are then sent again.
+/// A request whose action has ended has this long to leave. Its connection is then closed.
+const ABANDONED_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Sends requests until it is dropped. That abandons those in flight, and the queue sends its own again.
 pub fn deliver(service: HttpService) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (database, mut in_flight) = (service.state().databases().main(), JoinSet::new());
         loop {
             tokio::select! {
                 biased;
-                () = service.stopping() => break,
                 Some(_) = in_flight.join_next() => {}
-                delivery = database.next_delivery() => drop(in_flight.spawn(send(service.clone(), delivery))),
+                delivery = database.next_delivery() => {
+                    in_flight.spawn(send(service.clone(), delivery));
+                }
             }
         }
-        while in_flight.join_next().await.is_some() {}
     })
 }
 
-async fn send(service: HttpService, delivery: Delivery) {
+async fn send(service: HttpService, mut delivery: Delivery) {
     let call = Call {
         request: Arc::new(delivery.request.clone()),
         idempotency_key: delivery.id.clone(),
@@ -34,7 +40,10 @@ async fn send(service: HttpService, delivery: Delivery) {
         memory: service.state().databases().main().request_memory().clone(),
     };
     let reply = match service.providers().functions.destination(&delivery.database, &delivery.request.destination) {
-        Ok(destination) => destination.send(call).await,
+        Ok(destination) => tokio::select! {
+            reply = destination.send(call) => reply,
+            () = async { delivery.abandoned().await; sleep(ABANDONED_TIME_MAX).await } => return,
+        },
         Err(reason) => Err(reason),
     };
     delivery.finish(reply);

@@ -1,5 +1,6 @@
 //! Runs operations for every transport: within the caller's limits, through admission control, and with statistics.
 
+use super::action;
 use super::admission::{Lane, Slot};
 use super::context::RequestContext;
 use super::guard;
@@ -10,6 +11,7 @@ use super::supervision::{RestRoute, Supervision};
 use crate::auth::Caller;
 use crate::query_stats::Execution;
 use futures_util::FutureExt;
+use poem::http::HeaderMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,7 +112,7 @@ pub fn subscribe<'a>(
     })
 }
 
-/// Runs a query or a mutation.
+/// Runs a query or a mutation. `preferences` are the headers of a request that can be answered with 202.
 ///
 /// # Errors
 /// 503 when the server is busy or not ready.
@@ -119,12 +121,14 @@ pub async fn execute(
     caller: &Caller,
     mut request: Request,
     rest: Option<RestRoute<'_>>,
+    preferences: Option<&HeaderMap>,
 ) -> Result<Response, HttpError> {
     let (service, request_id, session) = (context.service, context.request_id, &caller.session);
     let (database, admission) = (service.database(caller)?, service.admission());
     let allowance = Allowance::left(context, caller, database);
     let (_within_quota, slot) = allowance.admit(service).await?;
-    let timeout = request.timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
+    let asked_timeout = request.timeout;
+    let timeout = asked_timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
     (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
     request.visitor_percent = allowance.visitor_percent;
     request_id.clone_into(&mut request.request_id);
@@ -133,21 +137,24 @@ pub async fn execute(
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
     let supervision = Supervision { context, caller, request: &request, rest, began };
-    let answer = if request.read_only || request.kind() == Some(OperationKind::Query) {
+    let mut answer = if request.read_only || request.kind() == Some(OperationKind::Query) {
         let deadline = began + timeout;
         let mut first = Some(Arc::clone(&request));
         let with_time_left = || {
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
             Arc::new(Request { timeout, ..Request::clone(&request) })
         };
-        let start = || database.execute(first.take().unwrap_or_else(with_time_left), session);
+        let start = || database.execute_unless_action(first.take().unwrap_or_else(with_time_left), session);
         let query = pin!(admission.run_query(slot, deadline, start).instrument(span.clone()));
         supervision.run(query).await?
     } else {
-        let mutation = admission.run_write(slot, database.execute(Arc::clone(&request), session));
+        let mutation = admission.run_write(slot, database.execute_unless_action(Arc::clone(&request), session));
         let mutation = pin!(mutation.instrument(span.clone()).map(Ok::<_, HttpError>));
         supervision.run(mutation).await?
     };
+    if answer.pending_action.is_some() {
+        answer = action::run(&supervision, database, asked_timeout, preferences).instrument(span.clone()).await;
+    }
     let elapsed = began.elapsed();
     service.counters().answered(answer.mutation, elapsed, &answer.errors);
     database.counters().count_operation(elapsed, !answer.errors.is_empty());
@@ -177,7 +184,7 @@ pub fn execute_boxed<'a>(
     request: Request,
     rest: Option<RestRoute<'a>>,
 ) -> BoxFuture<'a, Result<Response, HttpError>> {
-    Box::pin(execute(context, caller, request, rest))
+    Box::pin(execute(context, caller, request, rest, None))
 }
 
 /// Logs an audit event if the database refused the caller.

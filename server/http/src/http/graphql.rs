@@ -8,7 +8,7 @@ use super::body::{self, BodyError};
 use super::context::RequestContext;
 use super::operation::Operation;
 use super::response::{self, HttpError, TIMING, VERSION};
-use super::{batch, execution, stream};
+use super::{action, batch, execution, stream};
 use crate::auth::Caller;
 use bytes::Bytes;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
@@ -49,7 +49,10 @@ pub async fn handle(
         return Box::pin(stream::handle(context, caller, request, operation)).await;
     };
     let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
-    let answer = execution::execute(context, caller, operation, None).await?;
+    let answer = execution::execute(context, caller, operation, None, Some(request.headers())).await?;
+    if answer.pending_action.is_some() && action::prefers_async(request.headers()) {
+        return Ok(action::accepted(answer, media, context.request_id));
+    }
     let reservation = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
     let mut response = into_response(answer, is_get(request), media, context.request_id);
     if let Some(reservation) = reservation {

@@ -3,6 +3,7 @@
 mod accept;
 mod access;
 mod account;
+mod action;
 mod admin;
 mod admission;
 mod backup;

@@ -36,8 +36,12 @@ pub fn serve(
             .http2_max_header_list_size(HEADER_LIST_BYTES_MAX);
         let served = server.run_with_graceful_shutdown(service.clone(), stop, Some(drain_max)).await;
         // poem does not wait for upgraded connections.
-        let _ =
-            tokio::time::timeout(drain_max.saturating_sub(stopped_at.elapsed()), service.occupancy().drained()).await;
+        let drained = async {
+            service.occupancy().drained().await;
+            // Nor does it know of the actions whose clients have left.
+            service.state().databases().main().until_actions_end().await;
+        };
+        let _ = tokio::time::timeout(drain_max.saturating_sub(stopped_at.elapsed()), drained).await;
         service.attempts().flush();
         served
     })

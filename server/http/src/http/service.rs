@@ -138,8 +138,10 @@ impl HttpService {
         HttpService { inner: Arc::new(inner) }
     }
 
-    /// Makes `/health/ready` fail, so that load balancers drain this node, and ends all subscriptions.
+    /// Makes `/health/ready` fail, so that load balancers drain this node, and ends all subscriptions. The queues
+    /// keep their requests for the next leader.
     pub fn stop(&self) {
+        self.state().databases().main().close_outbox();
         self.inner.stopping.send_replace(true);
     }
 

@@ -16,7 +16,7 @@ use vivarium_storage::runtime::mutant;
 
 /// A query ends no earlier than this when its client hangs up. TCP does not tell such a client from one that only
 /// closes its sending side and still reads, as `nc` does.
-const ABANDONED_AFTER: Duration = Duration::from_secs(1);
+pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(1);
 
 /// The method and the collection's path of the REST request that an operation was translated from.
 pub type RestRoute<'a> = (&'a Method, &'a str);
@@ -81,7 +81,7 @@ impl Supervision<'_> {
         answer
     }
 
-    fn operation(&self) -> Operation {
+    pub(super) fn operation(&self) -> Operation {
         let request = Arc::clone(self.request);
         let work = match self.rest {
             Some((method, path)) => Work::Rest(format!("{method} {path}"), request),

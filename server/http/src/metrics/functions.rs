@@ -11,7 +11,8 @@ use vivarium_schema::database::{Counters, JobStatus};
 /// A gauge's name, its help text, its value, and how the values of databases that share a label are combined.
 type Measured = (&'static str, &'static str, fn(&JobStatus) -> u64, fn(i64, i64) -> i64);
 
-const COUNTERS: [Sampled; 4] = [
+const COUNTERS: [Sampled; 5] = [
+    ("actions", "Actions that have begun", |all| &all.function_actions, 1.0),
     ("calls", "Calls of the module's functions", |all| &all.function_calls, 1.0),
     ("failures", "Calls of the module's functions that failed", |all| &all.function_failures, 1.0),
     ("seconds", "The total duration of those calls", |all| &all.function_micros, 1e6),

@@ -24,7 +24,8 @@ pub(super) fn members(catalog: &Catalog, named: &mut Named) -> String {
     }
     let member = |(name, (arguments, result)): (&str, (Vec<String>, Option<String>))| {
         let result = result.map(|result| format!(", {result}")).unwrap_or_default();
-        format!("  {}: Export<{}{result}>;\n", serde_json::json!(name), arguments.join(" | "))
+        let kind = if logic.is_action(name) { "Action" } else { "Export" };
+        format!("  {}: {kind}<{}{result}>;\n", serde_json::json!(name), arguments.join(" | "))
     };
     exports.into_iter().map(member).collect()
 }

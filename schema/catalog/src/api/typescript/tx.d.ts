@@ -31,7 +31,7 @@ export interface Tx {
   /** In a hook: gives a secret of `readable_secrets` to a package's check. Throws unless that returns a true value. */
   verifyWith<Result>(check: (secret: string) => Result | Promise<Result>, options?: { secret?: string }): Promise<Result>;
   /** In a hook: chooses the response that follows the commit. Without `body`, it has the result as JSON. */
-  respond(response: { status?: number; headers?: Record<string, string>; body?: string }): void;
+  respond(response: { status?: number; headers?: Fields<string | Jsonable>; body?: string | SearchParams }): void;
 }
 
 type Hash = "SHA-1" | "SHA-256" | "SHA-512";
@@ -42,7 +42,13 @@ export interface Secret {
   readonly [isSecret]: true;
 }
 
-type FormValue = string | number | boolean | null | undefined | Secret | readonly FormValue[] | { [name: string]: FormValue };
+/** An object, or pairs in which a name may repeat: `Headers`, `URLSearchParams`, a `Map` or a list. */
+type Fields<Value> = Record<string, Value> | Iterable<readonly [string, Value]>;
+/** A `URL` or a `Date`. */
+type Jsonable = { toJSON(): string };
+/** `URLSearchParams`. */
+type SearchParams = Iterable<[string, string]> & { getAll(name: string): string[] };
+type FormValue = string | number | boolean | null | undefined | Secret | Jsonable | readonly FormValue[] | { [name: string]: FormValue };
 
 export interface User {
   /** The caller's record; null for an API key. */
@@ -64,14 +70,14 @@ export interface Request {
   method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** Appended to the destination's URL. */
   path?: string;
-  query?: Record<string, FormValue>;
+  query?: Fields<FormValue>;
   /** It may have an `Idempotency-Key`. */
-  headers?: Record<string, string | Secret>;
+  headers?: Fields<string | Secret | Jsonable>;
   json?: unknown;
   /** Nested values are named as in `a[b][0]`, and null is empty. */
-  form?: Record<string, FormValue>;
-  /** Any text. Give its `content-type` in `headers`. */
-  body?: string;
+  form?: Fields<FormValue>;
+  /** Any text. Give its `content-type` in `headers`, unless it is `URLSearchParams`. */
+  body?: string | SearchParams;
   /** How `form` and `query` name the items of an array. The default is "indexed" if they are nested. */
   arrays?: "indexed" | "repeated";
   /** The export that gets the {@link Reply}. */

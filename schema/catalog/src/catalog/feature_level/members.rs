@@ -149,7 +149,7 @@ structs! {
     BlindKey @ 6 { generation, blinder, missing }
     Logic @ 7 { functions, inputs, triggers, hooks, schedules, mail, module }
     Module @ 7 { name, text, digest, exports, source_map }
-    RootFunction @ 7 { field, is_mutation, arguments, rule }
+    RootFunction @ 7 { field, is_mutation, is_action @ 9, arguments, rule }
     InputType @ 7 { name, description, fields }
     Argument @ 7 { name, description, kind, required, list, default }
     Trigger @ 7 { collection, run, on }

@@ -47,6 +47,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases would write without running the triggers.",
     },
     Feature {
+        is_used: |catalog| catalog.logic.functions.iter().any(|function| function.is_action),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases would run an @action inside a transaction.",
+    },
+    Feature {
         is_used: Catalog::has_positions,
         level: FeatureLevel::SEARCH,
         reason: "Older releases cannot read a schema that has a GeoPoint or a Vector.",

@@ -52,6 +52,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("[functions]", r#"@trigger(run: "a", on: UPDATED) { }"#),
     ("[functions]", r#"{ } type Query { a(b: Int): Int @function(role: "a") }"#),
     ("`methods` of a hook", r#"{ } extend schema @hook(name: "a", run: "a", secret: "a", methods: [GET])"#),
+    ("`@action`", r#"{ } type Query { a(b: Int): Int @action(role: "a") }"#),
     ("`@search`", "{ a: String @search }"),
     ("an index of trigrams", "{ a: String @index(kind: TRIGRAM) }"),
     ("`GeoPoint`", "{ a: GeoPoint }"),

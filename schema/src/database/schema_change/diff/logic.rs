@@ -17,7 +17,7 @@ impl Differ<'_> {
         for known in &previous.functions {
             match next.function(&known.field.name).filter(|new| new.is_mutation == known.is_mutation) {
                 Some(new) => self.function(known, new),
-                None => self.add(known.coordinate(), Safety::Breaking, "Removes the function."),
+                None => self.add(known.coordinate(), Safety::Breaking, format!("Removes the {}.", known.kind())),
             }
         }
         for known in &previous.inputs {
@@ -80,6 +80,14 @@ impl Differ<'_> {
             let safety = if is_narrower(&after, &before) { Safety::Safe } else { Safety::Breaking };
             self.add(new.coordinate(), safety, format!("Changes the result from {before} to {after}."));
         }
+        match (known.is_action, new.is_action) {
+            (false, true) => {
+                let what = "Makes the function an action: it is no longer one transaction, and must be sent alone.";
+                self.add(new.coordinate(), Safety::Breaking, what);
+            }
+            (true, false) => self.add(new.coordinate(), Safety::Safe, "Makes the action a function."),
+            _ => {}
+        }
         self.arguments(&new.coordinate(), &known.arguments, &new.arguments);
     }
 
@@ -140,7 +148,7 @@ pub(super) fn access_changes(previous: &Catalog, next: &Catalog) -> Vec<(String,
         let roles = function.rule.roles.join(", ");
         changes.extend(
             match previous.function(&function.field.name).filter(|old| old.is_mutation == function.is_mutation) {
-                None => Some((function.coordinate(), format!("Adds the function, for {roles}."))),
+                None => Some((function.coordinate(), format!("Adds the {}, for {roles}.", function.kind()))),
                 Some(old) if old.rule != function.rule => Some((
                     function.coordinate(),
                     format!("Changes its callers from {} to {roles}.", old.rule.roles.join(", ")),

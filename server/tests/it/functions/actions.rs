@@ -1,0 +1,103 @@
+//! Actions through the server: its sender, its admission control, its transports and its shutdown.
+
+use super::fixture::serve;
+use super::provider::Provider;
+use crate::app::{UNLIMITED, data, query};
+use crate::harness::cluster::until;
+use crate::harness::{Reply, Server, TestDir, request};
+use crate::live::clients::Socket;
+use std::io::Write;
+use std::net::TcpStream;
+
+const SCHEMA: &str = r#"
+type Entry @collection @access(to: [READ], role: "public") { id: ID! text: String! }
+type Query { look: String! @action(role: "public") }
+type Mutation { pay: Entry! @action(role: "public") }"#;
+const MODULE: &str = r#"
+export const look = async (_, ctx) => (await ctx.fetch("provider", { method: "GET" })).text();
+export const pay = async (_, ctx) => ctx.call("record", await (await ctx.fetch("provider", { json: 1 })).text());
+export const record = async (text, tx) =>
+  (await tx.admin(`mutation ($text: String!) { createEntry(data: { text: $text }) { entry { id } } }`, { text })).createEntry.entry;
+"#;
+const PAY: &str = "mutation { pay { text } }";
+const ACCEPTING: [(&str, &str); 2] = [("idempotency-key", "a"), ("prefer", "respond-async")];
+
+fn start(config: &str) -> (Server, Provider, TestDir) {
+    let (dir, provider) = (TestDir::new(), Provider::new());
+    let destination = format!("[functions.destinations.provider]\nurl = {:?}", provider.url());
+    dir.write("vivarium.toml", &format!("{config}\n{UNLIMITED}\n{destination}"));
+    let (schema, module) = (dir.write("app.graphql", SCHEMA), dir.write("app.js", MODULE));
+    (serve(&dir, "data", &["--schema", &schema, "--functions", &module]), provider, dir)
+}
+
+/// A connection on which the response will come.
+fn send(server: &Server, operation: &str, headers: &[(&str, &str)]) -> TcpStream {
+    let headers = [&[("content-type", "application/json")], headers].concat();
+    let mut stream = server.connect();
+    stream.write_all(&request("POST", "/graphql", &headers, query(operation).to_string().as_bytes())).unwrap();
+    stream
+}
+
+fn entries(server: &Server) -> u64 {
+    data(&server.post("/graphql", None, &query("{ entries { totalCount } }")))["entries"]["totalCount"].as_u64().unwrap()
+}
+
+#[test]
+fn waiting_actions_hold_no_slot_and_no_thread() {
+    const COUNT: usize = 40;
+    let (server, provider, _dir) = start("http.requests_max = 1\nlimits.engines_max = 1\nlimits.timeout_ms = 600000");
+    let threads = || std::fs::read_dir(format!("/proc/{}/task", server.id())).map_or(0, Iterator::count);
+    let before = threads();
+    let waiting = Vec::from_iter((0..COUNT).map(|_| (send(&server, "{ look }", &[]), provider.receive())));
+    assert_eq!(entries(&server), 0);
+    assert!(threads() < before + COUNT / 2, "{before} threads have become {}", threads());
+    for (number, (client, received)) in waiting.into_iter().enumerate() {
+        received.answer("200 OK", &number.to_string());
+        assert_eq!(data(&Reply::read(client).unwrap())["look"], number.to_string());
+    }
+}
+
+#[test]
+fn a_client_that_prefers_it_is_told_that_its_action_runs_and_asks_again() {
+    let (server, provider, _dir) = start("");
+    let accepted = Reply::read(send(&server, PAY, &ACCEPTING)).unwrap();
+    assert_eq!((accepted.status, accepted.header("preference-applied")), (202, Some("respond-async")));
+    let repeat = send(&server, PAY, &ACCEPTING);
+    provider.receive().answer("200 OK", "paid");
+    assert_eq!(data(&Reply::read(repeat).unwrap())["pay"]["text"], "paid");
+    assert!(provider.is_idle());
+}
+
+#[test]
+fn an_action_outlives_its_socket() {
+    let (server, provider, _dir) = start("");
+    let mut socket = Socket::open(&server, None);
+    socket.subscribe("1", PAY);
+    let received = provider.receive();
+    drop(socket);
+    // By the time that another action is accepted, the first has looked several times whether its client is there.
+    assert_eq!(Reply::read(send(&server, PAY, &ACCEPTING)).unwrap().status, 202);
+    received.answer("200 OK", "paid");
+    until("the action has recorded its answer", || (entries(&server) == 1).then_some(()));
+}
+
+#[test]
+fn a_server_that_stops_lets_an_accepted_action_end() {
+    let (server, provider, dir) = start("http.drain_ms_max = 600000");
+    assert_eq!(Reply::read(send(&server, PAY, &ACCEPTING)).unwrap().status, 202);
+    let received = provider.receive();
+    server.signal("TERM");
+    until("the port is closed", || TcpStream::connect(server.url.replace("http://", "")).err());
+    received.answer("200 OK", "paid");
+    assert!(server.end().0.success());
+    let server = serve(&dir, "data", &[]);
+    assert_eq!(data(&Reply::read(send(&server, PAY, &ACCEPTING)).unwrap())["pay"]["text"], "paid");
+    assert!(provider.is_idle());
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_the_planted_bug_of_an_action_that_ends_with_its_client_is_detected() {
+    let test = "functions::actions::an_action_outlives_its_socket";
+    vivarium_storage::runtime::mutation_testing::assert_killed("action-ends-with-its-client", test);
+}
