@@ -79,15 +79,10 @@ function print(node: Node | undefined): string {
       return `{${list('', node.fields, '')}}`;
     case 'StringValue':
       return JSON.stringify(node.value);
-    case 'NullValue':
-      return 'null';
-    case 'IntValue':
-    case 'FloatValue':
-    case 'BooleanValue':
-    case 'EnumValue':
-      return String(node.value);
     default:
-      throw new TypeError(`An operation cannot contain a ${node.kind}.`);
+      // A number, a boolean, an enum, or null.
+      if (node.kind.endsWith('Value')) return String(node.value ?? null);
+      throw new TypeError(`${node.kind} is not an operation.`);
   }
 }
 

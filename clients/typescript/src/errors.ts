@@ -83,7 +83,7 @@ export class OutcomeUnknownError extends Error {
     readonly idempotencyKey: string,
     cause: unknown,
   ) {
-    const advice = idempotencyKey ? `Retry it with the idempotency key ${idempotencyKey}` : 'Check before you retry it';
+    const advice = idempotencyKey ? `Retry it with idempotencyKey ${idempotencyKey}` : 'Check before you retry it';
     super(`The write may have committed. ${advice}.`, { cause });
   }
 }

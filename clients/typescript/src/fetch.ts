@@ -38,7 +38,7 @@ interface Call {
 /** The credentials of the attempts that may have committed. */
 type Doubts = Set<string | null>;
 
-/** Follows a write. No later ordered write is sent before `onEnd`. */
+/** Follows a write. No later ordered write is sent before `onEnd`, unless this one is a slow action. */
 export interface Progress {
   onSend(): void;
   /** `version` is that of the commit, or 0 if none is known. */
@@ -154,6 +154,11 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
     if (verdict === 'committed') doubts.clear();
     // An idempotency key is scoped to its caller, so a lookup with another credential proves nothing.
     if (verdict === 'absent') doubts.delete(credential);
+    if (answer?.errors && answer.response.status === 202) {
+      // An action is running. Later writes go ahead, and the next attempt waits for its response.
+      call.pending?.end();
+      continue;
+    }
     if (answer && refusesToken(call, answer) && credential === `Bearer ${token}`) {
       session.account.replace(token);
       // Another tab has replaced the token since it was sent.
@@ -210,6 +215,7 @@ async function prepare(target: Target, init: RequestInit | undefined): Promise<C
   if (isWrite(target, body)) {
     write = { path, idempotencyKey: isRepeatable ? (headers.get('idempotency-key') ?? randomKey()) : '' };
     if (isRepeatable) headers.set('idempotency-key', write.idempotencyKey);
+    headers.append('prefer', 'respond-async');
   }
   // A redirect can turn a write into a GET, whose response says nothing about the write.
   const redirect = write ? 'manual' : request.redirect;

@@ -32,7 +32,7 @@ export interface Write {
 }
 
 /**
- * - `committed`: this attempt or an earlier one has committed.
+ * - `committed`: this attempt or an earlier one has committed, or has run an action to its end.
  * - `absent`: the server found no commit under the idempotency key, and refused the write.
  * - `refused`: this attempt wrote nothing. That says nothing about earlier ones.
  */
@@ -80,7 +80,7 @@ export function judge(write: Write, outcome: Answer | NetworkError): Verdict {
 }
 
 function judgeError(write: Write, { code, retryable, outcome, key }: Members): Verdict {
-  if (outcome === 'UNKNOWN') return 'unknown';
+  if (outcome) return outcome === 'UNKNOWN' ? 'unknown' : 'committed';
   if (!code) return 'refused';
   const wasRejectedEarly = code === 'UNAVAILABLE' && retryable;
   if (!write.idempotencyKey && INTERRUPTED_CODES.includes(code) && !wasRejectedEarly) return 'unknown';

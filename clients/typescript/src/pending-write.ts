@@ -1,5 +1,6 @@
 // A write with an idempotency key, from its call to its outcome: its turn, its caller and its time.
-// Invariant: an ordered write is sent only after all earlier ones have ended, and only for the user who made it.
+// Invariant: an ordered write is sent only after all earlier ones have ended or run as actions, and only for the user who
+// made it.
 
 import { localError, NetworkError } from './errors.js';
 import { deferred, untilAborted } from './platform.js';

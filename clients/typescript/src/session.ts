@@ -89,7 +89,7 @@ export class Session {
       throw new TypeError('`forward` must have a key and one IP address.');
     }
     const [first, ...others] = new Set([options.url ?? []].flat().map(url => baseUrl(url, options.database)));
-    if (first === undefined) throw new TypeError('`url` is missing or empty.');
+    if (first === undefined) throw new TypeError('`url` is missing.');
     this.nodes = [first, ...others];
     this.node = first;
     this.timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX);
@@ -190,12 +190,12 @@ export function versionOf(text: string | null | undefined): bigint {
 function baseUrl(url: string, database: string | undefined): string {
   // Checked before it is normalized, because the error of `Request` would include a password.
   if (!BASE_URL.test(resolveUrl(url).trim())) {
-    throw new TypeError('`url` must be an http or https URL without a user name or a query.');
+    throw new TypeError('`url` must be http or https, without a user or a query.');
   }
   const [, origin = '', pathname = ''] = BASE_URL.exec(normalizeUrl(url)) ?? [];
   const isDatabaseNamedGraphql = /^\/db\/graphql\/?$/.test(pathname);
   const path = pathname.replace(isDatabaseNamedGraphql ? /\/$/ : /\/graphql\/?$|\/+$/, '');
   if (database === undefined) return origin + path;
-  if (!/^[\w-]+$/.test(database)) throw new TypeError(`${JSON.stringify(database)} is not a valid database name.`);
+  if (!/^[\w-]+$/.test(database)) throw new TypeError(`"${database}" is not a database name.`);
   return `${origin}${path.replace(/\/db\/[^/]+$/, '')}/db/${database}`;
 }

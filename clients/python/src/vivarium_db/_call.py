@@ -33,6 +33,8 @@ class Call:
             if self.idempotency_key is None:
                 self.idempotency_key = uuid.uuid4().hex
             self.headers["idempotency-key"] = header_value("An idempotency key", self.idempotency_key)
+            if self.is_graphql:
+                self.headers["prefer"] = "respond-async"
         if self.body is not None:
             self.headers["content-type"] = "application/json"
 

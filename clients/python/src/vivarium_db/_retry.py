@@ -85,6 +85,14 @@ class Retry:
             # The database was restored to an earlier state, so the version would be refused until the next write.
             self._session.version = None
             return 0
+        if response is not None and response.headers.get("preference-applied") == "respond-async":
+            # An action is running, and the next attempt waits for its response.
+            self._in_doubt.add(credential)
+            self._began = time.monotonic()
+            return 0
+        if isinstance(error, ResponseError) and error.details.get("outcome") == "PARTIAL":
+            # An action has run to its end, so no attempt is in doubt.
+            raise error
         is_foreign = isinstance(error, NetworkError)
         if status is None or status >= 500 or is_foreign:
             self._session.avoid(node)

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { connect, VivariumError } from '@vivarium-db/client';
+import { Server, scratch, until } from '../../../server/tests/clients/src/server.js';
+
+const SCHEMA = `type Note @collection { id: ID! text: String }
+type Mutation { ask: String! @action(role: "admin") }`;
+const MODULE = `export async function ask(_, ctx) {
+  const response = await ctx.fetch("model");
+  return response.ok ? response.text() : [..."x".repeat(200)].map(() => ctx.fetch("model"));
+}`;
+
+const asked: ServerResponse[] = [];
+const model = createServer((_, response) => asked.push(response)).listen(0, '127.0.0.1');
+await once(model, 'listening');
+
+function saved(name: string, text: string): string {
+  writeFileSync(join(scratch, name), text);
+  return join(scratch, name);
+}
+
+const config = `[functions.destinations.model]\nurl = "http://127.0.0.1:${(model.address() as AddressInfo).port}"`;
+const server = new Server('actions', [
+  `--schema=${saved('actions.graphql', SCHEMA)}`,
+  `--functions=${saved('actions.js', MODULE)}`,
+  `--config=${saved('actions.toml', config)}`,
+]);
+await server.start();
+after(async () => {
+  await server.stop();
+  model.close();
+});
+
+/** Begins an action, and returns once a later ordered write has passed it. */
+async function overtaken() {
+  const db = connect({ url: server.origin, ordered: true });
+  const outcome = db.request('mutation { ask }').catch((error: unknown) => error);
+  await db.request('mutation { createNote(data: {}) { note { id } } }');
+  return { outcome, response: await until('the request to the model', () => asked.pop()) };
+}
+
+test('ordered writes pass a slow action, which runs once', async () => {
+  const { outcome, response } = await overtaken();
+  response.end('an answer');
+  assert.deepEqual(await outcome, { ask: 'an answer' });
+  assert.equal(asked.length, 0);
+});
+
+test('a slow action that fails has its own error, and no unknown outcome', async () => {
+  const { outcome, response } = await overtaken();
+  response.writeHead(503).end();
+  const error = await outcome;
+  assert.ok(error instanceof VivariumError);
+  assert.equal(error.code, 'QUERY_TOO_COMPLEX');
+  assert.equal(asked.length, 0);
+});
