@@ -59,6 +59,7 @@ example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +release .*write
 example hold 3 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .*breaks SoldOnce'
 [ "$only" = mends ] || length=(--time 3s)
 example charge 3 ChargedOnce 'job +chase .*queues request 2' 'payments +request [12] .*equals request [12]; breaks ChargedOnce'
+only=mends example gift
 length=()
 example locker 3 exception '^FAIL exception:take \(locker/app.js:3\): TypeError' 'Take .*fails exception'
 excuses=(--allow coverage:AddPhone --allow coverage:Show --allow coverage:SignUp)
@@ -92,6 +93,10 @@ says '^note: Buy .* never succeeded: its .if. was always false'
 exits 1 run voucher/*.graphql --seeds 20 --jobs 1 --minimise-s 0 --failures voucher/failures
 says '^FAIL duplicate:Grant .*restored a Voucher that Redeem had used'
 exits 0 replay voucher/failures/*.toml voucher/fixed/*.graphql
+
+# Each call of an action is a commit of its step, and its requests reach the destinations.
+exits 1 run gift/*.graphql --functions gift/app.js --time 3s --seeds 10 --jobs 1 --minimise-s 0 --failures gift/failures
+says '^FAIL IssuedOnce ' 'calls saveGift .*writes Gift' 'equals request [0-9]+; breaks IssuedOnce'
 
 # A typing error that separates a read from its write is named, and does not pass.
 sed 's/as: "seen"/as: "lefy"/; s/ @draw(expr: "seen - n")//; /^query StockAddsUp/,$d' stock/workload.graphql > typo.graphql

@@ -26,6 +26,8 @@ pub enum EventKind {
     Commit(Vec<Queued>),
     /// A job, a schedule or a `then` runs.
     Job(JobRun),
+    /// A `ctx.call` of a step's action commits.
+    Call(JobRun),
     /// One attempt of a request.
     Request(RequestAttempt),
     /// Expired records are deleted.

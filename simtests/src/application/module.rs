@@ -21,13 +21,15 @@ pub struct Module {
     pub source: ModuleSource,
     /// The destinations and the secrets that it names. The value of a secret is its name.
     pub endpoints: Endpoints,
-    /// Functions may commit that no step has called: jobs, schedules and `then`.
+    /// Functions may commit beside the steps' own transactions: jobs, schedules, `then`, and the calls of actions.
     pub has_jobs: bool,
     /// Functions may read or write buckets.
     pub uses_buckets: bool,
     has_computed_destination: bool,
     /// The root fields that are functions.
     roots: BTreeSet<String>,
+    /// Those of them that are actions.
+    actions: BTreeSet<String>,
 }
 
 impl Module {
@@ -49,26 +51,39 @@ impl Module {
     fn new(Source { name, text }: &Source, catalog: &Catalog) -> Module {
         let logic = &catalog.logic;
         let words = BTreeSet::from_iter(text.split(|letter: char| !letter.is_ascii_alphanumeric()));
-        let named = Vec::from_iter(text.split(".send(").skip(1).map(|arguments| destination(text, arguments)));
         let used = [".secret(", ".sign(", "secret:"].into_iter().flat_map(|start| text.split(start).skip(1));
         let used = used.filter_map(|arguments| destination(text, arguments));
         let secrets = logic.hooks.iter().map(|hook| hook.secret.as_str()).chain(used);
+        let actions = logic.functions.iter().filter(|function| function.is_action);
+        let actions = BTreeSet::from_iter(actions.map(|action| action.field.name.clone()));
+        let sends = text.split(".send(").skip(1);
+        let fetches = text.split(".fetch(").skip(1).filter(|_| !actions.is_empty());
+        let named = Vec::from_iter(sends.chain(fetches).map(|arguments| destination(text, arguments)));
         Module {
             source: ModuleSource { name: name.clone(), text: text.clone() },
             endpoints: Endpoints::new(named.iter().flatten().copied(), secrets.map(|name| (name, name.as_bytes()))),
             has_jobs: !logic.schedules.is_empty()
+                || !actions.is_empty()
                 || words.contains("later")
                 || words.contains("send") && (words.contains("then") || words.contains("onGiveUp")),
             uses_buckets: BUCKET_FIELDS.iter().any(|field| words.contains(field)),
             has_computed_destination: named.contains(&None),
             roots: logic.functions.iter().map(|function| function.field.name.clone()).collect(),
+            actions,
         }
     }
 
-    /// True if a query cannot be asked again at an earlier version, because its functions may read buckets.
+    /// True if a query cannot be asked again at an earlier version, because it is an action or its functions may read
+    /// buckets.
     #[cfg(madsim)]
     pub fn hides_past_of(&self, query: &file::Operation) -> bool {
-        self.uses_buckets && self.is_called_by(query)
+        self.uses_buckets && self.is_called_by(query) || self.is_action(query)
+    }
+
+    /// True if the operation's root field is an action.
+    #[cfg(madsim)]
+    pub fn is_action(&self, operation: &file::Operation) -> bool {
+        operation.selected.iter().any(|root| self.actions.contains(&root.field))
     }
 
     /// True if one of the operation's root fields is a function.
@@ -93,7 +108,9 @@ impl Module {
                 "a destination is computed, and exists only if a @destination or another tx.send names it".into(),
             );
         }
-        if self.has_jobs {
+        if !self.actions.is_empty() {
+            notes.push("an action may commit several times, so the commits are not replayed on a calm node".to_owned());
+        } else if self.has_jobs {
             notes.push("jobs may commit between the steps, so the commits are not replayed on a calm node".to_owned());
         }
         if self.uses_buckets {

@@ -123,7 +123,7 @@ pub enum Outcome {
         /// The version that it read or committed.
         version: u64,
     },
-    /// Answered with an error that says that nothing was written.
+    /// Answered with an error that says that nothing was written, or that its action has ended.
     Refused {
         /// The code of the first error.
         code: String,

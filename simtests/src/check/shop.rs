@@ -15,6 +15,7 @@ pub const AUDIT: &str = "{ products { nodes { sku stock } }
   orders(first: 100) { nodes { key token total calls caught payments lines(first: 10) { nodes { sku price quantity } } } }
   entries(first: 1000) { nodes { change _meta { version } } }
   runs(first: 1000) { nodes { job subject } }
+  tips(first: 100) { nodes { key stage } }
   events(first: 100) { nodes { token } } }";
 /// The selection of the changes that [`check_trigger`] takes.
 pub const CHANGES: &str =
@@ -27,6 +28,8 @@ pub struct Books {
     pub orders: BTreeMap<String, Order>,
     /// The tokens of the payments that the hook has accepted.
     pub paid: BTreeSet<String>,
+    /// The keys of the actions that have returned.
+    pub tips: BTreeSet<String>,
 }
 
 /// An order whose checkout was acknowledged.
@@ -106,6 +109,22 @@ impl Books {
             sent.iter().map(|it| (it.to.as_str(), it.token.as_str())).partition(|(to, _)| *to == TEXTS);
         check_once("request", &texts, tokens.iter().map(|token| (TEXTS, *token)).collect(), Queue::Stuck)?;
         check_once("request", &others, due, queue)
+    }
+
+    /// Judges the actions, by the data of [`AUDIT`] and the bodies of their requests.
+    ///
+    /// # Errors
+    /// A request has arrived twice, a call has committed twice, or a call of an action that has returned is lost.
+    pub fn check_tips(&self, data: &Value, bodies: &[String]) -> Result<(), Violation> {
+        for (nth, body) in bodies.iter().enumerate() {
+            ensure(!bodies[..nth].contains(body), "action-request-twice", || body.clone())?;
+        }
+        let mut calls = BTreeSet::new();
+        for call in nodes(&data["tips"]).map(|tip| (text(&tip["key"]), text(&tip["stage"]))) {
+            ensure(calls.insert(call), "action-call-twice", || format!("{call:?}"))?;
+        }
+        let mut due = self.tips.iter().flat_map(|key| [(key.as_str(), "begun"), (key.as_str(), "ended")]);
+        due.try_for_each(|call| ensure(calls.contains(&call), "action-call-lost", || format!("{call:?}")))
     }
 
     fn check_orders(&self, data: &Value) -> Result<(), Violation> {

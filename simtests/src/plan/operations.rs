@@ -190,6 +190,8 @@ pub enum ShopStep {
     Pry,
     /// A backup is restored and opened.
     Restore,
+    /// An action is asked for twice at once, under one key.
+    Tip,
 }
 
 /// What happens in the database whose posts are searched.
@@ -410,7 +412,7 @@ fn draw_erasures(draft: &mut Draft) {
 }
 
 fn draw_shop(draft: &mut Draft) {
-    use ShopStep::{Amend, Cancel, Checkout, Forge, Pay, Pry, Regret, Relabel, Restore};
+    use ShopStep::{Amend, Cancel, Checkout, Forge, Pay, Pry, Regret, Relabel, Restore, Tip};
     // Checkouts of one moment conflict.
     for _ in 0..2 {
         let at_ms = draft.moment_ms();
@@ -425,6 +427,9 @@ fn draw_shop(draft: &mut Draft) {
     }
     if draft.rng.chance(1, 3) {
         draft.scatter(Operation::Shop { step: Restore });
+    }
+    for _ in 0..2 {
+        draft.scatter(Operation::Shop { step: Tip });
     }
 }
 

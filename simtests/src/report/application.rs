@@ -179,7 +179,7 @@ fn event(record: &Record, index: usize) -> Option<ShownEvent> {
     let shown = ShownEvent { lane: line.who.clone(), from: line.micros, to: line.micros, end: Some("done"), line };
     Some(match &record.events[index].kind {
         EventKind::Commit(_) => return None,
-        EventKind::Job(job) => {
+        EventKind::Job(job) | EventKind::Call(job) => {
             let end = Some(if job.error.is_some() { "refused" } else { "done" });
             ShownEvent { lane: format!("job {}", job.name), end, ..shown }
         }

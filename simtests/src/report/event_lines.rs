@@ -67,6 +67,11 @@ pub(super) fn line(record: &Record, index: usize) -> Option<Line> {
     let [who, what, words, note] = match &event.kind {
         EventKind::Commit(_) => return None,
         EventKind::Job(job) => job_words(job),
+        EventKind::Call(call) => {
+            let [_, export, argument, note] = job_words(call);
+            let client = event.steps.first().and_then(|step| record.steps.get(*step)).map_or(0, |step| step.client);
+            [client_name(record, event, client), format!("calls {export}"), argument, note]
+        }
         EventKind::Request(attempt) => request_words(attempt, event.micros),
         EventKind::Expiry { collection, records } => {
             let what = if *records == 1 { collection.clone() } else { format!("{records} of {collection}") };

@@ -1,4 +1,5 @@
-//! The checker `duplicate`: one step committed twice, and the second commit changed data.
+//! The checker `duplicate`: one step committed twice, and the second commit changed data. Of an action, each call
+//! counts by itself.
 //!
 //! It does not count that the second commit restored what the first had written, or met what others wrote in between:
 //! then it acted as the step would have, had it come only once and late. Nor does `@updatedAt` count. A record
@@ -20,7 +21,7 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
     let (mut findings, mut earlier) = (BTreeMap::new(), BTreeMap::new());
     for (commit, step) in past.step_commits() {
         let place = log.steps[step].place;
-        let Some(first) = earlier.insert(step, commit.version).filter(|_| !findings.contains_key(&place)) else {
+        let Some(first) = earlier.insert((step, commit.part()), commit.version).filter(|_| !findings.contains_key(&place)) else {
             continue;
         };
         sometimes("a step of an application commits twice");
@@ -33,7 +34,8 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
             None => revival(past, log, versions).await?,
         };
         if let Some((change, related)) = change {
-            let message = format!("it committed twice, and the second commit {change}");
+            let what = commit.part().map_or("it".to_owned(), |(export, _)| format!("its call of {export}"));
+            let message = format!("{what} committed twice, and the second commit {change}");
             findings.insert(place, Finding { related, ..log.finding("duplicate", step, message) });
         }
     }

@@ -42,7 +42,7 @@ impl Entries {
             };
             for root in operation.selected.iter().filter(|root| root.field.ends_with("Kv")) {
                 // A field that was skipped is not in the answer.
-                if let Answer::Data(data) = Answer::of(&commit.witnessed.response)
+                if let Some(Answer::Data(data)) = commit.witnessed().map(|witnessed| Answer::of(&witnessed.response))
                     && let Some(answer) = data.get(&root.key)
                 {
                     entries.write(commit.version, root, &Arguments::of(operation, root, &commit.request), answer);

@@ -2,9 +2,10 @@
 //!
 //! It runs after the other checkers, and ties to its event each broken invariant that no step has caused.
 
-use super::past::{Past, epoch, unreadable};
+use super::past::{Made, Past, epoch, unreadable};
 use super::requests::{self, Origin};
 use crate::application::event::{Event, EventKind, JobRun, Queued};
+use crate::application::record::StepKind;
 use crate::application::run::Log;
 use crate::check::Violation;
 use crate::trace;
@@ -35,19 +36,31 @@ pub(super) async fn note(past: &Past<'_>, log: &mut Log) -> Result<(), Violation
     let journal = past.database.queue_journal(&mut snapshot).await.map_err(unreadable)?;
     let journal = BTreeMap::from_iter(journal.into_iter().map(|(version, writes)| (version.0, writes)));
     let steps = BTreeMap::from_iter(past.step_commits().map(|(commit, step)| (commit.version, (step, commit.micros))));
+    let made = BTreeMap::from_iter(past.step_commits().map(|(commit, _)| (commit.version, &commit.made)));
     let writes = writes(past, log).await?;
     let mut chronicle = Chronicle::default();
     for version in BTreeSet::from_iter(journal.keys().chain(steps.keys()).copied()) {
         match (steps.get(&version), journal.get(&version)) {
             (Some((step, micros)), queue) => {
                 let queues = chronicle.queue(queue, version, Some((*step, version)));
-                let event = Event::new(*micros, EventKind::Commit(queues), [*step]);
+                let kind = match made[&version] {
+                    Made::Whole(_) => EventKind::Commit(queues),
+                    Made::Call(call, _) => EventKind::Call(JobRun {
+                        name: call.export.clone(),
+                        argument: call.argument.clone(),
+                        writes: writes.get(&version).into_iter().flat_map(BTreeMap::keys).cloned().collect(),
+                        queues,
+                        ..JobRun::default()
+                    }),
+                };
+                let event = Event::new(*micros, kind, [*step]);
                 chronicle.events.push(Event { version: Some(version), ..event });
             }
             (None, Some(queue)) => chronicle.job(queue, version, &writes),
             (None, None) => {}
         }
     }
+    chronicle.fetches(log);
     chronicle.expiries(log, &writes, &steps);
     log.events.extend(chronicle.events);
     requests::note(log, &chronicle.origins);
@@ -88,6 +101,20 @@ impl Chronicle {
                 .insert(job.id.clone(), Origin { commit, number, queued: version, done: None, then: then.clone() });
         }
         queues
+    }
+
+    /// Notes the origin of the requests of actions. Each run of a mutation stands for a commit; a query may be repeated.
+    fn fetches(&mut self, log: &Log) {
+        for (index, step) in log.steps.iter().enumerate() {
+            for (nth, call) in (0..).zip(&step.calls) {
+                let run = if step.record.kind == StepKind::Mutation { nth } else { 0 };
+                for id in call.request.witness.iter().flat_map(|witness| witness.requests()) {
+                    self.requests += 1;
+                    let (commit, number) = (Some((index, run)), Some(self.requests));
+                    self.origins.insert(id, Origin { commit, number, queued: run, done: None, then: None });
+                }
+            }
+        }
     }
 
     /// A commit of the queue that is no step's. Most only move the row of a request.

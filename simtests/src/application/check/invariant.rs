@@ -45,6 +45,9 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
                 "Buckets keep no history, so an invariant can read one only without expiry, jobs and --migrate.";
             return Err(input(operation, message));
         }
+        if log.module.as_ref().is_some_and(|module| module.is_action(operation)) {
+            return Err(input(operation, "An invariant is read after every commit, so it cannot call an action."));
+        }
         if log.module.as_ref().is_some_and(|module| module.hides_past_of(operation)) {
             let message = "Buckets keep no history, so an invariant cannot call a function of a module that uses them.";
             return Err(input(operation, message));

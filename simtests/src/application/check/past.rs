@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Transaction};
 use vivarium_schema::catalog::Collection;
-use vivarium_schema::database::WitnessedCommit;
+use vivarium_schema::database::{WitnessedCall, WitnessedCommit};
 use vivarium_schema::{Database, Request, Response, Session};
 use vivarium_storage::runtime::{Runtime, now};
 use vivarium_storage::{Cell, DocumentId, Space, Version, key};
@@ -53,7 +53,16 @@ pub(super) struct Commit {
     pub(super) micros: u64,
     pub(super) request: Arc<Request>,
     pub(super) session: Session,
-    pub(super) witnessed: WitnessedCommit,
+    pub(super) made: Made,
+}
+
+/// How a request has made a commit.
+#[derive(Clone)]
+pub(super) enum Made {
+    /// As its one transaction.
+    Whole(WitnessedCommit),
+    /// As a call of its action, after so many commits of the same export.
+    Call(WitnessedCall, usize),
 }
 
 /// What a query answers at a version.
@@ -78,7 +87,7 @@ impl<'d> Past<'d> {
             let commit = witnessed.and_then(|witnessed| {
                 let version = witnessed.response.version?.0;
                 let (micros, request, session) = (version.saturating_sub(epoch), request.clone(), session.clone());
-                Some(Commit { version, step, micros, request, session, witnessed })
+                Some(Commit { version, step, micros, request, session, made: Made::Whole(witnessed) })
             });
             Ok::<_, Violation>(commit.filter(|commit| commit.version <= last_version))
         };
@@ -94,6 +103,7 @@ impl<'d> Past<'d> {
                 commits.push(Commit { micros: commit.micros.clamp(attempt.begun_micros, latest), ..commit });
             }
         }
+        commits.extend(calls_of_actions(database, log, last_version).await?);
         commits.sort_by_key(|commit| commit.version);
         let entries = Entries::new(log, &commits);
         let operations = log.workload.steps().map(|step| &step.operation);
@@ -192,6 +202,43 @@ impl<'d> Past<'d> {
         let mut transaction = begun.map_err(unreadable)?;
         transaction.read_only();
         Ok(transaction)
+    }
+}
+
+/// The commits of all calls that the actions of steps have made.
+async fn calls_of_actions(database: &Database, log: &Log, last_version: u64) -> Result<Vec<Commit>, Violation> {
+    let mut commits = Vec::new();
+    for (index, step) in log.steps.iter().enumerate().filter(|(index, _)| log.is_action(*index)) {
+        for (sent, attempt) in step.calls.iter().zip(&step.record.attempts) {
+            let begun = database.node().begin(Consistency::At(Version(last_version)), now() + BEGIN_TIME_MAX).await;
+            let mut snapshot = begun.map_err(unreadable)?;
+            let calls = database.calls_of(&sent.request, &mut snapshot).await.map_err(unreadable)?;
+            for (at, (Version(version), call)) in calls.iter().enumerate() {
+                let earlier = calls[..at].iter().filter(|(_, other)| other.export == call.export).count();
+                let latest = attempt.outcome.version().map_or(u64::MAX, |_| attempt.ended_micros);
+                commits.push(Commit {
+                    version: *version,
+                    step: Some(index),
+                    micros: version.saturating_sub(epoch()).clamp(attempt.begun_micros, latest),
+                    request: sent.request.clone(),
+                    session: step.session.clone(),
+                    made: Made::Call(call.clone(), earlier),
+                });
+            }
+        }
+    }
+    Ok(commits)
+}
+
+impl Commit {
+    /// `None` for a call of an action.
+    pub(super) fn witnessed(&self) -> Option<&WitnessedCommit> {
+        if let Made::Whole(witnessed) = &self.made { Some(witnessed) } else { None }
+    }
+
+    /// What tells it from the other commits of one run of an action.
+    pub(super) fn part(&self) -> Option<(&str, usize)> {
+        if let Made::Call(call, earlier) = &self.made { Some((&call.export, *earlier)) } else { None }
     }
 }
 

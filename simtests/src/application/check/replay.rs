@@ -106,14 +106,15 @@ impl Replay {
             self.buckets.ask(database, since..commit.version).await;
             since = commit.version;
             set_clock(database.node().runtime(), commit.version);
-            let witness = Some(Arc::new(Witness::repeating(commit.witnessed.draws.clone())));
+            let witnessed = commit.witnessed().expect("a run with actions is not replayed");
+            let witness = Some(Arc::new(Witness::repeating(witnessed.draws.clone())));
             let request = Request { witness, ..Request::clone(&commit.request) };
             let response = database.execute(request.into(), &commit.session).await;
             if response.version.is_some_and(|version| version.0 > commit.version) {
                 // A sweep of links took the version, so later answers cannot be compared.
                 return Ok(None);
             }
-            let (again, first) = (Answer::of(&response), Answer::of(&commit.witnessed.response));
+            let (again, first) = (Answer::of(&response), Answer::of(&witnessed.response));
             if again != first {
                 let message =
                     format!("it was answered {first}, but after the same commits alone it is answered {again}");

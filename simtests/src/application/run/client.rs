@@ -208,8 +208,9 @@ impl Flow<'_> {
         let (at, handle) = self.connection.connect().await;
         let patience = self.patience();
         let fate = shared.with_network(|network| network.fate_from(&mut self.calls, *number, at));
+        let is_witnessed = request.idempotency_key.is_some() || run.log().is_action(logged);
         let witnessed = || {
-            let witness = request.idempotency_key.as_ref().map(|_| Arc::default());
+            let witness = is_witnessed.then(Arc::default);
             Arc::new(Request { witness, ..request.clone() })
         };
         let attempt = run.begin_attempt(logged, handle.number, witnessed(), "the run ended");

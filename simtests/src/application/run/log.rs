@@ -99,6 +99,11 @@ impl Log {
         self.module.as_ref().is_some_and(|module| module.has_jobs)
     }
 
+    /// True if a logged step is an action.
+    pub fn is_action(&self, step: usize) -> bool {
+        self.module.as_ref().is_some_and(|module| module.is_action(&self.declared(step).operation))
+    }
+
     /// The declaration of a logged step.
     pub fn declared(&self, step: usize) -> &Step {
         let (flow, step) = self.steps[step].place;

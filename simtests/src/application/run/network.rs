@@ -93,9 +93,10 @@ pub fn outcome_of(response: &Response) -> Answer {
     let body: Value = serde_json::from_slice(&response.body).expect("a response is JSON");
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (code, message) = (text(&body["errors"][0]["extensions"]["code"]), text(&body["errors"][0]["message"]));
+    let has_ended = body["errors"][0]["extensions"]["outcome"] == "PARTIAL";
     let outcome = if response.errors.is_empty() {
         Outcome::Succeeded { version: response.version.expect("an answer has a version").0 }
-    } else if response.errors.iter().any(|code| UNDECIDED.contains(code)) {
+    } else if !has_ended && response.errors.iter().any(|code| UNDECIDED.contains(code)) {
         Outcome::Unknown { reason: format!("{code}: {message}") }
     } else {
         Outcome::Refused { code, message }

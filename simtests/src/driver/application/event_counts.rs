@@ -37,7 +37,7 @@ impl EventCounts {
         }
         for event in &record.events {
             match &event.kind {
-                EventKind::Commit(_) => {}
+                EventKind::Commit(_) | EventKind::Call(_) => {}
                 EventKind::Job(job) => *self.jobs.entry(job.name.clone()).or_default() += 1,
                 EventKind::Request(sent) => self.destinations.entry(sent.destination.clone()).or_default().add(sent),
                 EventKind::Expiry { collection, records } => {

@@ -36,7 +36,10 @@ impl Shop {
         let queue = self.drain().await?;
         self.insist(|database| async move { database.pause_jobs(&Session::admin()).await.ok() }).await;
         let (data, _) = self.data(Session::admin(), AUDIT.to_owned()).await?;
-        let sent = destinations::received().into_iter().map(|Received { destination, id, body }| {
+        let (tips, received): (Vec<_>, Vec<_>) =
+            destinations::received().into_iter().partition(|request| request.body.starts_with(r#"{"tip":"#));
+        self.state.books.borrow().check_tips(&data, &Vec::from_iter(tips.into_iter().map(|request| request.body)))?;
+        let sent = received.into_iter().map(|Received { destination, id, body }| {
             let body: Value = serde_json::from_str(&body).unwrap_or_default();
             Sent { to: destination, token: body["token"].as_str().unwrap_or_default().to_owned(), id }
         });

@@ -1,9 +1,10 @@
-//! A database whose logic is in functions: checkouts, a trigger, jobs, a schedule, an outbox and a hook.
+//! A database whose logic is in functions: checkouts, a trigger, jobs, a schedule, an outbox, a hook and an action.
 //!
 //! Its steps overlap. Each repeats its request until it is acknowledged, so the [`Books`] are exact once all have ended.
 
 mod closing;
 mod copy;
+mod tips;
 mod watcher;
 
 use super::backups::Backups;
@@ -113,6 +114,7 @@ impl Shop {
             ShopStep::Forge => self.forge().await,
             ShopStep::Pry => self.pry().await,
             ShopStep::Restore => self.restore().await,
+            ShopStep::Tip => self.tip().await,
         }
     }
 

@@ -112,3 +112,15 @@ export async function paymentEvent({ headers, body }, tx) {
   tx.send("mail", { json: { token } });
   return "paid";
 }
+
+// Its result differs in each run.
+export async function giveTip({ key }, ctx) {
+  await ctx.call("noteTip", { key, stage: "begun" });
+  await Promise.allSettled(["cook", "waiter"].map((stage) => ctx.fetch("payments", { json: { tip: key, stage } })));
+  await Promise.all(["counted", "shared", "taxed", "ended"].map((stage) => ctx.call("noteTip", { key, stage })));
+  return ctx.token();
+}
+
+export async function noteTip(data, tx) {
+  await tx.admin(`mutation ($data: TipCreate!) { createTip(data: $data) { __typename } }`, { data });
+}
