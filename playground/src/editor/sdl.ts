@@ -130,6 +130,13 @@ export const DIRECTIVES: Directive[] = [
     args: ['role'],
   },
   {
+    name: 'action',
+    on: ['root'],
+    given: '(role: "user")',
+    info: 'Runs the export of this name outside any transaction, so that it can wait for another service.',
+    args: ['role'],
+  },
+  {
     name: 'trigger',
     on: ['type'],
     given: '(run: "")',
@@ -286,7 +293,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
     return { from, options: options(OPERATIONS, 'enum') };
   if (/@(access|bucket)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
     return { from, options: options(['user', 'public'], 'enum') };
-  if (/@function\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
+  if (/@(function|action)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
     return { from, options: options(['user', 'public', 'admin'], 'enum') };
   if (/@hook\([^()]*\bmethods:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(METHODS, 'enum') };
   if (/@trigger\([^()]*\bon:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(EVENTS, 'enum') };

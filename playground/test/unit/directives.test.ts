@@ -75,8 +75,8 @@ test('arguments are offered after a string with parentheses', () => {
 });
 
 test.each([
-  ['type Query {\n  total(of: [ID!]! = []): Int @', ['@deprecated', '@function']],
-  ['type A { id: ID! }\nextend type Mutation { pay(id: ID!): A! @', ['@deprecated', '@function']],
+  ['type Query {\n  total(of: [ID!]! = []): Int @', ['@deprecated', '@function', '@action']],
+  ['type A { id: ID! }\nextend type Mutation { pay(id: ID!): A! @', ['@deprecated', '@function', '@action']],
   ['type Mutation @', []],
   ['type A { name: String @search(', ['language', 'weight', 'per']],
   ['input Item {\n  sku: String! @', []],

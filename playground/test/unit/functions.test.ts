@@ -48,6 +48,13 @@ test('every way to call an export is found', () => {
   ]);
 });
 
+test('an action is found with its roles', () => {
+  const acting = outlineOf('type Mutation { pay: String! @action(role: "user") }') as Outline;
+  expect(attachmentsOf(acting)).toEqual([
+    { run: 'pay', kind: 'mutation', signature: ': String!', roles: ['user'], isAction: true },
+  ]);
+});
+
 test('root types and inputs hold no data', () => {
   expect([...outline.types.keys()]).toEqual(['User', 'Order']);
   expect(diagramOf(outline, outline, []).relations).toHaveLength(1);

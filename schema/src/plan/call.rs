@@ -97,7 +97,9 @@ pub(super) fn is_action(operation: &Operation, roots: &[Selected<Root>]) -> Resu
     let Some((root, call)) = action_among(roots) else { return Ok(false) };
     let fields = roots.iter().filter(|root| !matches!(root.kind, Root::Typename(_))).count();
     let message = match TRANSACTION_DIRECTIVES.into_iter().find(|name| operation.directives.has(name)) {
-        Some(directive) => format!("{} is an action, which runs outside any transaction: leave out @{directive}.", call.name),
+        Some(directive) => {
+            format!("{} is an action, which runs outside any transaction: leave out @{directive}.", call.name)
+        }
         None if fields > 1 => {
             format!("{} is an action, which shares no transaction with other fields: send it alone.", call.name)
         }

@@ -268,7 +268,8 @@ fn check_route(route: &file::Route, destinations: &BTreeSet<String>) -> Result<(
         true => " Give the module that does with --functions.".to_owned(),
         false => did_you_mean(name, destinations.iter().map(String::as_str)),
     };
-    Err(file::Error::new(&route.position, format!("No tx.send or ctx.fetch names the destination \"{name}\".{advice}")).to_string())
+    Err(file::Error::new(&route.position, format!("No tx.send or ctx.fetch names the destination \"{name}\".{advice}"))
+        .to_string())
 }
 
 fn check_allowed(
@@ -367,7 +368,11 @@ query Again @step(flow: "two") { items { nodes { n } } }
             Application { functions: functions.clone(), allow, ..application(&text) }.load()
         };
         assert!(declaring("payments").is_ok());
-        assert!(declaring("payment").unwrap_err().starts_with("a.graphql:5:15: No tx.send or ctx.fetch names the destination"));
+        assert!(
+            declaring("payment")
+                .unwrap_err()
+                .starts_with("a.graphql:5:15: No tx.send or ctx.fetch names the destination")
+        );
         let loaded = application(FILE).load().unwrap();
         let plan = (0..).map(|seed| loaded.draw(seed, &options(Profile::Application)));
         let renamed = application(&FILE.replace("two", "twos")).load().unwrap();

@@ -44,7 +44,7 @@ export function Exports({ sdl, module, onPlace }: Props) {
               </button>
               {own.map((one, at) => (
                 <div key={at} class="functions-attachment">
-                  <span class="badge">{one.kind}</span>
+                  <span class="badge">{'isAction' in one ? 'action' : one.kind}</span>
                   <div>
                     <Attached attachment={one} />
                   </div>
@@ -52,7 +52,7 @@ export function Exports({ sdl, module, onPlace }: Props) {
               ))}
               {own.length === 0 && (
                 <p class="muted">
-                  Not in the schema: <code>tx.later</code> or <code>then</code> can call it.
+                  Not in the schema: <code>tx.later</code>, <code>ctx.call</code> or <code>then</code> can call it.
                 </p>
               )}
             </li>

@@ -6,7 +6,7 @@ import { directiveOf, type Outline, ROOTS, wordOf, wordsOf } from '../schema/out
 
 /** `run` is the name of the export. */
 export type Attachment = { run: string } & (
-  | { kind: 'query' | 'mutation'; signature: string; roles: string[] }
+  | { kind: 'query' | 'mutation'; signature: string; roles: string[]; isAction?: true }
   | { kind: 'trigger'; collection: string; on: string[] }
   | { kind: 'hook'; name: string; secret?: string }
   | { kind: 'schedule'; every: string; offset?: string }
@@ -23,11 +23,13 @@ function functionsOf({ definitions }: Outline): Attachment[] {
     if (!ROOTS.includes(node.name.value)) return [];
     return (node.fields ?? []).map((field): Attachment => {
       const args = field.arguments?.map(one => `${one.name.value}: ${sourceOf(one.type)}`).join(', ');
+      const action = directiveOf(field, 'action');
       return {
         run: field.name.value,
         kind: node.name.value === 'Query' ? 'query' : 'mutation',
         signature: `${args ? `(${args})` : ''}: ${sourceOf(field.type)}`,
-        roles: wordsOf(directiveOf(field, 'function'), 'role'),
+        roles: wordsOf(action ?? directiveOf(field, 'function'), 'role'),
+        ...(action && { isAction: true }),
       };
     });
   });

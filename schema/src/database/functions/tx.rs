@@ -160,7 +160,9 @@ impl Tx {
             (Question::Fail { reason: None, .. }, _) if mutant("malformed-fail-can-be-caught") => throw("no reason"),
             (Question::Fail { reason, message }, _) => Err(rejection(reason, message)),
             (Question::Literal(text), _) => Ok(self.catalog.logic.has_literal(&text).to_string()),
-            (Question::Fetch(question), Purpose::Action) => self.start("fetch", Effect::fetch(&question, &self.endpoints)),
+            (Question::Fetch(question), Purpose::Action) => {
+                self.start("fetch", Effect::fetch(&question, &self.endpoints))
+            }
             (Question::Call { name, argument }, Purpose::Action) => {
                 self.start("call", self.check_export(&name).map(|()| Effect::Call(name, json_text(argument))))
             }
@@ -266,7 +268,10 @@ fn json_text(value: Option<&RawValue>) -> String {
 fn misuse(question: &str, error: &serde_json::Error) -> Refusal {
     let (method, reason) = (question.split('"').nth(1).unwrap_or_default(), error.to_string());
     let owner = if ["fetch", "call"].contains(&method) { "ctx" } else { "tx" };
-    Refusal::Throw(format!("{owner}.{method}: {}", reason.rsplit_once(" at line ").map_or(&*reason, |(reason, _)| reason)))
+    Refusal::Throw(format!(
+        "{owner}.{method}: {}",
+        reason.rsplit_once(" at line ").map_or(&*reason, |(reason, _)| reason)
+    ))
 }
 
 fn rejection(reason: Option<Value>, message: Option<Value>) -> Refusal {

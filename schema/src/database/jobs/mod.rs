@@ -44,9 +44,9 @@ pub(super) use lineage::Lineage;
 pub use reply::Reply;
 pub(super) use retries::Retries;
 pub use row::JobState;
+pub(super) use row::Work;
 #[cfg(madsim)]
 pub(super) use row::id_text;
-pub(super) use row::Work;
 pub use selection::{JobSelection, JobSet};
 
 /// Starts the lanes of a database's queue, once it has a module. Each destination has a lane of its own, so that one

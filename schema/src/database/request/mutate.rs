@@ -332,7 +332,11 @@ pub(in crate::database) fn unreadable(error: &postcard::Error) -> TransactionErr
 }
 
 /// The operation's idempotency key, scoped to its database and its caller. A preview has none.
-pub(in crate::database) fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, ApiError> {
+pub(in crate::database) fn key(
+    database: &Database,
+    request: &Request,
+    ready: &PreparedOperation,
+) -> Result<Option<IdempotencyKey>, ApiError> {
     if ready.plan.is_preview {
         return Ok(None);
     }

@@ -4,7 +4,11 @@ use super::fixture::*;
 use super::limits::limited;
 use crate::fixtures::server::json as body_of;
 use serde_json::json;
+use std::future::poll_fn;
+use std::ops::ControlFlow::{Break, Continue};
+use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use vivarium_schema::Request;
@@ -49,12 +53,21 @@ async fn next(database: &Database) -> Delivery {
 }
 
 /// Answers every request in the same way while `work` runs, and counts them.
-async fn answering<T>(database: &Database, reply: fn() -> Result<Reply, String>, work: impl Future<Output = T>) -> (T, usize) {
-    let mut work = std::pin::pin!(work);
+async fn answering<T>(
+    database: &Database,
+    reply: fn() -> Result<Reply, String>,
+    work: impl Future<Output = T>,
+) -> (T, usize) {
+    let mut work = pin!(work);
     for count in 0.. {
-        tokio::select! {
-            done = &mut work => return (done, count),
-            delivery = database.next_delivery() => delivery.finish(if count < 3 { reply() } else { Ok(Reply::new(200, "")) }),
+        let mut delivery = pin!(database.next_delivery());
+        let next = poll_fn(|context| match work.as_mut().poll(context) {
+            Poll::Ready(done) => Poll::Ready(Break(done)),
+            Poll::Pending => delivery.as_mut().poll(context).map(Continue),
+        });
+        match next.await {
+            Break(done) => return (done, count),
+            Continue(delivery) => delivery.finish(if count < 3 { reply() } else { Ok(Reply::new(200, "")) }),
         }
     }
     unreachable!("the range has no end")
@@ -106,7 +119,8 @@ fn each_call_is_a_transaction_of_the_caller() {
             return [error.code, error.extensions.reason, ctx.user.id === await ctx.call('write', { code: 'return tx.user.id' })]";
         let ann = user(db, "ann", "red").await;
         assert_eq!(values(&ask(db, &ann, &acting(code).query).await), "REJECTED NO true");
-        let late = "await ctx.call('record', 'before'); await ctx.call('write', { code: `tx.fail('LATE', 'Too late.')` })";
+        let late =
+            "await ctx.call('record', 'before'); await ctx.call('write', { code: `tx.fail('LATE', 'Too late.')` })";
         assert_eq!(assert_error(&ask(db, &ann, &acting(late).query).await, "REJECTED", "Too late.")["reason"], "LATE");
         assert_eq!(logged(db).await, ["kept", "before"]);
 
@@ -126,7 +140,9 @@ fn a_result_is_read_after_the_calls_under_the_callers_rules() {
     run(async {
         let host = open_actions().await;
         let make = |count: u32| {
-            let create = format!(r#"mutation {{ createNote(data: {{ name: "n{count}", count: {count} }}) {{ note {{ id }} }} }}"#);
+            let create = format!(
+                r#"mutation {{ createNote(data: {{ name: "n{count}", count: {count} }}) {{ note {{ id }} }} }}"#
+            );
             let inner = format!("return (await tx.admin({})).createNote.note", json!(create));
             let code = format!("return ctx.call('write', {})", json!({ "code": inner }));
             format!("mutation {{ __typename {} {{ name }} }}", field("make", &code))

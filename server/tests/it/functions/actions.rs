@@ -39,7 +39,9 @@ fn send(server: &Server, operation: &str, headers: &[(&str, &str)]) -> TcpStream
 }
 
 fn entries(server: &Server) -> u64 {
-    data(&server.post("/graphql", None, &query("{ entries { totalCount } }")))["entries"]["totalCount"].as_u64().unwrap()
+    data(&server.post("/graphql", None, &query("{ entries { totalCount } }")))["entries"]["totalCount"]
+        .as_u64()
+        .unwrap()
 }
 
 #[test]

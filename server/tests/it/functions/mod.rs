@@ -1,7 +1,7 @@
 //! Functions, triggers, hooks and jobs, with real servers and a destination on loopback.
 
-mod bundles;
 mod actions;
+mod bundles;
 mod commands;
 mod deliveries;
 mod destinations;

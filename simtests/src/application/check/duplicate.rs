@@ -21,7 +21,9 @@ pub(super) async fn check(past: &Past<'_>, log: &Log) -> Result<Vec<Finding>, Vi
     let (mut findings, mut earlier) = (BTreeMap::new(), BTreeMap::new());
     for (commit, step) in past.step_commits() {
         let place = log.steps[step].place;
-        let Some(first) = earlier.insert((step, commit.part()), commit.version).filter(|_| !findings.contains_key(&place)) else {
+        let Some(first) =
+            earlier.insert((step, commit.part()), commit.version).filter(|_| !findings.contains_key(&place))
+        else {
             continue;
         };
         sometimes("a step of an application commits twice");

@@ -20,8 +20,9 @@ impl Shop {
     /// Two copies of the request go to nodes at once, as after a lost answer.
     pub(super) async fn tip(&self) -> Result<(), Violation> {
         let (key, session) = (self.new_key(), session(self.pick(&CUSTOMERS)));
-        let query = format!(r#"mutation {{ tip(key: "{key}") }}"#);
-        let request = Request { query, idempotency_key: Some(key.clone()), timeout: Some(TIMEOUT), ..Request::default() };
+        let query = format!(r#"mutation {{ giveTip(key: "{key}") }}"#);
+        let request =
+            Request { query, idempotency_key: Some(key.clone()), timeout: Some(TIMEOUT), ..Request::default() };
         let answers = tokio::join!(self.result_of(&request, &session), self.result_of(&request, &session));
         if let (Some(one), Some(other)) = &answers {
             sometimes("two requests get the result of one action");
@@ -41,7 +42,7 @@ impl Shop {
             let attempt = async |handle: NodeHandle| Some(on_database(&handle, NAME, ask.clone()).await);
             let answer = self.nodes.insist(attempt).await.unwrap_or_default();
             if let Some(data) = answer.get("data") {
-                return data.get("tip").cloned();
+                return data.get("giveTip").cloned();
             }
             sleep(RETRY_DELAY).await;
         }

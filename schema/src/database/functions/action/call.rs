@@ -39,7 +39,8 @@ impl Transactional {
         let options = TransactOptions::until(until).on_unknown_outcome(on_unknown_outcome);
         let meter = LastMeter::default();
         sometimes("an action calls an export");
-        let committed = asked.database.transact(options, |attempt| Box::pin(self.attempt(attempt, &asked, &meter, until)));
+        let committed =
+            asked.database.transact(options, |attempt| Box::pin(self.attempt(attempt, &asked, &meter, until)));
         let result = committed.await.map_err(response::failure);
         let console = lock(&meter).take().map(|meter| meter.console()).unwrap_or_default();
         Ran { result, console }
@@ -64,7 +65,10 @@ impl Transactional {
         let result = execution.call_and_queue(&mut attempt.transaction, invocation).await?;
         attempt.execution = Some(Box::new(execution));
         #[cfg(madsim)]
-        asked.witness_call(super::WitnessedCall { export: self.export.clone(), argument: self.argument.clone() }, &mut attempt.transaction);
+        asked.witness_call(
+            super::WitnessedCall { export: self.export.clone(), argument: self.argument.clone() },
+            &mut attempt.transaction,
+        );
         Ok(result)
     }
 }

@@ -1,7 +1,7 @@
 //! The code of an action, step by step. Between two steps it is suspended.
 
-use super::pending::{Answer, Pending};
 use super::Action;
+use super::pending::{Answer, Pending};
 use crate::database::functions::call::Ending;
 use crate::database::functions::engine::Claim;
 use crate::database::functions::meter::exceeded;

@@ -46,7 +46,10 @@ impl Effects {
 impl Effect {
     /// # Errors
     /// A message fragment for the action's author.
-    pub(in crate::database::functions) fn fetch(question: &SendQuestion<'_>, endpoints: &Endpoints) -> Result<Effect, String> {
+    pub(in crate::database::functions) fn fetch(
+        question: &SendQuestion<'_>,
+        endpoints: &Endpoints,
+    ) -> Result<Effect, String> {
         match question.request.queue_option() {
             Some(option) => Err(format!("{option} is an option of tx.send: await the response instead")),
             None => question.outgoing(endpoints).map(Effect::Fetch),

@@ -117,7 +117,11 @@ impl Action {
     }
 
     /// The response of the request that has claimed the key.
-    async fn await_first(&self, key: &IdempotencyKey, is_over: impl Fn() -> bool) -> Result<Response, TransactionError> {
+    async fn await_first(
+        &self,
+        key: &IdempotencyKey,
+        is_over: impl Fn() -> bool,
+    ) -> Result<Response, TransactionError> {
         let (node, key) = (self.asked.database.node(), response_key(key));
         let until = self.asked.next_deadline().min(runtime::now() + REPEAT_WAIT_MAX);
         while !is_over() {
@@ -147,7 +151,10 @@ impl Action {
         // The list of quoted records follows it.
         let ended = StoredEnd::deserialize(&mut serde_json::Deserializer::from_slice(&outcome.answer));
         let StoredEnd { body, errors, version } = ended.map_err(|error| {
-            ApiError::new(Code::InternalServerError, format!("the stored response of an action cannot be used: {error}"))
+            ApiError::new(
+                Code::InternalServerError,
+                format!("the stored response of an action cannot be used: {error}"),
+            )
         })?;
         Ok(Response {
             body: body.into_bytes(),

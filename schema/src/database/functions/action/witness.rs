@@ -37,7 +37,11 @@ impl Database {
     ///
     /// # Errors
     /// Those of reading the snapshot.
-    pub async fn calls_of(&self, request: &Request, snapshot: &mut Transaction) -> Result<Vec<(Version, WitnessedCall)>> {
+    pub async fn calls_of(
+        &self,
+        request: &Request,
+        snapshot: &mut Transaction,
+    ) -> Result<Vec<(Version, WitnessedCall)>> {
         let attempts = request.witness.as_ref().map(|witness| witness.seen().calls.clone()).unwrap_or_default();
         let mut committed = Vec::new();
         for (mark, call) in attempts {
