@@ -11,9 +11,9 @@ need etcd etcd-server
 need wrk wrk
 need ss iproute2
 need npm npm
-(
-    cd "$benches/postgraphile"
+for folder in postgraphile ../tests/packages; do (
+    cd "$benches/$folder"
     # With install scripts: that of the package `node` selects the binary for this machine.
     [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --loglevel=error --no-audit --no-fund
-)
+) done
 PYTHONPATH=$benches exec python3 -B -m suite "$@"
