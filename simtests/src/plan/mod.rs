@@ -41,6 +41,8 @@ const STEPS_MAX: u64 = 300;
 const CLIENTS_OF_EACH_MIN: u64 = 2;
 /// One in this many clusters of the swarm runs a workload file.
 const FILES_ONE_IN: u64 = 6;
+/// One in this many of its other clusters runs a drawn schema.
+const DRAWN_ONE_IN: u64 = 8;
 /// One in this many swarm runs encrypts fields of its workload.
 const ENCRYPTED_ONE_IN: u64 = 4;
 /// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
@@ -281,10 +283,13 @@ impl Plan {
     pub fn draw(seed: u64, options: &RunOptions) -> Plan {
         let (mut plan, mut rng) = (Plan::draw_with_clients(seed, options), Rng::stream(seed, "files"));
         let is_free = options.profile == Profile::Swarm && options.workload.is_none() && !options.black_box;
-        if options.profile == Profile::Drawn && options.workload.is_none() {
-            drawn::adopt(plan)
-        } else if is_free && plan.cluster.is_some() && rng.chance(1, FILES_ONE_IN) {
+        let is_free_cluster = is_free && plan.cluster.is_some();
+        let is_drawn = options.profile == Profile::Drawn && options.workload.is_none()
+            || is_free_cluster && Rng::stream(seed, "has a drawn schema").chance(1, DRAWN_ONE_IN);
+        if is_free_cluster && rng.chance(1, FILES_ONE_IN) {
             built_in::adopt(plan, &mut rng)
+        } else if is_drawn {
+            drawn::adopt(plan)
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
             plan
@@ -550,6 +555,8 @@ mod tests {
         }
         assert!(plans.iter().flat_map(|plan| &plan.application).any(|application| application.migration.is_some()));
         assert!(plans.iter().any(|plan| plan.application.is_some() && plan.knobs.sharding.is_some()));
+        let is_drawn = |plan: &&Plan| plan.application.as_ref().is_some_and(drawn::has);
+        assert!(plans.iter().filter(is_drawn).any(|plan| !plan.operations.is_empty()));
         let large: Vec<&Plan> = plans.iter().filter(|plan| plan.cluster.iter().any(|it| it.nodes >= 4)).collect();
         let sharded = plans.iter().filter(|plan| plan.knobs.sharding.is_some()).count();
         assert!((large.len() / 5..large.len() / 2).contains(&sharded), "{sharded} of {}", large.len());
@@ -563,7 +570,8 @@ mod tests {
 
     #[test]
     fn only_workloads_with_a_black_box_checker_discard_versions() {
-        let all = |options: &RunOptions| (0..300).map(|seed| Plan::draw(seed, options)).collect::<Vec<Plan>>();
+        let all =
+            |options: &RunOptions| (0..300).map(|seed| Plan::draw_with_clients(seed, options)).collect::<Vec<Plan>>();
         let plans = all(&of(Profile::Swarm));
         assert!(plans.iter().any(|plan| plan.black_box) && plans.iter().any(|plan| !plan.black_box));
         assert!(plans.iter().all(|plan| !plan.black_box || plan.knobs.workload.has_black_box_checker()));

@@ -488,7 +488,7 @@ mod tests {
     fn plans(profile: Profile) -> Vec<Plan> {
         let options =
             RunOptions { profile, workload: None, time_s: 10, mutants: Vec::new(), images: 0, black_box: false };
-        (0..60).map(|seed| Plan::draw(seed, &options)).collect()
+        (0..60).map(|seed| Plan::draw_with_clients(seed, &options)).collect()
     }
 
     #[test]
