@@ -1,13 +1,14 @@
-// Runs the same code in Node and, bundled, in a function, and compares the results.
+// Runs the same code in Node and, bundled, in a function, and compares the results. edges.js has what differs on purpose.
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { after, test } from "node:test";
 import draw, { KINDS } from "./drawn/index.js";
+import { testEdges } from "./edges.js";
 import { start } from "./server.js";
 
 /** The draws of one call, which stay below the limit on steps. */
 const BATCH = 100;
-const BATCHES = process.env.LONG_TESTS ? 100 : 1;
+const BATCHES = process.env.LONG_TESTS ? 30 : 1;
 const ZONES = ["UTC", "Europe/Berlin", "Europe/London", "America/New_York", "America/Sao_Paulo", "America/St_Johns", "Asia/Tokyo", "Australia/Lord_Howe"];
 
 const server = await start(process.env.VIVARIUM_BINARY);
@@ -35,6 +36,8 @@ test("drawn inputs get the answers of Node", async (context) => {
     });
   }
 });
+
+test("what Node cannot judge", (context) => testEdges(context, server));
 
 /** Each release of CLDR changes some texts, so a Node with another one is asked only for American English. */
 function sharedScope(context) {

@@ -1,7 +1,7 @@
 // A server whose module is one bundled file of this folder at a time.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -10,9 +10,10 @@ import { promisify } from "node:util";
 import { build } from "esbuild";
 
 const SDL = `type Note @collection { id: ID! }
-type Mutation { run(input: JSON): String @function(role: "admin") }`;
-/** A debug build is slow. The limits on steps and memory are the default ones. */
-const CONFIG = "[limits]\nfunction_time_ms = 120000\ntimeout_ms = 120000\n";
+type Query { query(input: JSON): String @function(role: "admin") }
+type Mutation { mutation(input: JSON): String @function(role: "admin")  action(input: JSON): String @action(role: "admin") }`;
+/** A debug build is slow. Steps have a fifth of their default limit, so that tests reach it soon. */
+const CONFIG = "[limits]\nfunction_interrupts_max = 200\nfunction_time_ms = 120000\ntimeout_ms = 120000\n";
 
 export async function start(binary) {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-packages-"));
@@ -28,22 +29,24 @@ export async function start(binary) {
   const [line] = await Promise.race([once(createInterface(server.stdout), "line"), exited]);
   if (typeof line !== "string") throw new Error("the server did not start");
   const url = line.split(" ").at(-1);
-  const key = (await readFile(path("data/admin.key"), "utf8")).trim();
   return {
-    /** Makes the default export of a file the function `run`. */
+    /** Makes the default export of a file each function of the schema. */
     async apply(file) {
-      const contents = `import main from "./${file}"; export const run = async ({ input }) => JSON.stringify(await main(input));`;
+      const contents = `import main from "./${file}";
+        export const query = async ({ input }) => JSON.stringify(await main(input));
+        export { query as mutation, query as action };`;
       const stdin = { contents, resolveDir: fileURLToPath(new URL(".", import.meta.url)) };
       await build({ stdin, bundle: true, format: "esm", platform: "browser", conditions: ["worker"], outfile: path("app.js") });
       const command = ["schema", "apply", path("schema.graphql"), "--functions", path("app.js")];
-      await promisify(execFile)(binary, command, { env: { ...process.env, VIVARIUM_URL: url, VIVARIUM_KEY: key } });
+      await promisify(execFile)(binary, command, { env: { ...process.env, VIVARIUM_URL: url } });
     },
-    async run(input) {
-      const headers = { "content-type": "application/json", authorization: `Bearer ${key}` };
-      const body = JSON.stringify({ query: "mutation ($input: JSON) { run(input: $input) }", variables: { input } });
+    async run(input, field = "mutation") {
+      const operation = field === "query" ? "query" : "mutation";
+      const headers = { "content-type": "application/json" };
+      const body = JSON.stringify({ query: `${operation} ($input: JSON) { ${field}(input: $input) }`, variables: { input } });
       const { data, errors } = await (await fetch(`${url}/graphql`, { method: "POST", headers, body })).json();
       if (errors) throw new Error(JSON.stringify(errors));
-      return JSON.parse(data.run);
+      return JSON.parse(data[field]);
     },
     async stop() {
       server.kill();
