@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Writes the licence notices of others' code in the server and the simulator into a folder: of the crates that are linked
-on this machine, of the playground's packages, and of Rust's standard library.
+on this machine, of the playground's packages, of the locale data, and of Rust's standard library.
 Writes nothing if a package has no licence text."""
 
 import json
@@ -115,7 +115,8 @@ def render(packages: list[Package]) -> str:
 
 
 def main(folder: Path) -> None:
-    notices = render([*crates(), *playground_packages()])
+    locale_data = Package("CLDR (the locale data of functions, Unicode-3.0)", standard_texts("Unicode-3.0"))
+    notices = render([*crates(), *playground_packages(), locale_data])
     library = (Path(output("rustc", "--print=sysroot").strip()) / "share/doc/rust/COPYRIGHT-library.html").read_bytes()
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "third-party-notices.txt").write_text(notices, encoding="utf-8")
