@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createHmac, generateKeyPairSync, sign } from "node:crypto";
 import { once } from "node:events";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -57,7 +57,7 @@ const url = line.split(" ").at(-1);
 async function serve() {
   const hook = ([name, secret]) => `@hook(name: "${name}", run: "${name}", secret: "${secret}"${name === "meta" ? ", methods: [GET, POST]" : ""})`;
   await writeFile(join(folder, "schema.graphql"), `type Note @collection { id: ID! }
-    type Mutation { send(form: JSON!): Boolean @function(role: "admin") }
+    type Mutation { send(form: JSON!): Boolean @function(role: "public") }
     extend schema ${Object.entries(HOOKS).map(hook).join(" ")}`);
   // A debug build is slow.
   let config = `limits = { function_time_ms = 120000, timeout_ms = 120000 }
@@ -164,7 +164,7 @@ test("a nested form has the bytes that Stripe's client sends", async () => {
   };
   const client = new Stripe("sk_test_1", { protocol: "http", host: "127.0.0.1", port, telemetry: false });
   const [[theirs]] = await Promise.all([once(provider, "form"), client.checkout.sessions.create(form)]);
-  const headers = { "content-type": "application/json", authorization: `Bearer ${(await readFile(join(folder, "data/admin.key"), "utf8")).trim()}` };
+  const headers = { "content-type": "application/json" };
   const body = JSON.stringify({ query: "mutation ($form: JSON!) { send(form: $form) }", variables: { form } });
   const ours = once(provider, "form");
   assert.deepEqual((await (await fetch(`${url}/graphql`, { method: "POST", headers, body })).json()).data, { send: null });

@@ -7,3 +7,4 @@ cd "$(dirname "$0")"
 
 npm ci --silent --no-audit --no-fund --ignore-scripts
 TZ=UTC LC_ALL=en_US.UTF-8 VIVARIUM_BINARY="$binary" node compare.test.js
+VIVARIUM_BINARY="$binary" node providers.test.js
