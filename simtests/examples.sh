@@ -181,6 +181,11 @@ exits 1 run booking/schema.graphql unreleased.graphql --functions throwing.js "$
 says '^FAIL exception:release \(throwing.js:[0-9]+\): in a job: Error: no' 'job +release .*fails exception'
 exits 0 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --allow exception:release
 says 'exception:release was allowed in 1 seed'
+# A bundle's source map gives the finding its file.
+printf '{"sources":["src/release.ts"],"mappings":"AAAA%s"}' "$(printf ';AACA%.0s' {1..30})" > throwing.js.map
+echo '//# sourceMappingURL=throwing.js.map' >> throwing.js
+exits 1 run booking/schema.graphql unreleased.graphql --functions throwing.js "${calm[@]}" --minimise-s 0 --failures thrown
+says '^FAIL exception:release \(src/release.ts:[0-9]+\): in a job: Error: no'
 cat > trigger.graphql << 'END'
 type Note @collection @trigger(run: "noted") @access(to: [CREATE], role: "public") { id: ID! n: Int }
 mutation Add @step(as: "public") { createNote(data: { n: 1 }) { commit { version } } }
