@@ -2,7 +2,7 @@
 // The first module of every engine: `tx`, `console`, and a clock and random numbers that come from the host.
 //
 // The host answers these questions at once, with { value } or { error }: "user", "now", "token", "seed", "env", { log },
-// { fail }, { literal }, { later } and { send }. Operations wait in a queue until the host resumes the call.
+// { fail }, { literal }, { later }, { cancel } and { send }. Operations wait in a queue until the host resumes the call.
 // The host trusts nothing here, so code that tampers with a built-in harms only itself.
 
 /** @typedef {{ text: string, error: Error, resolve(data: unknown): void, reject(error: Error): void }} Operation */
@@ -239,16 +239,17 @@ const tx = {
       host('{"fail":{}}');
     }
   },
-  /** @param {unknown} name @param {unknown} argument @param {unknown} delay */
-  later(name, argument, delay) {
+  /** @param {unknown} name @param {unknown} argument @param {unknown} when */
+  later(name, argument, when) {
     checkName(name);
     const isLikeDelay = arguments.length === 2 && typeof argument === "string" && /^PT?\d[\d.DHMSTW]*$/.test(argument);
     // A text that the module does not have as a literal is data.
     if (isLikeDelay && ask({ literal: argument })) {
       throw new TypeError("tx.later: the delay is the third argument, after that of the job");
     }
-    ask({ later: { name, argument, delay } });
+    ask({ later: { name, argument, when } });
   },
+  cancel: (/** @type {unknown} */ key) => void ask({ cancel: { key } }),
   /** @param {unknown} destination @param {{ then?: unknown, onGiveUp?: unknown } | null} request */
   send(destination, request = {}) {
     checkName(request?.then);

@@ -42,7 +42,9 @@ pub struct Job {
     kind: JobKind,
     /// The export that it calls, or the destination of its request.
     name: String,
-    /// The argument of the call, or the method, path and body of the request.
+    /// The key by which a function can replace or cancel the call.
+    key: Option<String>,
+    /// The argument of the call; the method, path and body of the request; or the cron line with its time zone.
     detail: String,
     /// How often it was tried.
     attempts: u32,
@@ -162,7 +164,7 @@ impl From<database::Pause> for JobPause {
 
 impl From<JobInfo> for Job {
     fn from(info: JobInfo) -> Job {
-        let JobInfo { id, kind, name, detail, attempts, created_micros, due_micros, error } = info;
+        let JobInfo { id, kind, name, key, detail, attempts, created_micros, due_micros, error } = info;
         let kind = match kind {
             database::JobKind::Call => JobKind::Call,
             database::JobKind::Schedule => JobKind::Schedule,
@@ -173,6 +175,7 @@ impl From<JobInfo> for Job {
             id: ID(id),
             kind,
             name,
+            key,
             detail,
             attempts,
             created_at: time(created_micros),

@@ -9,7 +9,7 @@ use vivarium_schema::counted;
 
 const STATUS: &str = "{ jobStatus { paused clocksDisagree waiting failed lagSeconds } }";
 const LIST: &str = "query ($failed: Boolean!, $first: Int!) { jobs(failed: $failed, first: $first) { \
-                    id kind name detail attempts createdAt dueAt error } }";
+                    id kind name key detail attempts createdAt dueAt error } }";
 const LOG: &str = "query ($first: Int!) { functionLog(first: $first) { time function level text stack requestId } }";
 /// The table shows this much of each text, and `--json` all of it.
 const TEXT_CHARS_MAX: usize = 60;
@@ -114,6 +114,8 @@ struct Job {
     id: String,
     kind: String,
     name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
     detail: String,
     attempts: u32,
     created_at: String,
@@ -145,7 +147,7 @@ impl Jobs {
             }
             Action::List { report, failed, limit } => {
                 let variables = json!({ "failed": failed, "first": limit });
-                let jobs: Vec<Job> = report.server.client()?.admin_field(LIST, &variables)?;
+                let jobs: Vec<Job> = report.server.client()?.admin_field_without(LIST, &variables, &["key"])?;
                 output::mention_limit(jobs.len(), limit.into());
                 if report.json {
                     return output::json(&jobs);
@@ -252,7 +254,8 @@ impl Job {
             Some((end, _)) => format!("{}...", &text[..end]),
             None => text,
         };
-        let Job { id, kind, name, detail, attempts, due_at, error, .. } = self;
+        let Job { id, kind, name, key, detail, attempts, due_at, error, .. } = self;
+        let name = name + &key.map(|key| format!(" (key {})", shortened(key))).unwrap_or_default();
         [id, kind.to_lowercase(), name, attempts.to_string(), due_at, shortened(detail), or_dash(error)]
     }
 }

@@ -6,6 +6,7 @@ use super::file::{self, Source};
 use super::plan::TIME_S;
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
+use vivarium_schema::catalog::{Schedule, Times};
 use vivarium_schema::database::{Endpoints, ModuleSource};
 use vivarium_schema::javascript::{Place, SourceMap};
 
@@ -30,6 +31,8 @@ pub struct Module {
     roots: BTreeSet<String>,
     /// Those of them that are actions.
     actions: BTreeSet<String>,
+    /// Those that are queries with a clock.
+    clocked: BTreeSet<String>,
 }
 
 impl Module {
@@ -59,6 +62,7 @@ impl Module {
         let sends = text.split(".send(").skip(1);
         let fetches = text.split(".fetch(").skip(1).filter(|_| !actions.is_empty());
         let named = Vec::from_iter(sends.chain(fetches).map(|arguments| destination(text, arguments)));
+        let clocked = logic.functions.iter().filter(|function| function.clock_micros.is_some());
         Module {
             source: ModuleSource { name: name.clone(), text: text.clone() },
             endpoints: Endpoints::new(named.iter().flatten().copied(), secrets.map(|name| (name, name.as_bytes()))),
@@ -69,15 +73,17 @@ impl Module {
             uses_buckets: BUCKET_FIELDS.iter().any(|field| words.contains(field)),
             has_computed_destination: named.contains(&None),
             roots: logic.functions.iter().map(|function| function.field.name.clone()).collect(),
+            clocked: clocked.map(|function| function.field.name.clone()).collect(),
             actions,
         }
     }
 
     /// True if a query cannot be asked again at an earlier version, because it is an action or its functions may read
-    /// buckets.
+    /// buckets or the clock.
     #[cfg(madsim)]
     pub fn hides_past_of(&self, query: &file::Operation) -> bool {
-        self.uses_buckets && self.is_called_by(query) || self.is_action(query)
+        let has_clock = query.selected.iter().any(|root| self.clocked.contains(&root.field));
+        self.uses_buckets && self.is_called_by(query) || self.is_action(query) || has_clock
     }
 
     /// True if the operation's root field is an action.
@@ -101,7 +107,8 @@ impl Module {
         let logic = &workload.catalog.logic;
         notes.extend(logic.hooks.iter().map(|hook| format!("the hook {} is not called", hook.name)));
         notes.extend(logic.mail.iter().map(|export| format!("{export} is not called, since no account gets mail")));
-        let rare = logic.schedules.iter().filter(|it| it.every_micros.unsigned_abs() > TIME_S * 1_000_000);
+        let is_frequent = |schedule: &Schedule| matches!(schedule.times, Times::Every { every_micros, .. } if every_micros.unsigned_abs() <= TIME_S * 1_000_000);
+        let rare = logic.schedules.iter().filter(|it| !is_frequent(it));
         notes.extend(rare.map(|it| format!("the schedule of {} may not be due within a run", it.run)));
         if self.has_computed_destination {
             notes.push(
@@ -117,6 +124,8 @@ impl Module {
             let unchecked = "reads of buckets and answers of functions are not compared with the past";
             notes.push(format!("the module uses buckets, so {unchecked}"));
         }
+        let unchecked = |name| format!("{name} has a clock, so its answers are not compared with the past");
+        notes.extend(self.clocked.iter().map(unchecked));
         notes.into_iter().map(|note| format!("note: {note}.")).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! Functions, triggers, hooks and schedules, and the JavaScript module whose exports they run.
 
-use super::{ChangeKind, Field, List, Rule, Scalar, TypeId};
+use super::{ChangeKind, Field, List, Rule, Scalar, Schedule, TypeId};
 use crate::Input;
 use crate::javascript::{LazySourceMap, Place, split_map_url};
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,9 @@ pub struct RootFunction {
     pub arguments: Vec<Argument>,
     /// The roles that may call it. It has no operations and no conditions.
     pub rule: Rule,
+    /// Of a query, the step to which its time is rounded down. Without one it has no clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_micros: Option<i64>,
 }
 
 /// An `input` type.
@@ -118,17 +121,6 @@ pub struct Hook {
     /// The HTTP methods that it accepts. Empty for only POST.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub methods: Vec<String>,
-}
-
-/// `@schedule`: runs at `offset` past each multiple of `every` since 1970.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Schedule {
-    /// The export.
-    pub run: String,
-    /// Positive.
-    pub every_micros: i64,
-    /// Less than `every_micros`.
-    pub offset_micros: i64,
 }
 
 impl Logic {
@@ -238,13 +230,5 @@ impl RootFunction {
     /// `Mutation.checkout`.
     pub fn coordinate(&self) -> String {
         format!("{}.{}", if self.is_mutation { "Mutation" } else { "Query" }, self.field.name)
-    }
-}
-
-impl Schedule {
-    /// Its first time after `micros`.
-    pub fn next_after(&self, micros: i64) -> i64 {
-        let passed = micros.saturating_sub(self.offset_micros).rem_euclid(self.every_micros);
-        micros.saturating_add(self.every_micros - passed)
     }
 }

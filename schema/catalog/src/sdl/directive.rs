@@ -225,7 +225,11 @@ const RULES: &[Rule] = &[
             ("mail", ArgumentType::Text, false),
         ],
     ),
-    now("function", &[Location::RootField], &[("role", ArgumentType::Texts, true)]),
+    now(
+        "function",
+        &[Location::RootField],
+        &[("role", ArgumentType::Texts, true), ("clock", ArgumentType::Text, false)],
+    ),
     now("action", &[Location::RootField], &[("role", ArgumentType::Texts, true)]),
     repeatable(
         "trigger",
@@ -247,8 +251,10 @@ const RULES: &[Rule] = &[
         &[Location::Schema],
         &[
             ("run", ArgumentType::Text, true),
-            ("every", ArgumentType::Text, true),
+            ("every", ArgumentType::Text, false),
             ("offset", ArgumentType::Text, false),
+            ("cron", ArgumentType::Text, false),
+            ("timeZone", ArgumentType::Text, false),
         ],
     ),
     now("history", &[Location::Object], &[("retain", ArgumentType::Text, false)]),

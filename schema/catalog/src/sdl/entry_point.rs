@@ -4,17 +4,13 @@ use super::directive::DirectiveUse;
 use super::ids::Ids;
 use super::report::Report;
 use super::shape::Shapes;
-use super::{SchemaError, document, extension, lifetime};
+use super::{SchemaError, document, extension, schedule};
 use crate::catalog::{Catalog, ChangeKind, Hook, Schedule, Trigger};
 use crate::suggest::did_you_mean;
-use crate::{Input, scalar};
 use std::collections::BTreeSet;
-use vivarium_storage::Value;
 
 /// The kinds of change that a trigger can watch.
 const KINDS: [ChangeKind; 3] = [ChangeKind::Created, ChangeKind::Updated, ChangeKind::Deleted];
-/// Each run is a commit.
-const EVERY_MICROS_MIN: i64 = 1_000_000;
 /// For the name of a hook, a secret or a destination.
 const NAME_BYTES_MAX: usize = 64;
 
@@ -52,7 +48,7 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         catalog.logic.hooks.push(hook);
     }
     for each in shapes.schedules {
-        let schedule = schedule(*each, report);
+        let schedule = schedule::times(*each, report).map(|times| Schedule { run: run(*each), times });
         if schedule.as_ref().is_some_and(|schedule| catalog.logic.schedules.contains(schedule)) {
             report.add(each.place(""), "schedule", "This @schedule is declared twice: remove one of them.");
         }
@@ -148,20 +144,4 @@ fn hook(catalog: &Catalog, each: DirectiveUse<'_>, report: &mut Report<'_>) -> H
     }
     let methods = BTreeSet::from_iter(named.into_iter().flatten().map(str::to_owned));
     Hook { name, run: run(each), secret, methods: methods.into_iter().collect() }
-}
-
-fn schedule(each: DirectiveUse<'_>, report: &mut Report<'_>) -> Option<Schedule> {
-    let every_micros = lifetime::duration(each, "schedule", "every", report)?;
-    let offset =
-        each.text("offset").map(|text| scalar::coerce(scalar::Scalar::Duration, None, &Input::String(text.into())));
-    let (argument, reason) = match offset.unwrap_or(Ok(Value::Duration(0))) {
-        _ if every_micros < EVERY_MICROS_MIN => ("every", "It must be at least \"PT1S\".".to_owned()),
-        Ok(Value::Duration(offset_micros)) if (0..every_micros).contains(&offset_micros) => {
-            return Some(Schedule { run: run(each), every_micros, offset_micros });
-        }
-        Ok(_) => ("offset", "It must not be negative, and must be less than \"every\".".to_owned()),
-        Err(reason) => ("offset", reason),
-    };
-    report.add(each.place(argument), "schedule", format!("\"{argument}\" of @schedule cannot be used. {reason}"));
-    None
 }

@@ -1,10 +1,10 @@
 //! `@function` and `@action`: the fields of `Query` and `Mutation`, and the `input` types of their arguments.
 
-use super::directive::{self, Location};
+use super::directive::{self, DirectiveUse, Location};
 use super::document::RootType;
 use super::report::Report;
 use super::shape::{self, Shapes};
-use super::{access, default};
+use super::{access, default, lifetime};
 use crate::access::{ADMIN, PUBLIC, Roles, USER, role_catalog};
 use crate::catalog::{
     Argument, ArgumentKind, Catalog, Field, FieldKind, InputType, OnDelete, Restrictions, RootFunction, Scalar,
@@ -20,6 +20,8 @@ use vivarium_storage::FieldId;
 const RULE: &str = "function";
 /// As for embedded types.
 const INPUT_DEPTH_MAX: usize = 8;
+/// Each step runs the live queries of the function again.
+const CLOCK_MICROS_MIN: i64 = 1_000_000;
 
 /// Adds the functions and their input types to a catalog that has all else.
 pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, report: &mut Report<'_>) {
@@ -121,6 +123,7 @@ impl Resolver<'_> {
             is_action: uses.one("action").is_some(),
             arguments,
             rule: access::rule_with_role(function),
+            clock_micros: clock_micros(root, function, report),
         })
     }
 
@@ -267,4 +270,14 @@ fn check_readable(catalog: &Catalog, function: &RootFunction, name: &Name, repor
             report.add(name.location(), RULE, message);
         }
     }
+}
+
+fn clock_micros(root: &RootType<'_>, function: DirectiveUse<'_>, report: &mut Report<'_>) -> Option<i64> {
+    let reason = match lifetime::duration(function, RULE, "clock", report)? {
+        _ if root.name == "Mutation" => "A function of Mutation has the exact time: remove it.",
+        ..CLOCK_MICROS_MIN => "It must be at least \"PT1S\".",
+        micros => return Some(micros),
+    };
+    report.add(function.place("clock"), RULE, format!("\"clock\" of @function cannot be used. {reason}"));
+    None
 }

@@ -34,6 +34,7 @@ mod previous;
 pub mod redeclare;
 mod relation;
 mod report;
+mod schedule;
 mod search;
 mod shape;
 mod source;

@@ -7,7 +7,7 @@ use super::meter::exceeded;
 use super::operation::{FailedOperation, Refusal};
 use super::steps::Call;
 use super::tx::{Purpose, Tx};
-use crate::database::jobs::{self, Work};
+use crate::database::jobs::QueueChange;
 use crate::database::request::execution::Execution;
 use crate::{ApiError, Code, TransactionError};
 use serde_json::json;
@@ -24,10 +24,10 @@ pub(super) struct Invocation<'a> {
     pub(super) purpose: Purpose,
 }
 
-/// What a call has returned, as JSON, and what it has added to the queue.
+/// What a call has returned, as JSON, and what it does to the queue.
 pub(super) struct Finished {
     pub(super) result: String,
-    pub(super) jobs: Vec<(i64, Work)>,
+    pub(super) jobs: Vec<QueueChange>,
 }
 
 /// Why a call has not returned.
@@ -63,10 +63,9 @@ impl Execution<'_> {
         invocation: Invocation<'_>,
     ) -> Result<String, TransactionError> {
         let Finished { result, jobs } = self.call(transaction, invocation).await?;
-        if let Some(reason) = jobs.iter().find_map(|(_, work)| work.level_reason()) {
-            jobs::require_level(self.database.node(), transaction, reason).await?;
+        for change in jobs {
+            Box::pin(change.apply(self, transaction)).await?;
         }
-        jobs.into_iter().for_each(|(due_micros, work)| jobs::add(self, transaction, due_micros, work));
         Ok(result)
     }
 

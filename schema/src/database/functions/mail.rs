@@ -4,7 +4,7 @@ use super::call::Invocation;
 use super::outgoing::Outgoing;
 use super::tx::Purpose;
 use crate::auth::{Mail, MailKind};
-use crate::database::jobs::{Control, Work};
+use crate::database::jobs::{Control, QueueChange, Work};
 use crate::database::request::execution::Execution;
 use crate::{ApiError, Code, Database, TransactionError};
 use serde_json::json;
@@ -40,7 +40,10 @@ impl Database {
             let mut execution = Execution::anonymous(self, attempt.schema.clone(), self.default_deadline());
             let finished =
                 execution.call(&mut attempt.transaction, Invocation { export, argument, purpose: Purpose::Mail });
-            let request = |(_, work)| if let Work::Delivery { request, .. } = work { Some(request) } else { None };
+            let request = |change| match change {
+                QueueChange::Add(Work::Delivery { request, .. }, _) => Some(request),
+                _ => None,
+            };
             Ok(Some(finished.await?.jobs.into_iter().filter_map(request).collect()))
         })
     }

@@ -15,6 +15,7 @@ mod exceptions;
 mod failure;
 mod fair_queue;
 mod hook;
+mod later;
 mod log;
 mod mail;
 mod meter;

@@ -3,14 +3,15 @@
 use super::Endpoints;
 use super::action::{Effect, Effects};
 use super::hook::{HookCall, RespondOptions};
+use super::later;
 use super::log::{Log, LogLevel, LogLine};
 use super::meter::Meter;
 use super::outgoing::SendQuestion;
 use super::secret::{SignQuestion, VerifyOptions, VerifyQuestion};
-use crate::database::jobs::{Retries, Work};
+use crate::database::jobs::{Later, QueueChange, Retries, Work};
 use crate::database::request::execution::Execution;
-use crate::scalar::{self, Scalar};
-use crate::{ApiError, Catalog, Code, Input, did_you_mean, untrusted_json};
+use crate::scalar;
+use crate::{ApiError, Catalog, Code, did_you_mean, untrusted_json};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -18,15 +19,13 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use vivarium_storage::runtime::{Runtime, mutant};
 
-/// A hundred years, as for `@ttl`.
-const DELAY_MICROS_MAX: i64 = 36_500 * 86_400_000_000;
 /// For the reason of `tx.fail`. A longer message is cut, since it may quote the client.
 const FAILURE_BYTES_MAX: usize = 4 << 10;
 
 /// Why an export is called, which decides what it may do.
 #[derive(Clone)]
 pub(super) enum Purpose {
-    /// It only reads, and has no clock and no chance.
+    /// It only reads, and has no chance. It has a clock only with `@function(clock:)`.
     Query,
     Write,
     /// As `Write`, once it has verified its sender.
@@ -41,8 +40,8 @@ pub(super) enum Purpose {
 pub(super) struct Tx {
     purpose: Purpose,
     is_verified: bool,
-    /// What it has added to the queue, each with its due time.
-    pub(super) jobs: Vec<(i64, Work)>,
+    /// What it does to the queue, in order.
+    pub(super) jobs: Vec<QueueChange>,
     /// What an action has started.
     pub(super) effects: Effects,
     /// The part that all its log lines share.
@@ -75,7 +74,11 @@ enum Question<'a> {
         name: String,
         #[serde(borrow)]
         argument: Option<&'a RawValue>,
-        delay: Option<Value>,
+        when: Option<Value>,
+    },
+    Cancel {
+        #[serde(default)]
+        key: Value,
     },
     Send(#[serde(borrow)] Box<SendQuestion<'a>>),
     Fetch(#[serde(borrow)] Box<SendQuestion<'a>>),
@@ -144,7 +147,7 @@ impl Tx {
 
     fn value(&mut self, question: Question<'_>, meter: &Meter) -> Result<String, Refusal> {
         if matches!(question, Question::Token | Question::Fail { .. } | Question::Later { .. } | Question::Send { .. })
-            || matches!(question, Question::Sign(_) | Question::Respond(_))
+            || matches!(question, Question::Cancel { .. } | Question::Sign(_) | Question::Respond(_))
         {
             self.require_verified()?;
         }
@@ -169,7 +172,7 @@ impl Tx {
             (Question::Fetch(_) | Question::Call { .. }, _) => {
                 throw("fetch and call work only in an action, since a transaction may run several times: use tx.send")
             }
-            (Question::Later { .. } | Question::Send { .. }, Purpose::Action) => {
+            (Question::Later { .. } | Question::Cancel { .. } | Question::Send { .. }, Purpose::Action) => {
                 throw("an action has no transaction: use the queue in another export, with ctx.call")
             }
             (Question::Env, _) => Ok(json!(self.endpoints.env).to_string()),
@@ -184,8 +187,9 @@ impl Tx {
             }
             (Question::Respond(options), Purpose::Hook(hook)) => answer_of("respond", hook.respond(options)),
             (Question::Respond(_), _) => throw("tx.respond works only in a hook"),
-            (Question::Now | Question::Token | Question::Seed, Purpose::Query) => {
-                throw("a query has no clock and no random numbers, because its result may depend only on data")
+            (Question::Now, Purpose::Query) => self.rounded_time(),
+            (Question::Token | Question::Seed, Purpose::Query) => {
+                throw("a query has no random numbers, because its result may depend only on data")
             }
             (Question::Later { .. } | Question::Send { .. }, Purpose::Query) => {
                 throw("a query cannot add a job or send a request")
@@ -193,18 +197,22 @@ impl Tx {
             (Question::Later { .. }, Purpose::Mail) => {
                 throw("a mail function cannot add a job, because its token must not be stored")
             }
+            (Question::Cancel { .. }, Purpose::Query | Purpose::Mail) => {
+                throw("a query or a mail function cannot cancel a job")
+            }
             (Question::Now, _) => Ok(date_time(self.line.time_micros).to_string()),
             (Question::Token, _) => Ok(format!("\"{:032x}\"", u128::from_be_bytes(self.runtime.random_bytes()))),
             (Question::Seed, _) if mutant("random-is-the-engines") => Ok("null".to_owned()),
             (Question::Seed, _) => Ok(json!([(); 4].map(|()| self.runtime.random() as i32)).to_string()),
-            (Question::Later { name, argument, delay }, _) => {
-                let delay = self.check_export(&name).and_then(|()| delay_micros(delay));
-                let delay = delay.map_err(|reason| Refusal::Throw(format!("tx.later: {reason}")))?;
-                self.add(delay, Work::Call { run: name, argument: json_text(argument) }, meter)
+            (Question::Later { name, argument, when }, _) => {
+                let later = self.check_export(&name).and_then(|()| later::read(when, self.line.time_micros));
+                let later = later.map_err(|reason| Refusal::Throw(format!("tx.later: {reason}")))?;
+                self.add(Work::Call { run: name, argument: json_text(argument) }, later, meter)
             }
+            (Question::Cancel { key }, _) => self.cancel(key, meter),
             (Question::Send(question), _) => {
                 let work = self.delivery(*question).map_err(|reason| Refusal::Throw(format!("tx.send: {reason}")))?;
-                self.add(0, work, meter)
+                self.add(work, Later::default(), meter)
             }
         }
     }
@@ -241,10 +249,28 @@ impl Tx {
         self.catalog.logic.exports(name).then_some(()).ok_or_else(unknown)
     }
 
-    fn add(&mut self, delay_micros: i64, work: Work, meter: &Meter) -> Result<String, Refusal> {
+    fn add(&mut self, work: Work, later: Later, meter: &Meter) -> Result<String, Refusal> {
         meter.count_job(work.payload_bytes())?;
-        self.jobs.push((self.line.time_micros.saturating_add(delay_micros), work));
+        self.jobs.push(QueueChange::Add(work, later));
         Ok("null".to_owned())
+    }
+
+    fn cancel(&mut self, key: Value, meter: &Meter) -> Result<String, Refusal> {
+        let key = later::read_key(key).map_err(|reason| Refusal::Throw(format!("tx.cancel: {reason}")))?;
+        meter.count_job(0)?;
+        self.jobs.push(QueueChange::Cancel { key });
+        Ok("null".to_owned())
+    }
+
+    /// The time of a query.
+    fn rounded_time(&self) -> Result<String, Refusal> {
+        // Any other export is called by an action, whose result is neither live nor shared.
+        let Some(step) = self.catalog.logic.function(&self.line.function).map_or(Some(1), |it| it.clock_micros) else {
+            let message = "this query has no clock: add clock: \"PT1M\" to its @function, for the time to the minute";
+            return Err(Refusal::Throw(message.to_owned()));
+        };
+        let now = self.line.time_micros;
+        Ok(date_time(now - now.rem_euclid(step)).to_string())
     }
 }
 
@@ -294,15 +320,5 @@ fn rejection(reason: Option<Value>, message: Option<Value>) -> Refusal {
             );
             ApiError::new(Code::FunctionFailed, message).into()
         }
-    }
-}
-
-fn delay_micros(delay: Option<Value>) -> Result<i64, String> {
-    let Some(delay) = delay else { return Ok(0) };
-    let coerced =
-        delay.as_str().and_then(|text| scalar::coerce(Scalar::Duration, None, &Input::String(text.to_owned())).ok());
-    match coerced {
-        Some(vivarium_storage::Value::Duration(micros @ 0..=DELAY_MICROS_MAX)) => Ok(micros),
-        _ => Err("the delay is a duration like \"PT30M\" or \"P7D\", from \"PT0S\" to \"P36500D\"".to_owned()),
     }
 }

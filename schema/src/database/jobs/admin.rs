@@ -6,11 +6,11 @@ use super::lane::pause;
 use super::row::{self, Job, JobState, Place, Work};
 use super::selection::JobSelection;
 use crate::auth::Scope;
+use crate::catalog::{Schedule, Times};
 use crate::database::transact::Attempt;
 use crate::{Database, Session, TransactionError, commit, counted};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error};
-use vivarium_storage::Space;
 use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -44,7 +44,9 @@ pub struct JobInfo {
     pub kind: JobKind,
     /// The export, or the destination.
     pub name: String,
-    /// The argument, or the method, the path and the body.
+    /// By which a call can be replaced or cancelled.
+    pub key: Option<String>,
+    /// The argument; the method, the path and the body; or the cron line with its zone.
     pub detail: String,
     /// Its attempts so far.
     pub attempts: u32,
@@ -133,6 +135,7 @@ impl Database {
     }
 
     /// Makes jobs due now, with three more days of retries: these, or else all that were given up. Returns their number.
+    /// A waiting request with the option `attempts` keeps its count, and stays as it is if it has had them all.
     ///
     /// # Errors
     /// `NOT_FOUND` for an unknown id, before anything is changed; as [`Database::jobs`].
@@ -235,16 +238,22 @@ fn change_batch(
             break;
         }
         visited += 1;
-        let job = match (place.take(transaction, database, &attempt.catalog.logic), action) {
+        let mut job = match (place.open(transaction, database, &attempt.catalog.logic), action) {
             (Ok(Some(job)), _) => job,
             (Ok(None), _) | (Err(Error::KeyMissing(_)), JobAction::Retry) => continue,
             (Err(Error::KeyMissing(_)), JobAction::Drop) => {
-                transaction.delete(Space::Meta, place.key(database));
+                place.delete(transaction, database);
                 found += 1;
                 continue;
             }
             (Err(error), _) => return Err(error.into()),
         };
+        let is_waiting = place.state == JobState::Waiting;
+        // Its last attempt may still be answered.
+        if action == JobAction::Retry && is_waiting && job.is_spent() {
+            continue;
+        }
+        place.delete(transaction, database);
         (found, bytes) = (found + 1, bytes + job.work.payload_bytes());
         match (action, &job.work) {
             // It is still the run of its time.
@@ -252,12 +261,14 @@ fn change_batch(
                 drop(Job { attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
             }
             (JobAction::Retry, _) => {
-                drop(Job { since_micros: now, attempts: 0, ..job }.put_waiting(transaction, database, place.id, now))
+                job.end_attempt();
+                let attempts = if is_waiting && job.has_attempts_max() { job.attempts } else { 0 };
+                let job = Job { since_micros: now, local_seconds: None, attempts, ..job };
+                job.put_waiting(transaction, database, place.id, now);
             }
             (JobAction::Drop, Work::Schedule(schedule)) if attempt.catalog.logic.schedules.contains(schedule) => {
-                let due = schedule.next_after(now.max(job.since_micros));
-                let inherited = row::Inherited { error: None, cluster: job.cluster.clone() };
-                row::put_run(transaction, database, schedule, (now, due), inherited);
+                job.done.add(schedule, job.since_micros);
+                job.next_run(schedule, now).put_run(transaction, database, place.id);
             }
             (JobAction::Drop, _) => {
                 let error = Some("An admin has dropped the request.".to_owned());
@@ -280,6 +291,7 @@ impl JobInfo {
             id: row::id_text(place.id),
             kind: JobKind::Unreadable,
             name: place.lane,
+            key: None,
             detail: String::new(),
             attempts: 0,
             created_micros: place.time_micros,
@@ -288,9 +300,12 @@ impl JobInfo {
         }
     }
 
-    pub(super) fn of(place: &Place, Job { work, created_micros, attempts, error, .. }: Job) -> JobInfo {
+    pub(super) fn of(place: &Place, Job { work, created_micros, attempts, error, key, .. }: Job) -> JobInfo {
         let (kind, name, detail) = match work {
             Work::Call { run, argument } => (JobKind::Call, run, argument),
+            Work::Schedule(Schedule { run, times: Times::Cron { cron, time_zone } }) => {
+                (JobKind::Schedule, run, format!("{cron} in {time_zone}"))
+            }
             Work::Schedule(schedule) => (JobKind::Schedule, schedule.run, String::new()),
             Work::Delivery { request, .. } => {
                 let parts = [request.method, request.path, request.body.unwrap_or_default()];
@@ -305,6 +320,7 @@ impl JobInfo {
             id: row::id_text(place.id),
             kind,
             name,
+            key,
             detail,
             attempts,
             created_micros,

@@ -13,7 +13,7 @@ use serde_json::json;
 use std::sync::atomic::Ordering::Relaxed;
 use vivarium_consensus::{DiskSpace, Error, Transaction};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{DocumentId, KeyRange, Space};
+use vivarium_storage::{DocumentId, KeyRange};
 
 const SECOND_MICROS: i64 = 1_000_000;
 const DAY_MICROS: i64 = 86_400 * SECOND_MICROS;
@@ -26,6 +26,14 @@ const FAILED_RETENTION_MICROS: i64 = 14 * DAY_MICROS;
 /// Rows that one commit deletes.
 const PRUNE_BATCH: usize = 500;
 
+/// What becomes of a job whose attempt has failed.
+enum Fate {
+    Retried,
+    GivenUp,
+    /// The row of its schedule has moved on to the next run, and has the error.
+    RunGivenUp,
+}
+
 impl Database {
     /// Runs the call or the schedule at `place`, if it is still there.
     pub(super) async fn attempt_call(&self, place: &Place) -> Result<(), TransactionError> {
@@ -37,7 +45,9 @@ impl Database {
                     return Ok(false);
                 }
                 let fetch = if is_split { Place::open } else { Place::take };
-                let Some(job) = fetch(place, transaction, self.id(), &attempt.catalog.logic)? else { return Ok(false) };
+                let Some(mut job) = fetch(place, transaction, self.id(), &attempt.catalog.logic)? else {
+                    return Ok(false);
+                };
                 if let Some(due) = job.original_due(now(attempt)) {
                     job.reschedule(&mut attempt.transaction, self.id(), place.id, due);
                     return Ok(false);
@@ -53,8 +63,8 @@ impl Database {
                         // Its row only moves, and so makes no room for the writes of the run.
                         attempt.transaction.exempt(place.key(self.id()));
                         let now = now(attempt).max(since_micros);
-                        let inherited = row::Inherited { error: None, cluster: job.cluster.clone() };
-                        row::put_next_run(&mut attempt.transaction, self.id(), schedule, now, inherited);
+                        job.done.add(schedule, since_micros);
+                        job.next_run(schedule, now).put_run(&mut attempt.transaction, self.id(), place.id);
                         let lineage = Lineage::of_run(&attempt.transaction, self.id(), place.id, &job);
                         let argument = json!({ "time": date_time(since_micros) }).to_string();
                         call(attempt, (id, lineage), &schedule.run, argument).await?;
@@ -114,9 +124,10 @@ impl Database {
                 let is_given_up = is_final || job.is_spent() || now - job.since_micros >= RETRY_MICROS_MAX;
                 match &job.work {
                     Work::Schedule(schedule) if is_given_up || due >= schedule.next_after(now) => {
-                        let inherited = row::Inherited { error: job.error.clone(), cluster: job.cluster.clone() };
-                        row::put_next_run(transaction, self.id(), schedule, now.max(job.since_micros), inherited);
-                        return Ok(Some((name, true)));
+                        let error = Some(format!("The run for {} was given up: {error}", job.planned_run()));
+                        let next = Job { error, ..job.next_run(schedule, now.max(job.since_micros)) };
+                        next.put_run(transaction, self.id(), place.id);
+                        return Ok(Some((name, Fate::RunGivenUp)));
                     }
                     _ if is_given_up => {
                         job.queue_give_up(transaction, self.id(), place.id, now);
@@ -124,16 +135,26 @@ impl Database {
                     }
                     _ => drop(job.put_waiting(transaction, self.id(), place.id, due)),
                 }
-                Ok(Some((name, is_given_up)))
+                Ok(Some((name, if is_given_up { Fate::GivenUp } else { Fate::Retried })))
             })
         });
         let (database, job, error) = (&self.inner.name, row::id_text(place.id), self.loggable(error));
         match recorded.await? {
-            Some((name, true)) => {
+            Some((name, Fate::RunGivenUp)) => {
+                self.counters().jobs_given_up.fetch_add(1, Relaxed);
+                tracing::warn!(
+                    database,
+                    job,
+                    name,
+                    error,
+                    "a run of a schedule was given up: see `vivarium jobs list`"
+                );
+            }
+            Some((name, Fate::GivenUp)) => {
                 self.counters().jobs_given_up.fetch_add(1, Relaxed);
                 tracing::warn!(database, job, name, error, "a job was given up: see `vivarium jobs list --failed`");
             }
-            Some((name, false)) => {
+            Some((name, Fate::Retried)) => {
                 sometimes("a job is retried");
                 self.counters().jobs_retried.fetch_add(1, Relaxed);
                 tracing::warn!(database, job, name, error, "a job failed, and will be retried");
@@ -150,7 +171,7 @@ impl Database {
         let pruned = self.transact(self.job_options().without_quota(), |attempt| {
             Box::pin(async move {
                 let places = row::places(&mut attempt.transaction, range.clone(), PRUNE_BATCH).await?;
-                places.iter().for_each(|place| attempt.transaction.delete(Space::Meta, place.key(self.id())));
+                places.iter().for_each(|place| place.delete(&mut attempt.transaction, self.id()));
                 Ok(places.len() == PRUNE_BATCH)
             })
         });

@@ -67,8 +67,11 @@ impl Database {
             return Ok(());
         }
         let mut writes = QueueWrites { submitted: runtime::now(), taken: None, put: Vec::new() };
-        for key in transaction.written(Space::Meta) {
-            let Some(place) = Place::parse(&key) else { continue };
+        let mut places = Vec::from_iter(transaction.written(Space::Meta).iter().filter_map(|key| Place::parse(key)));
+        // A deleted row that has a key may be one that the running job has cancelled.
+        places.sort_by_key(|place| place.digest.is_some());
+        for place in places {
+            let key = place.key(self.id());
             if place.state == JobState::Waiting && writes.taken.is_none() {
                 let before = transaction.at(transaction.version())?;
                 writes.taken = QueueRow::read(&before, &key, &place);

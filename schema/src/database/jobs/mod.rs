@@ -5,10 +5,12 @@
 
 mod admin;
 mod attempt;
+mod change;
 mod control;
 mod delivery;
 #[cfg(madsim)]
 mod journal;
+mod key_index;
 mod lane;
 mod lease;
 mod lineage;
@@ -16,24 +18,26 @@ mod parked;
 mod reply;
 mod retries;
 mod row;
+mod schedule;
 mod selection;
 mod stranded;
 
 use super::Database;
 use super::background::{BackgroundTask, Next, Schedule, TaskKind};
-use super::request::execution::Execution;
 use crate::catalog::Logic;
-use crate::{TransactionError, commit, feature_level};
+use crate::{TransactionError, commit};
 use lane::{Lane, POLL_INTERVAL};
 use row::{Job, Place};
+use schedule::schedule_id;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Error, FeatureLevel, Node, Result, Transaction};
+use vivarium_consensus::{Consistency, Error, Node, Result, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{self, BoxFuture, Task, mutant, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, Task};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 pub use admin::{JobAction, JobInfo, JobKind, JobStatus};
+pub(super) use change::{Due, Later, QueueChange};
 pub(super) use control::Control;
 pub use control::Pause;
 pub use delivery::Delivery;
@@ -94,33 +98,6 @@ impl Lanes {
     }
 }
 
-/// Adds a job to a function's transaction.
-pub(super) fn add(execution: &mut Execution<'_>, transaction: &mut Transaction, due_micros: i64, work: Work) {
-    let database = execution.database;
-    let id = match &mut execution.lineage {
-        Some(lineage) if !mutant("replayed-job-draws-ids") => lineage.next_id(&work),
-        _ => execution.runtime.document_id(),
-    };
-    if let (Work::Delivery { request, .. }, true) = (&work, mutant("request-leaves-before-commit")) {
-        drop(database.hand_over(id, request.clone(), false));
-    }
-    sometimes("a function adds a job");
-    Job::new(work, execution.now_micros, due_micros).put_waiting(transaction, database.id(), id, due_micros);
-}
-
-/// Fails with `reason` while a member runs a release that would misread a new kind of row.
-pub(super) async fn require_level(
-    node: &Node,
-    transaction: &mut Transaction,
-    reason: &str,
-) -> std::result::Result<(), TransactionError> {
-    // Asking the members takes a round trip, which only the first such row needs.
-    if transaction.required_level()? >= FeatureLevel::EXACT_RESULTS {
-        return Ok(());
-    }
-    feature_level::require(node, transaction, FeatureLevel::EXACT_RESULTS, reason).await
-}
-
 /// The calls and requests that a transaction has added so far.
 pub(super) fn added(transaction: &mut Transaction, database: DatabaseId) -> Result<Vec<Work>> {
     let (waiting, mut added) = (JobState::Waiting.range(database), Vec::new());
@@ -143,11 +120,10 @@ pub(super) fn activate(
     }
     // A row that is late or retrying stays, and is deleted when it is due.
     for ended in previous.schedules.iter().filter(|each| !target.schedules.contains(each)) {
-        let place = Place::waiting("", ended.next_after(now), row::schedule_id(ended));
-        transaction.delete(Space::Meta, place.key(database));
+        Place::waiting("", ended.next_after(now), schedule_id(ended)).delete(transaction, database);
     }
     for started in target.schedules.iter().filter(|each| !previous.schedules.contains(each)) {
-        row::put_next_run(transaction, database, started, now, row::Inherited::default());
+        Job::first_of(started, now).put_run(transaction, database, schedule_id(started));
     }
     Ok(())
 }

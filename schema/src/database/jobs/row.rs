@@ -1,11 +1,13 @@
-//! The rows of the queue: `[1e][database][state][lane][00][time][id]`, with a job as JSON.
+//! The rows of the queue: `[1e][database][state][lane][00][time][id]`, then the digest of the job's key if it has one.
 //!
-//! They are in the meta space, which every node has, and are sealed if any collection of their database is.
+//! The value is the job as JSON. They are in the meta space, which every node has, and are sealed if any collection of
+//! their database is.
 
 use super::retries::Retries;
+use super::key_index::KeyDigest;
+use super::schedule::{Done, schedule_id};
 use crate::catalog::{Logic, Schedule};
 use crate::database::Outgoing;
-use crate::database::request::fingerprint::hash;
 use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Result, Transaction};
@@ -36,6 +38,21 @@ pub(super) struct Job {
     /// Of a schedule, the cluster that planned its first run. A restored copy keeps it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) cluster: Option<String>,
+    /// Of a schedule, see [`crate::catalog::Run`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) local_seconds: Option<i64>,
+    /// Of a schedule, its earlier runs.
+    #[serde(default, skip_serializing_if = "Done::is_empty")]
+    pub(super) done: Done,
+    /// The time that a call was given in place of a delay.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) at_micros: Option<i64>,
+    /// By which a call can be replaced or cancelled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) key: Option<String>,
+    /// That of its [`Place`].
+    #[serde(skip)]
+    pub(super) digest: Option<KeyDigest>,
 }
 
 /// What a job does. Arguments and contexts are JSON.
@@ -66,6 +83,8 @@ pub(super) struct Place {
     pub(super) time_micros: i64,
     /// It stays the same when the row moves.
     pub(super) id: DocumentId,
+    /// Of the job's key. So a row that cannot be opened is deleted with its entry in the index.
+    pub(super) digest: Option<KeyDigest>,
 }
 
 impl JobState {
@@ -94,7 +113,7 @@ impl Work {
     }
 
     /// Why a release before feature level 9 would get it wrong, if it would.
-    pub(in crate::database) fn level_reason(&self) -> Option<&'static str> {
+    pub(super) fn level_reason(&self) -> Option<&'static str> {
         let Work::Delivery { request, retries, .. } = self else { return None };
         let is_new = retries.has_options() || !request.secrets.is_empty() || request.idempotency_key().is_some();
         is_new.then_some("Older releases ignore attempts, onGiveUp, tx.secret and the Idempotency-Key of a request.")
@@ -114,7 +133,19 @@ impl Work {
 
 impl Job {
     pub(super) fn new(work: Work, created_micros: i64, due_micros: i64) -> Job {
-        Job { work, created_micros, since_micros: due_micros, attempts: 0, error: None, cluster: None }
+        Job {
+            work,
+            created_micros,
+            since_micros: due_micros,
+            attempts: 0,
+            error: None,
+            cluster: None,
+            local_seconds: None,
+            done: Done::default(),
+            at_micros: None,
+            key: None,
+            digest: None,
+        }
     }
 
     pub(super) fn put_waiting(
@@ -125,9 +156,7 @@ impl Job {
         due_micros: i64,
     ) -> Place {
         let lane = if let Work::Delivery { request, .. } = &self.work { request.destination.as_str() } else { "" };
-        let place = Place::waiting(lane, due_micros, id);
-        meta::put_confidential(transaction, place.key(database), self);
-        place
+        self.put(transaction, database, Place::waiting(lane, due_micros, id))
     }
 
     pub(super) fn put_failed(
@@ -137,43 +166,55 @@ impl Job {
         id: DocumentId,
         now_micros: i64,
     ) {
-        meta::put_confidential(transaction, Place::failed(now_micros, id).key(database), self);
+        self.put(transaction, database, Place::failed(now_micros, id));
+    }
+
+    fn put(&self, transaction: &mut Transaction, database: DatabaseId, place: Place) -> Place {
+        let place = Place { digest: self.digest, ..place };
+        meta::put_confidential(transaction, place.key(database), self);
+        if let Some(digest) = self.digest {
+            transaction.put(Space::Meta, digest.entry(database), place.key(database).to_vec());
+        }
+        place
     }
 }
 
 impl Place {
     pub(super) fn waiting(lane: &str, time_micros: i64, id: DocumentId) -> Place {
-        Place { state: JobState::Waiting, lane: lane.to_owned(), time_micros, id }
+        Place { state: JobState::Waiting, lane: lane.to_owned(), time_micros, id, digest: None }
     }
 
     pub(super) fn failed(time_micros: i64, id: DocumentId) -> Place {
-        Place { state: JobState::Failed, lane: String::new(), time_micros, id }
+        Place { state: JobState::Failed, lane: String::new(), time_micros, id, digest: None }
     }
 
     pub(super) fn key(&self, database: DatabaseId) -> Key {
         let time = self.time_micros.max(0).to_be_bytes();
+        let digest = self.digest.as_ref().map_or(&[][..], |digest| &digest.0[..]);
         meta::key(
             MetaKind::Job,
             database,
-            &[&[self.state as u8], self.lane.as_bytes(), &[0], &time, &self.id.0].concat(),
+            &[&[self.state as u8], self.lane.as_bytes(), &[0], &time, &self.id.0, digest].concat(),
         )
     }
 
     pub(super) fn parse(key: &[u8]) -> Option<Place> {
         let (state, rest) = meta::split(MetaKind::Job, key)?.1.split_first()?;
-        let (rest, id) = rest.split_last_chunk()?;
-        let (lane, time) = rest.split_last_chunk()?;
+        let (lane, rest) = rest.split_at(rest.iter().position(|byte| *byte == 0)?);
+        let (time, rest) = rest[1..].split_first_chunk()?;
+        let (id, digest) = rest.split_first_chunk()?;
         Some(Place {
             state: [JobState::Waiting, JobState::Failed].into_iter().find(|each| *each as u8 == *state)?,
-            lane: String::from_utf8(lane.strip_suffix(&[0])?.to_vec()).ok()?,
+            lane: String::from_utf8(lane.to_vec()).ok()?,
             time_micros: i64::from_be_bytes(*time),
             id: DocumentId(*id),
+            digest: digest.try_into().ok().map(KeyDigest),
         })
     }
 
     /// The job, if it is still here. The row joins the read set.
     pub(super) fn read(&self, transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Job>> {
-        meta::get(transaction, &self.key(database))
+        Ok(meta::get(transaction, &self.key(database))?.map(|job: Job| Job { digest: self.digest, ..job }))
     }
 
     /// As [`Place::read`], but a schedule needs no key: its row follows from its declaration and its time.
@@ -186,9 +227,7 @@ impl Place {
         match self.read(transaction, database) {
             Err(missing @ Error::KeyMissing(_)) if !mutant("schedule-needs-its-lost-key") => {
                 let schedule = logic.schedules.iter().find(|each| schedule_id(each) == self.id).ok_or(missing)?;
-                // The row of a retry is later than its run.
-                let due = schedule.next_after(self.time_micros - schedule.every_micros);
-                Ok(Some(Job::new(Work::Schedule(schedule.clone()), due, due)))
+                Ok(Some(Job::at_place(schedule, self.time_micros)))
             }
             read => read,
         }
@@ -201,7 +240,15 @@ impl Place {
         database: DatabaseId,
         logic: &Logic,
     ) -> Result<Option<Job>> {
-        Ok(self.open(transaction, database, logic)?.inspect(|_| transaction.delete(Space::Meta, self.key(database))))
+        Ok(self.open(transaction, database, logic)?.inspect(|_| self.delete(transaction, database)))
+    }
+
+    /// Deletes the row, and frees the job's key.
+    pub(super) fn delete(&self, transaction: &mut Transaction, database: DatabaseId) {
+        transaction.delete(Space::Meta, self.key(database));
+        if let Some(digest) = self.digest {
+            transaction.delete(Space::Meta, digest.entry(database));
+        }
     }
 }
 
@@ -221,44 +268,6 @@ pub(super) fn between_lanes(database: DatabaseId, lanes: &[&String]) -> Vec<KeyR
     lanes.iter().zip(ends).map(|(lane, end)| KeyRange { start: key(lane, 1), end }).collect()
 }
 
-/// What the run of a schedule takes over from the one before it.
-#[derive(Default)]
-pub(super) struct Inherited {
-    pub(super) error: Option<String>,
-    pub(super) cluster: Option<String>,
-}
-
-/// Writes the row of a schedule's first run after `now_micros`.
-pub(super) fn put_next_run(
-    transaction: &mut Transaction,
-    database: DatabaseId,
-    schedule: &Schedule,
-    now_micros: i64,
-    inherited: Inherited,
-) {
-    put_run(transaction, database, schedule, (now_micros, schedule.next_after(now_micros)), inherited);
-}
-
-/// Writes the row of a schedule's run at `due`.
-pub(super) fn put_run(
-    transaction: &mut Transaction,
-    database: DatabaseId,
-    schedule: &Schedule,
-    (now_micros, due): (i64, i64),
-    Inherited { error, cluster }: Inherited,
-) {
-    let cluster = cluster.or_else(|| Some(transaction.cluster().to_string()));
-    let job = Job { error, cluster, ..Job::new(Work::Schedule(schedule.clone()), now_micros, due) };
-    let place = job.put_waiting(transaction, database, schedule_id(schedule), due);
-    transaction.exempt(place.key(database));
-}
-
-/// The same for all runs, so two rows for one time are one.
-pub(super) fn schedule_id(schedule: &Schedule) -> DocumentId {
-    let times = [schedule.every_micros, schedule.offset_micros].map(i64::to_be_bytes).concat();
-    DocumentId(*hash([schedule.run.as_bytes(), &times].into_iter()).first_chunk().expect("a digest has 32 bytes"))
-}
-
 /// A job's id as a UUID.
 pub(in crate::database) fn id_text(id: DocumentId) -> String {
     let mut quoted = Vec::new();
@@ -275,8 +284,13 @@ mod tests {
         let place = Place::waiting("to", 258, DocumentId([7; 16]));
         let key = place.key(DatabaseId(1));
         assert_eq!(*key, [&[0x1e, 0, 0, 0, 1, 1, b't', b'o', 0, 0, 0, 0, 0, 0, 0, 1, 2][..], &[7; 16]].concat());
+        let keyed = Place { digest: Some(KeyDigest([1; 17])), ..place.clone() };
+        assert_eq!(*keyed.key(DatabaseId(1)), [&key[..], &[1; 17]].concat());
+        assert_eq!(Place::parse(&keyed.key(DatabaseId(1))), Some(keyed));
         assert_eq!(Place::parse(&key), Some(place));
         let rows = [
+            r#"{"work":{"Call":{"run":"f","argument":"1"}},"created_micros":1,"since_micros":2,"attempts":0,"at_micros":2,"key":"k"}"#,
+            r#"{"work":{"Schedule":{"run":"f","cron":"@daily","time_zone":"UTC"}},"created_micros":1,"since_micros":2,"attempts":0,"local_seconds":3,"done":[[4,5]]}"#,
             r#"{"work":{"Call":{"run":"f","argument":"[1]"}},"created_micros":1,"since_micros":2,"attempts":3,"error":"no"}"#,
             r#"{"work":{"Schedule":{"run":"f","every_micros":5,"offset_micros":4}},"created_micros":1,"since_micros":2,"attempts":0}"#,
             r#"{"work":{"Delivery":{"request":{"destination":"to","method":"PUT","path":"/a","headers":[["b","c"]],"body":"d"},"then":"f","context":"null"}},"created_micros":1,"since_micros":2,"attempts":0}"#,

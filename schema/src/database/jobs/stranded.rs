@@ -93,7 +93,8 @@ impl Job {
         let due = match &self.work {
             _ if self.attempts > 0 => now + self.pause_micros(),
             _ if self.created_micros <= now + TOLERANCE_MICROS => return None,
-            Work::Schedule(schedule) => schedule.next_after(now),
+            Work::Schedule(schedule) => self.done.first_run(schedule, now).due_micros,
+            Work::Call { .. } if self.at_micros.is_some() && !mutant("job-at-a-time-moves") => self.at_micros?.max(now),
             Work::Call { .. } | Work::Delivery { .. } => now.saturating_add(self.since_micros - self.created_micros),
         };
         (due < place.time_micros - TOLERANCE_MICROS).then_some(due)
@@ -105,7 +106,7 @@ impl Job {
             // A planted bug: a clock that is behind for a moment makes jobs run early.
             _ if now < self.created_micros - TOLERANCE_MICROS || mutant("moved-job-runs-early") => None,
             Work::Schedule(schedule) if self.since_micros < self.created_micros => {
-                Some(schedule.next_after(self.created_micros))
+                Some(self.done.first_run(schedule, self.created_micros).due_micros)
             }
             _ => Some(self.since_micros).filter(|since| *since > now + TOLERANCE_MICROS),
         }
@@ -114,8 +115,12 @@ impl Job {
     /// Writes its row at another time.
     pub(super) fn reschedule(mut self, transaction: &mut Transaction, database: DatabaseId, id: DocumentId, due: i64) {
         // This is the time that the run of a schedule is for.
-        if matches!(self.work, Work::Schedule(_)) && (self.attempts == 0 || self.since_micros < self.created_micros) {
+        if let Work::Schedule(schedule) = &self.work
+            && (self.attempts == 0 || self.since_micros < self.created_micros)
+        {
+            let run = schedule.first_run(due - 1);
             self.since_micros = due;
+            self.local_seconds = run.local_seconds.filter(|_| run.due_micros == due);
         }
         self.put_waiting(transaction, database, id, due);
     }

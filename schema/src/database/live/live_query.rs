@@ -4,9 +4,10 @@
 //! Invariant: a result is delivered only after the subscriber was authorized in a snapshot that includes it.
 
 use super::change_batch::changed_kind;
+use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
 use super::race::race;
-use super::shared_live_query::{LiveQueryState, SharedLiveQuery, pause_after};
+use super::shared_live_query::{LiveQueryState, LiveResult, SharedLiveQuery, pause_after};
 use super::subscriber::{Subscriber, retrying};
 use crate::commit::OpenTransaction;
 use crate::database::authorize::Rights;
@@ -16,7 +17,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{self, mutant, sometimes};
+use vivarium_storage::runtime::{self, Instant, mutant, sometimes};
 
 pub(super) struct LiveQuery {
     /// `None` while it moves to another one.
@@ -26,6 +27,9 @@ pub(super) struct LiveQuery {
     digest: Fingerprint,
     version: Version,
     took: Duration,
+    /// As in the last [`LiveResult`] that it has taken.
+    began: Instant,
+    step: Option<ClockStep>,
 }
 
 /// The event that wakes a subscriber.
@@ -46,8 +50,8 @@ impl LiveQuery {
         let rights = ready.caller.rights();
         let (source, answer) =
             SharedLiveQuery::join(&subscriber.database, (&subscriber.request, ready), at_least, transaction).await?;
-        let (digest, version, took) = (answer.digest, answer.message.version, answer.took);
-        Ok((LiveQuery { source: Some(source), rights, digest, version, took }, answer.message))
+        let LiveResult { message, digest, took, began, step } = answer;
+        Ok((LiveQuery { source: Some(source), rights, digest, version: message.version, took, began, step }, message))
     }
 
     /// Waits for a result that differs from the last one.
@@ -78,15 +82,21 @@ impl LiveQuery {
             let offered =
                 if let LiveQueryState::Running { answer, .. } = &state { answer.message.version } else { Version(0) };
             let (checked, rights_changed) = subscriber.watch_rights(offered.max(self.version)).await?;
-            let may_have_differed = offered > self.version && checked.user_version > Some(offered);
+            let is_newer = matches!(&state, LiveQueryState::Running { answer, .. } if self.precedes(answer));
+            let may_have_differed = is_newer && checked.user_version > Some(offered);
             if (checked.rights != self.rights || may_have_differed) && !mutant("subscriber-keeps-initial-rights") {
                 return Ok(Event::Detached(checked.version));
             }
             match state {
                 LiveQueryState::Outdated => return Ok(Event::Detached(checked.version)),
                 LiveQueryState::Failed(interruption) => return Err(interruption),
-                LiveQueryState::Running { answer, .. } if offered > self.version => {
+                // It is of a later step, but of older data.
+                LiveQueryState::Running { .. } if is_newer && offered < self.version => {
+                    return Ok(Event::Detached(checked.version));
+                }
+                LiveQueryState::Running { answer, .. } if is_newer => {
                     (self.version, self.took) = (offered, answer.took);
+                    (self.began, self.step) = (answer.began, answer.step);
                     if std::mem::replace(&mut self.digest, answer.digest) != answer.digest {
                         return Ok(Event::Changed(answer.message));
                     }
@@ -96,6 +106,10 @@ impl LiveQuery {
             let published = async { states.changed().await.expect("the source holds the sender") };
             race(pin!(published), pin!(rights_changed)).await;
         }
+    }
+
+    fn precedes(&self, answer: &LiveResult) -> bool {
+        if answer.step == self.step { answer.message.version > self.version } else { answer.began > self.began }
     }
 }
 

@@ -4,6 +4,7 @@
 
 mod change_batch;
 mod change_stream;
+mod clock_step;
 mod continuity;
 mod dependency;
 mod footprint;

@@ -1,8 +1,11 @@
-//! Evaluates one live query for all subscribers with equal rights, whenever a commit writes into its read set.
+//! Evaluates one live query for all subscribers with equal rights, whenever a commit writes into its read set or its
+//! clock takes a step.
 //!
 //! It holds no credential: each subscriber checks its own before it takes a result.
 
+use super::clock_step::ClockStep;
 use super::message::{Interruption, Message};
+use super::race::race;
 use super::subscriber::{begin_recent, retrying};
 use super::subscription_registry::{Reservation, SubscriptionRegistry};
 use crate::commit::OpenTransaction;
@@ -12,11 +15,12 @@ use crate::database::request::prepared_operation::PreparedOperation;
 use crate::database::request::{operation, response};
 use crate::{ApiError, Database, Request};
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 use vivarium_consensus::ReadSet;
-use vivarium_storage::runtime::{self, Task, mutant, sometimes};
+use vivarium_storage::runtime::{self, Instant, Task, mutant, sometimes};
 use vivarium_storage::{DatabaseId, Version};
 
 /// A query pauses this many times as long as it ran, which bounds it to a tenth of a core.
@@ -54,6 +58,8 @@ pub(super) enum LiveQueryState {
         /// The newest version at which a subscriber has evaluated the query by itself. That result may differ from
         /// `answer`, so the subscriber has to be woken even if the next one does not.
         joined_at: Version,
+        /// The same for the steps of a clock: when the latest such evaluation began.
+        joined_when: Instant,
     },
     /// The schema has changed: subscribers move to another source.
     Outdated,
@@ -67,6 +73,10 @@ pub(super) struct LiveResult {
     pub(super) digest: Fingerprint,
     /// How long the evaluation took.
     pub(super) took: Duration,
+    /// When it began, which orders the results of two steps. Their versions may be equal.
+    pub(super) began: Instant,
+    /// The times for which it holds; `None` for all.
+    pub(super) step: Option<ClockStep>,
 }
 
 /// A live query with the rights under which it is evaluated.
@@ -91,7 +101,10 @@ impl SharedLiveQuery {
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
         let current = known.and_then(|source| Some((source.answer()?, source)));
-        if let Some((answer, source)) = current.filter(|(answer, _)| usable.contains(&answer.message.version)) {
+        if let Some((answer, source)) = current
+            && usable.contains(&answer.message.version)
+            && answer.step.is_none_or(|step| step.is_present(database))
+        {
             sometimes("a subscriber takes the current result of a live query");
             return Ok((source, answer));
         }
@@ -108,8 +121,9 @@ impl SharedLiveQuery {
         let reserved =
             [subscriptions.admit_source(limits)?, subscriptions.reserve_memory(limits, query.request.text_bytes())?];
         let memory = query.reserve_memory(&answer, &reads)?;
-        let state =
-            Arc::new(watch::channel(LiveQueryState::Running { answer: answer.clone(), joined_at: Version(0) }).0);
+        let running =
+            LiveQueryState::Running { answer: answer.clone(), joined_at: Version(0), joined_when: answer.began };
+        let state = Arc::new(watch::channel(running).0);
         let (query, published) = (Arc::new(query), state.clone());
         let task = runtime::spawn("live query", async move {
             let end = query.follow(&published, (answer, reads), memory).await;
@@ -166,7 +180,8 @@ impl SharedLiveQueries {
         if let Some(source) = known.as_ref().filter(|source| source.answer().is_some()) {
             sometimes("a subscriber joins a live query with a newer result of its own");
             source.state.send_if_modified(|state| {
-                if let LiveQueryState::Running { joined_at, .. } = state {
+                if let LiveQueryState::Running { joined_at, joined_when, .. } = state {
+                    *joined_when = own.began.max(*joined_when);
                     *joined_at = own.message.version.max(*joined_at);
                 }
                 false
@@ -199,7 +214,7 @@ impl Query {
                 runtime::sleep(pause_after(latest.took)).await;
                 since = node.store().map_or(since, |store| store.position().version);
             }
-            node.changed(reads, since).await;
+            race(pin!(node.changed(reads, since)), pin!(ClockStep::left(latest.step, &self.database))).await;
             if let Some(left) = rested.checked_duration_since(runtime::now()) {
                 sometimes("a commit concerns a live query during its pause");
                 runtime::sleep(left).await;
@@ -210,11 +225,12 @@ impl Query {
             drop(memory);
             memory = self.reserve_memory(&latest, &reads)?;
             state.send_if_modified(|state| {
-                let LiveQueryState::Running { answer, joined_at } = state else {
+                let LiveQueryState::Running { answer, joined_at, joined_when } = state else {
                     unreachable!("only this task ends a source")
                 };
                 let previous = std::mem::replace(answer, latest.clone());
-                previous.digest != latest.digest || *joined_at > previous.message.version
+                let has_joined_in_step = previous.step != latest.step && *joined_when > previous.began;
+                previous.digest != latest.digest || *joined_at > previous.message.version || has_joined_in_step
             });
         }
     }
@@ -235,6 +251,8 @@ impl Query {
         mut transaction: OpenTransaction,
     ) -> Result<(LiveResult, ReadSet), Interruption> {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
+        // Taken before the functions read the clock. If it takes a step in between, the query runs again at once.
+        let step = ClockStep::of(database, &ready);
         database.inner.shared.subscriptions.evaluations.increment();
         let ready = ready.with_history(database, &self.request, &mut transaction).await?;
         let deadline = operation::deadline(database.limits(), &self.request);
@@ -245,7 +263,7 @@ impl Query {
         // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
         let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());
         let message = Message { body: body.into(), version, event_id: version.into() };
-        Ok((LiveResult { message, digest, took }, transaction.into_reads()))
+        Ok((LiveResult { message, digest, took, began, step }, transaction.into_reads()))
     }
 
     fn reserve_memory(&self, answer: &LiveResult, reads: &ReadSet) -> Result<Reservation, ApiError> {

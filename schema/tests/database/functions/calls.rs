@@ -181,7 +181,7 @@ fn what_has_no_meaning_inside_a_transaction_fails_the_call() {
         }
         let in_query = [
             ("Date.now()", "no clock"),
-            ("Math.random()", "no clock"),
+            ("Math.random()", "no random numbers"),
             ("tx.later('echo')", "cannot add a job"),
             ("await log(tx, '')", "cannot write"),
         ];

@@ -4,6 +4,7 @@ mod actions;
 mod calls;
 pub mod fixture;
 mod hooks;
+mod job_keys;
 mod jobs;
 mod kept_engines;
 pub mod limits;
@@ -11,6 +12,7 @@ mod requests;
 mod schema_changes;
 mod secrets;
 mod sources;
+mod time;
 mod triggers;
 mod waiting;
 

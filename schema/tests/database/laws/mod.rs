@@ -5,6 +5,7 @@ mod caches;
 mod changing_schema;
 mod clocks;
 mod convert;
+mod cron;
 mod data_and_guards;
 mod engine_turns;
 mod previews;

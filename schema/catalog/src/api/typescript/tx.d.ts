@@ -6,14 +6,16 @@ export interface Tx {
   admin<Document extends string>(document: Document, ...variables: Variables<Document>): Promise<Data<Document>>;
   /** The caller; null without a credential, and in jobs and hooks. */
   readonly user: User | null;
-  /** The transaction's time, as a `DateTime`. Not in a query. */
+  /** The transaction's time, as a `DateTime`. In a query only with `@function(clock:)`, and rounded down to it. */
   readonly now: string;
   /** 128 random bits in hexadecimal, fit for a secret. Not in a query. */
   token(): string;
   /** Rolls the transaction back, even if it is caught. The client gets the code `REJECTED`. */
   fail(reason: string, message?: string): never;
-  /** Calls an export once, in a transaction of its own, after a delay like "PT30M". */
-  later(name: string, argument?: unknown, delay?: string): void;
+  /** Calls an export once, in a transaction of its own, after a delay like "PT30M" or at a time. A past one is now. */
+  later(name: string, argument?: unknown, when?: string | Date | JobOptions): void;
+  /** Deletes the job of this key, unless it has run. */
+  cancel(key: string): void;
   /** Sends a request after the commit, at least once, to a destination of the node's configuration. */
   send(destination: string, request?: Request): void;
   /** The public values of the node's configuration. */
@@ -49,6 +51,15 @@ type Jsonable = { toJSON(): string };
 /** `URLSearchParams`. */
 type SearchParams = Iterable<[string, string]> & { getAll(name: string): string[] };
 type FormValue = string | number | boolean | null | undefined | Secret | Jsonable | readonly FormValue[] | { [name: string]: FormValue };
+
+export interface JobOptions {
+  /** A Date, or the text of a `DateTime`. Not together with `delay`. */
+  at?: Date | string;
+  /** A duration like "PT30M". */
+  delay?: string;
+  /** The job replaces an earlier one of this key. Up to 256 bytes. */
+  key?: string;
+}
 
 export interface User {
   /** The caller's record; null for an API key. */

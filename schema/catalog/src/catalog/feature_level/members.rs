@@ -149,17 +149,18 @@ structs! {
     BlindKey @ 6 { generation, blinder, missing }
     Logic @ 7 { functions, inputs, triggers, hooks, schedules, mail, module }
     Module @ 7 { name, text, digest, exports, source_map }
-    RootFunction @ 7 { field, is_mutation, is_action @ 9, arguments, rule }
+    RootFunction @ 7 { field, is_mutation, is_action @ 9, arguments, rule, clock_micros @ 9 }
     InputType @ 7 { name, description, fields }
     Argument @ 7 { name, description, kind, required, list, default }
     Trigger @ 7 { collection, run, on }
     Hook @ 7 { name, run, secret, methods @ 9 }
-    Schedule @ 7 { run, every_micros, offset_micros }
+    Schedule @ 7 { run, times }
     Searchable @ 8 { language, weight }
     VectorSpace @ 8 { dimensions, metric }
 }
 
 enums! {
+    Times @ 7 { Every { every_micros, offset_micros }, Cron { cron, time_zone } @ 9 }
     FieldKind @ 0 {
         Scalar(scalar), Enum(id), Embedded(id), ToOne { target, inverse, on_delete, index },
         OneToOne { target, field, index }, OneToMany { target, field, index },

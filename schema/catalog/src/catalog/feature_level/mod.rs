@@ -7,7 +7,7 @@ mod members;
 #[cfg(test)]
 mod tests;
 
-use super::{Catalog, Check, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule};
+use super::{Catalog, Check, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule, Times};
 use crate::Input;
 use crate::sdl::annotation::has_annotation;
 use crate::sdl::{document, extension};
@@ -85,6 +85,16 @@ const FEATURES: &[Feature] = &[
         is_used: |catalog| checks_have(catalog, |field, _| matches!(field.kind, FieldKind::ToOne { .. })),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand a check of a reference.",
+    },
+    Feature {
+        is_used: |catalog| catalog.logic.schedules.iter().any(|each| matches!(each.times, Times::Cron { .. })),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases cannot read a schedule that has a cron line.",
+    },
+    Feature {
+        is_used: |catalog| catalog.logic.functions.iter().any(|function| function.clock_micros.is_some()),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases give a query no clock.",
     },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {

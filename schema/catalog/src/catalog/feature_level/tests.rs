@@ -59,6 +59,8 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`GeoPoint`", "{ a: GeoPoint @index(kind: GEO) }"),
     ("`GeoPoint`", r#"{ } type Query { a(b: GeoPoint): Int @function(role: "a") }"#),
     ("`Vector`", "{ a: Vector @vector(dimensions: 2) }"),
+    ("a cron line", r#"{ } extend schema @schedule(run: "a", cron: "@daily")"#),
+    ("a query with a `clock`", r#"{ } type Query { a: Int @function(role: "a", clock: "PT1M") }"#),
     ("a sequence that cycles", "{ a: Int! @autoIncrement @sequence(cycle: true) }"),
     ("a conversion of floats", r#"{ a: Int b: String @computed(expr: "text(float(a))") }"#),
     ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),

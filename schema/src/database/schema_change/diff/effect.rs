@@ -5,7 +5,7 @@
 
 use super::rounding::{Rounding, is_rounded};
 use super::{Change, Safety};
-use crate::catalog::{Collection, Field, Owner, TypeId};
+use crate::catalog::{Collection, Field, Owner, Schedule, TypeId};
 use crate::database::schema_change::backfill::deadline;
 use crate::database::{Size, size};
 use crate::migrate::LostValues;
@@ -40,6 +40,8 @@ pub(in crate::database) struct Difference {
     pub(super) successor: Option<String>,
     /// For a removed relation: the coordinate of an added relation that may be its inverse.
     pub(super) opposite: Option<String>,
+    /// A schedule that is added.
+    pub(super) started: Option<Schedule>,
 }
 
 /// The effect on existing data.
@@ -87,7 +89,7 @@ pub(in crate::database) fn describe<'f>(
     Box::pin(async move {
         let mut counter = DataCounter { node, database, sizes: BTreeMap::new(), lost };
         let mut changes = Vec::with_capacity(differences.len());
-        for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
+        for Difference { coordinate, safety, what, effect, successor, opposite, started } in differences {
             if matches!(effect, Effect::Rounds(rounding) if !counter.has_rounded(previous, *rounding).await?) {
                 continue;
             }
@@ -103,6 +105,10 @@ pub(in crate::database) fn describe<'f>(
                 sentences.push(format!(
                 "Is {opposite} its other side? Then declare both with @relation(inverse:) first, and remove this one after that."
             ));
+            }
+            if let Some(schedule) = started {
+                let now = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
+                sentences.push(format!("Its next run is at {}.", schedule.first_run(now)));
             }
             sentences.retain(|sentence| !sentence.is_empty());
             let (coordinate, successor) = (coordinate.clone(), successor.clone());

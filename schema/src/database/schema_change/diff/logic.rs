@@ -4,12 +4,12 @@ use super::{Differ, Difference, Effect, Safety};
 use crate::access::USER_ID;
 use crate::api::{argument_type, broken_operations, result_type};
 use crate::catalog::{Argument, Catalog, Field, FieldKind, RootFunction, Schedule, Trigger};
+use crate::counted;
 use crate::database::jobs;
 use crate::javascript::Place;
 use crate::sdl::SchemaError;
-use crate::{counted, scalar};
 use vivarium_consensus::{Node, Result};
-use vivarium_storage::{DatabaseId, ValueRef};
+use vivarium_storage::DatabaseId;
 
 impl Differ<'_> {
     pub(super) fn logic(&mut self) {
@@ -41,7 +41,10 @@ impl Differ<'_> {
                 self.add(name, Safety::Safe, format!("{verb} {}.", describe_trigger(trigger)));
             }
             for schedule in catalog.logic.schedules.iter().filter(|each| !other.schedules.contains(each)) {
-                self.add("schema", Safety::Safe, format!("{verb} {}.", describe_schedule(schedule)));
+                let Schedule { run, times } = schedule;
+                self.add("schema", Safety::Safe, format!("{verb} the schedule of {run}, {times}."));
+                let added = self.differences.last_mut().expect("it was just added");
+                added.started = next.schedules.contains(schedule).then(|| schedule.clone());
             }
         }
         for sentence in broken_module(self.previous, self.next) {
@@ -87,6 +90,14 @@ impl Differ<'_> {
             }
             (true, false) => self.add(new.coordinate(), Safety::Safe, "Makes the action a function."),
             _ => {}
+        }
+        if known.clock_micros != new.clock_micros {
+            let sentence = match (known.clock_micros, new.clock_micros) {
+                (None, _) => "Adds a clock: live queries run again at each of its steps.",
+                (_, None) => "Removes its clock: tx.now and Date.now() throw in it.",
+                _ => "Changes the step of its clock.",
+            };
+            self.add(new.coordinate(), Safety::Safe, sentence);
         }
         self.arguments(&new.coordinate(), &known.arguments, &new.arguments);
     }
@@ -205,6 +216,7 @@ pub(in crate::database) async fn stranded_jobs(
         effect: Effect::None,
         successor: None,
         opposite: None,
+        started: None,
     };
     Ok(removed.into_iter().filter_map(|name| Some(stranded(name, need(name)?))).collect())
 }
@@ -218,13 +230,4 @@ fn is_narrower(one: &str, other: &str) -> bool {
 fn describe_trigger(trigger: &Trigger) -> String {
     let kinds = Vec::from_iter(trigger.on.iter().map(|kind| kind.name()));
     format!("the trigger {} on {}", trigger.run, kinds.join(", "))
-}
-
-fn describe_schedule(schedule: &Schedule) -> String {
-    let [every, offset] = [schedule.every_micros, schedule.offset_micros].map(|micros| {
-        let mut text = Vec::new();
-        scalar::write_json(scalar::Scalar::Duration, ValueRef::Duration(micros), &mut text);
-        String::from_utf8_lossy(&text).into_owned()
-    });
-    format!("the schedule of {}, every {every} with the offset {offset}", schedule.run)
 }

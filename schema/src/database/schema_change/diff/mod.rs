@@ -98,7 +98,7 @@ impl Differ<'_> {
     fn add_with(&mut self, at: impl Into<String>, safety: Safety, what: impl Into<String>, effect: Effect) {
         let (coordinate, what) = (at.into(), what.into());
         let (successor, opposite) = (None, None);
-        self.differences.push(Difference { coordinate, safety, what, effect, successor, opposite });
+        self.differences.push(Difference { coordinate, safety, what, effect, successor, opposite, started: None });
     }
 
     /// Records a removal, with the addition that may be a rename of it.
