@@ -17,13 +17,30 @@ const CLOSE_MICROS: u64 = 300_000;
 /// A flow that starts by then may wait beyond the time of the run.
 const EARLY_MICROS: u64 = 2_000_000;
 
-/// The lifetimes of records, and all other durations that stand in quotes in these texts, in microseconds.
+/// The lifetimes of records, and all other durations that these texts have in quotes or add to a time, in microseconds.
 pub(super) fn delays(workload: &file::Application, module: Option<&Source>, next: Option<&Source>) -> BTreeSet<u64> {
     let texts = workload.sources.iter().chain(module).flat_map(|source| source.text.split(['"', '\'', '`']));
     let quoted = texts.filter(|text| text.starts_with("PT")).filter_map(|text| text.parse::<SignedDuration>().ok());
     let quoted = quoted.filter_map(|duration| u64::try_from(duration.as_micros()).ok());
     let lifetimes = workload.expiring(next).into_iter().map(|(_, micros)| micros);
-    quoted.chain(lifetimes).filter(|micros| *micros > 0).collect()
+    let added = module.filter(|it| it.text.contains("later")).into_iter().flat_map(|it| added_micros(&it.text));
+    quoted.chain(lifetimes).chain(added).filter(|micros| *micros > 0).collect()
+}
+
+/// The durations in `Date.now() + 5 * 1000`, `getTime() + 5e3`, `addSeconds(time, 5)` and `plus({ seconds: 5 })`.
+fn added_micros(module: &str) -> Vec<u64> {
+    let text = module.replace(|letter: char| letter.is_whitespace() || letter == '_', "");
+    let after = |words: &'static str| text.split(words).skip(1);
+    let millis = after("now()+").chain(after("getTime()+")).filter_map(product);
+    let second_arguments = after("addSeconds(").filter_map(|arguments| Some(arguments.split_once(',')?.1));
+    let seconds = second_arguments.chain(after("seconds:")).filter_map(product);
+    millis.chain(seconds.map(|seconds| seconds * 1e3)).map(|millis| (millis * 1e3) as u64).collect()
+}
+
+/// The product of numbers with which a text begins.
+fn product(text: &str) -> Option<f64> {
+    let factors = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !".*".contains(letter)).next()?;
+    factors.split('*').map(|factor| factor.parse::<f64>().ok()).product()
 }
 
 /// Changes the flows of a run of this length. Without a delay that a run can wait for, they stay as they are.
@@ -119,6 +136,14 @@ query Again @step(flow: "two") { holds { totalCount } }"#;
         assert!(seconds.iter().all(|s| (6..11).contains(s) || (44..49).contains(s)), "{seconds:?}");
         assert!(flows().any(|flow| flow.leaves_before == Some(1)) && flows().all(|flow| flow.at_micros < 52_000_000));
         assert!(plans.iter().all(|plan| plan.destination_faults.as_ref().is_some_and(|faults| faults.len() >= 3)));
+    }
+
+    #[test]
+    fn what_is_added_to_a_time_is_a_delay() {
+        let module =
+            "new Date(Date.now() + 2 * 1_000); at.getTime() + 3e3; addSeconds(new Date(), 4); now.plus({ seconds: 5 });
+            Date.now() + 60 * minutes";
+        assert_eq!(added_micros(module), [2_000_000, 3_000_000, 4_000_000, 5_000_000]);
     }
 
     #[test]

@@ -23,6 +23,7 @@ pub mod oracles;
 pub mod raft;
 pub mod real_time;
 pub mod relation_model;
+pub mod reminders;
 #[cfg(madsim)]
 pub mod replica;
 pub mod resources;

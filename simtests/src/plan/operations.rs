@@ -188,6 +188,10 @@ pub enum ShopStep {
     Forge,
     /// A customer asks functions for what is not theirs.
     Pry,
+    /// A function queues a job with a key, which replaces an earlier one.
+    Remind,
+    /// A function cancels the job of a key.
+    Forget,
     /// A backup is restored and opened.
     Restore,
     /// An action is asked for twice at once, under one key.
@@ -412,7 +416,7 @@ fn draw_erasures(draft: &mut Draft) {
 }
 
 fn draw_shop(draft: &mut Draft) {
-    use ShopStep::{Amend, Cancel, Checkout, Forge, Pay, Pry, Regret, Relabel, Restore, Tip};
+    use ShopStep::{Amend, Cancel, Checkout, Forge, Forget, Pay, Pry, Regret, Relabel, Remind, Restore, Tip};
     // Checkouts of one moment conflict.
     for _ in 0..2 {
         let at_ms = draft.moment_ms();
@@ -430,6 +434,16 @@ fn draw_shop(draft: &mut Draft) {
     }
     for _ in 0..2 {
         draft.scatter(Operation::Shop { step: Tip });
+    }
+    if draft.rng.chance(1, 2) {
+        // The steps of one moment race with each other, and with the jobs that they queue.
+        for _ in 0..2 {
+            let at_ms = draft.moment_ms();
+            for step in [Remind, Remind, Forget, Remind] {
+                let delay_ms = draft.rng.spread(1, 128);
+                draft.add(at_ms + delay_ms, Operation::Shop { step });
+            }
+        }
     }
 }
 

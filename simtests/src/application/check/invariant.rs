@@ -49,7 +49,8 @@ pub async fn first_state(database: &Database, log: &Log) -> Result<(), Violation
             return Err(input(operation, "An invariant is read after every commit, so it cannot call an action."));
         }
         if log.module.as_ref().is_some_and(|module| module.hides_past_of(operation)) {
-            let message = "Buckets keep no history, so an invariant cannot call a function of a module that uses them.";
+            let message = "Buckets and the clock keep no history, so an invariant cannot call a function that has a clock, \
+                           or one of a module that uses buckets.";
             return Err(input(operation, message));
         }
         for mut viewer in viewers(log, invariant) {

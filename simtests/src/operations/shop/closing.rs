@@ -44,6 +44,9 @@ impl Shop {
             Sent { to: destination, token: body["token"].as_str().unwrap_or_default().to_owned(), id }
         });
         self.state.books.borrow().check(&data, &sent.collect(), queue)?;
+        if self.has_reminders {
+            self.check_reminders(queue).await?;
+        }
         check_trigger(&data, &self.insist(move |database| line_changes(database, opened, last.created)).await)?;
         match self.insist(|database| async move { database.verify().await.ok() }).await.problems.first() {
             Some(problem) => Err(violation("inconsistent", problem.clone())),

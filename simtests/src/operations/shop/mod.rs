@@ -4,6 +4,7 @@
 
 mod closing;
 mod copy;
+mod reminders;
 mod tips;
 mod watcher;
 
@@ -12,6 +13,7 @@ use super::request::{code, execute, is_fault, on_database};
 use super::{Nodes, RETRY_DELAY, note};
 use crate::check::Violation;
 use crate::check::canary::{self, CANARY};
+use crate::check::reminders::Change;
 use crate::check::shop::{Books, Order, SKUS, STOCK, TEXTS, ensure, violation};
 use crate::destinations;
 use crate::node::{NodeHandle, relabel_lines};
@@ -46,6 +48,7 @@ pub(super) struct Shop {
     /// The addresses of orders are canaries in an encrypted field, which jobs and requests carry too.
     is_encrypted: bool,
     has_right_clocks: bool,
+    has_reminders: bool,
     state: Rc<State>,
 }
 
@@ -58,6 +61,7 @@ struct State {
     books: RefCell<Books>,
     /// The orders that a step has begun to cancel.
     cancelling: RefCell<BTreeSet<String>>,
+    reminders: RefCell<Vec<Change>>,
     watcher: Watcher,
 }
 
@@ -67,18 +71,25 @@ impl Shop {
         plan.operations.iter().find(|scheduled| matches!(scheduled.operation, Operation::Shop { .. }))?;
         destinations::begin(plan.seed, NAME, Endpoints::new(["payments", "mail", TEXTS], [("payments", SECRET)]));
         let (is_encrypted, has_right_clocks) = (plan.knobs.encrypted > 0, !plan.has_clock_jumps());
-        Some(Shop { nodes, backups, is_encrypted, has_right_clocks, state: Rc::default() })
+        let mut operations = plan.operations.iter().map(|scheduled| &scheduled.operation);
+        let has_reminders =
+            operations.any(|it| matches!(it, Operation::Shop { step: ShopStep::Remind | ShopStep::Forget }));
+        Some(Shop { nodes, backups, is_encrypted, has_right_clocks, has_reminders, state: Rc::default() })
     }
 
     /// Applies the schema, stocks the products, and lets the customers watch their orders.
     pub async fn open(self) -> Result<(), Violation> {
-        let mut sdl = SCHEMA.to_owned();
+        let (mut sdl, mut text) = (SCHEMA.to_owned(), MODULE.to_owned());
+        if self.has_reminders {
+            sdl += reminders::SCHEMA;
+            text += reminders::MODULE;
+        }
         if self.is_encrypted {
             canary::arm();
             sdl = sdl.replace("address: String!\n", "address: String! @encrypted\n");
         }
         let apply = |database: Database| async move {
-            let functions = Some(ModuleSource { name: "shop.js".to_owned(), text: MODULE.to_owned() });
+            let functions = Some(ModuleSource { name: "shop.js".to_owned(), text });
             match database.apply_schema(&sdl, ApplyOptions { functions, ..ApplyOptions::default() }).await {
                 Err(Error::Schema(errors)) => Some(Err(violation("refused", format!("{errors:?}")))),
                 applied => applied.ok().map(|_| Ok(())),
@@ -113,6 +124,8 @@ impl Shop {
             ShopStep::Pay => self.pay().await,
             ShopStep::Forge => self.forge().await,
             ShopStep::Pry => self.pry().await,
+            ShopStep::Remind => self.remind().await,
+            ShopStep::Forget => self.forget().await,
             ShopStep::Restore => self.restore().await,
             ShopStep::Tip => self.tip().await,
         }
