@@ -29,7 +29,9 @@ export interface Job {
   kind: 'CALL' | 'SCHEDULE' | 'DELIVERY' | 'UNREADABLE';
   /** The export, or the destination. */
   name: string;
-  /** The argument, or the request. */
+  /** By which a function can replace or cancel it. */
+  key: string | null;
+  /** The argument, the request, or the cron line. */
   detail: string;
   attempts: number;
   createdAt: string;
@@ -57,7 +59,7 @@ export const loadLogic = async () =>
 export const loadJobStatus = async (signal: AbortSignal) =>
   (await admin<{ jobStatus: JobStatus }>('{ jobStatus { paused waiting failed lagSeconds } }', {}, signal)).jobStatus;
 
-const JOB = 'id kind name detail attempts createdAt dueAt error';
+const JOB = 'id kind name key detail attempts createdAt dueAt error';
 
 export const loadJobs = (signal: AbortSignal) =>
   admin<{ waiting: Job[]; failed: Job[] }>(

@@ -127,7 +127,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['root'],
     given: '(role: "user")',
     info: 'Runs the export of the module that has this name, for callers with the role.',
-    args: ['role'],
+    args: ['role', 'clock'],
   },
   {
     name: 'action',
@@ -154,8 +154,8 @@ export const DIRECTIVES: Directive[] = [
     name: 'schedule',
     on: ['schema'],
     given: '(run: "", every: "P1D")',
-    info: 'Runs an export of the module at regular times, counted in UTC.',
-    args: ['run', 'every', 'offset'],
+    info: 'Runs an export of the module at an interval, or by a cron line in a time zone.',
+    args: ['run', 'every', 'offset', 'cron', 'timeZone'],
   },
   {
     name: 'history',

@@ -32,6 +32,7 @@ type Mutation { checkout(items: [Item!]!): Order! @function(role: ["user", "staf
 extend type Query { latest: Order @function(role: "public") }
 
 extend schema @hook(name: "pay", run: "paid", secret: "key") @schedule(run: "audit", every: "P1D", offset: "PT3H")
+extend schema @schedule(run: "bill", cron: "0 3 1 * *", timeZone: "Europe/Berlin")
 `;
 const outline = outlineOf(SDL) as Outline;
 const typeOf = (name: string) => outline.types.get(name) as DeclaredType;
@@ -45,6 +46,7 @@ test('every way to call an export is found', () => {
     { run: 'notify', kind: 'trigger', collection: 'Order', on: ['CREATED'] },
     { run: 'paid', kind: 'hook', name: 'pay', secret: 'key' },
     { run: 'audit', kind: 'schedule', every: 'P1D', offset: 'PT3H' },
+    { run: 'bill', kind: 'schedule', cron: '0 3 1 * *', timeZone: 'Europe/Berlin' },
   ]);
 });
 

@@ -83,6 +83,12 @@ function Attached({ attachment: one }: { attachment: Attachment }) {
     case 'hook':
       return <Hook name={one.name} secret={one.secret} />;
     case 'schedule':
+      if ('cron' in one)
+        return (
+          <>
+            <span class="muted">at</span> <code>{one.cron}</code> <span class="muted">in {one.timeZone}</span>
+          </>
+        );
       return (
         <>
           <span class="muted">every</span> <code>{one.every}</code>

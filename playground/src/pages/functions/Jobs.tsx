@@ -119,6 +119,7 @@ function List({ jobs, total, when, empty, children: actions }: ListProps) {
             <span class="muted">
               {when} <Time short of={job.dueAt} />
               {job.attempts > 0 && ` · ${counted(job.attempts, 'attempt')}`}
+              {job.key && ` · key ${job.key}`}
             </span>
           </div>
           <div>{actions(job)}</div>

@@ -10,6 +10,7 @@ export type Attachment = { run: string } & (
   | { kind: 'trigger'; collection: string; on: string[] }
   | { kind: 'hook'; name: string; secret?: string }
   | { kind: 'schedule'; every: string; offset?: string }
+  | { kind: 'schedule'; cron: string; timeZone: string }
   | { kind: 'mail'; collection: string }
 );
 
@@ -55,6 +56,9 @@ function ofSchema({ definitions }: Outline): Attachment[] {
       const run = word(one, 'run') ?? '';
       if (one.name.value === 'hook')
         return [{ run, kind: 'hook', name: word(one, 'name') ?? '', secret: word(one, 'secret') }];
+      const cron = word(one, 'cron');
+      if (one.name.value === 'schedule' && cron)
+        return [{ run, kind: 'schedule', cron, timeZone: word(one, 'timeZone') ?? 'UTC' }];
       if (one.name.value === 'schedule')
         return [{ run, kind: 'schedule', every: word(one, 'every') ?? '', offset: word(one, 'offset') }];
       return [];

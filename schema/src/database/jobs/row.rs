@@ -3,8 +3,8 @@
 //! The value is the job as JSON. They are in the meta space, which every node has, and are sealed if any collection of
 //! their database is.
 
-use super::retries::Retries;
 use super::key_index::KeyDigest;
+use super::retries::Retries;
 use super::schedule::{Done, schedule_id};
 use crate::catalog::{Logic, Schedule};
 use crate::database::Outgoing;

@@ -57,7 +57,9 @@ fn only_the_last_job_of_a_key_runs() {
                 let first = Vec::from_iter(jobs(db, JobState::Waiting).await.into_iter().take(1));
                 let ids = Vec::from_iter(first.iter().map(|job| job.id.clone()));
                 match rng.below(10) {
-                    0 => drop(assert_error(&call(db, &public(), &format!("{code} tx.fail('NO')")).await, "REJECTED", "")),
+                    0 => {
+                        drop(assert_error(&call(db, &public(), &format!("{code} tx.fail('NO')")).await, "REJECTED", ""))
+                    }
                     1 => assert_eq!(db.retry_jobs(admin, Some(&ids)).await.unwrap(), ids.len() as u64),
                     2 => {
                         db.drop_jobs(admin, Some(&ids)).await.unwrap();
@@ -66,7 +68,8 @@ fn only_the_last_job_of_a_key_runs() {
                     3 if is_sealed => assert!(db.rotate_encryption(admin).await.is_ok()),
                     3 | 4 => {
                         is_sealed = !is_sealed;
-                        crate::auth::fixture::apply(db, &format!("{SCHEMA} {}", if is_sealed { CARD } else { "" })).await;
+                        crate::auth::fixture::apply(db, &format!("{SCHEMA} {}", if is_sealed { CARD } else { "" }))
+                            .await;
                     }
                     _ => {
                         result(db, &code).await;
@@ -165,7 +168,11 @@ fn a_key_cannot_be_read_or_guessed_without_the_master_key() {
         result(db, code).await;
         assert_ne!(index(&host), index(&plain));
         let cells = host.cells(Space::Meta, &[MetaKind::Job as u8]);
-        assert!(!cells.iter().any(|(key, value)| String::from_utf8_lossy(&[&key[..], &value[..]].concat()).contains("ann@")));
+        assert!(
+            !cells
+                .iter()
+                .any(|(key, value)| String::from_utf8_lossy(&[&key[..], &value[..]].concat()).contains("ann@"))
+        );
 
         host.node().set_master_keys(keys(&[2]));
         crate::auth::fixture::apply(db, SCHEMA).await;
