@@ -43,7 +43,7 @@ directive @invariant(
   as: String! = "admin"
 ) on QUERY
 
-"How a destination of \`tx.send\` answers. On a collection, each request that it accepts also becomes a record."
+"How a destination of \`tx.send\` or \`ctx.fetch\` answers. On a collection, each request that it accepts also becomes a record."
 directive @destination(
   "The name of the destination."
   name: String!
@@ -55,12 +55,32 @@ directive @destination(
   answers: [DestinationAnswer!]
 ) repeatable on OBJECT | SCHEMA
 
+"A value of \`tx.env\`."
+directive @env(
+  "Its name."
+  name: String!
+  "Its value."
+  value: String!
+) repeatable on SCHEMA
+
 "An answer of a destination."
 input DestinationAnswer {
   "Its HTTP status."
   status: Int!
   "Its body. The text \`$key\` stands for the request's idempotency key, and \`$request.NAME\` for one of its values."
   json: DestinationJson
+  "Its headers, such as \`Retry-After\`."
+  headers: [DestinationHeader!]
+  "How long the destination works on the request, up to 60000. A repeat within that time gets 409."
+  takesMs: Int
+}
+
+"A header of an answer."
+input DestinationHeader {
+  "Its name."
+  name: String!
+  "Its value."
+  value: String!
 }
 
 "Any JSON value."
