@@ -212,6 +212,36 @@ fn waiting_actions_hold_no_engine_and_are_bounded() {
 }
 
 #[test]
+fn an_action_whose_engine_was_needed_is_replayed_without_repeating_anything() {
+    run(async {
+        const COUNT: usize = 30;
+        let server = limited(Limits { engines_max: 1, function_interrupts_max: 5, ..Limits::default() }).await;
+        let db = &server.database;
+        apply(db, &format!("{SCHEMA}{ACTIONS}"), Some(&format!("{MODULE}{EXPORTS}"))).await.unwrap();
+        // Its loop fits into the limit only once.
+        let code = "const own = ctx.token() + Math.random(); console.log('begun'); for (let n = 0; n < 15000; n++);
+            const echo = async () => (await ctx.fetch('out', { json: own })).json();
+            return own === await echo() && own === await echo()";
+        let actions = Vec::from_iter((0..COUNT).map(|_| begin(db, acting(code))));
+        for _ in 0..2 {
+            let mut waiting = Vec::new();
+            for _ in 0..COUNT {
+                waiting.push(next(db).await);
+            }
+            for delivery in waiting {
+                let body = delivery.request.body.clone().unwrap();
+                delivery.finish(Ok(Reply::new(200, body)));
+            }
+        }
+        for action in actions {
+            assert_eq!(values(&action.await.unwrap()), "true");
+        }
+        assert_eq!(db.function_log().len(), COUNT);
+        assert!(db.counters().function_loads.load(Relaxed) <= 16, "they share engines");
+    });
+}
+
+#[test]
 fn an_action_that_hangs_is_told_its_limit() {
     run(async {
         let server = limited(Limits { action_timeout_ms: 200, ..Limits::default() }).await;
