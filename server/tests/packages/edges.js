@@ -64,6 +64,7 @@ const HEAVY = [
   "new TextEncoder().encode(text)",
   "new TextDecoder().decode(bytes)",
   'crypto.subtle.digest("SHA-256", bytes)',
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the source of a function.
   "URL.canParse(`!${text}`)",
   '"b".localeCompare(text)',
 ];
