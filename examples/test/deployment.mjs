@@ -3,17 +3,18 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { PORTS, startMail, startPayments } from '../services.mjs';
+import { PORTS, startMail, startPayments, startStripe } from '../services.mjs';
 import { Client, WAIT_MS_MAX } from './client.mjs';
 
-const BINARY = process.env.VIVARIUM_BINARY ?? fileURLToPath(new URL('../../target/debug/vivarium', import.meta.url));
+export const BINARY =
+  process.env.VIVARIUM_BINARY ?? fileURLToPath(new URL('../../target/debug/vivarium', import.meta.url));
 /** All users of the tests come from one address. */
 const RATE_LIMITS = `
 [rate_limits]
@@ -25,9 +26,17 @@ user_requests_per_second = 0
 
 export const PASSWORD = 'correct horse';
 
+/** A temporary folder with the examples' packages, which lasts as long as this process. */
+export function newFolder(name) {
+  const folder = mkdtempSync(join(tmpdir(), `vivarium-${name}-`));
+  symlinkSync(fileURLToPath(new URL('../node_modules', import.meta.url)), join(folder, 'node_modules'));
+  process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
+  return folder;
+}
+
 /** An example on a server with a key, with its own vivarium.toml and the stand-ins of its services. */
 export async function deploy(name) {
-  const folder = mkdtempSync(join(tmpdir(), `vivarium-${name}-`));
+  const folder = newFolder(name);
   const source = file => new URL(`../${name}/${file}`, import.meta.url);
   /** Copies a file of the example, with each key of `edits` replaced by its value. */
   const copy = (file, edits = {}) => {
@@ -41,17 +50,18 @@ export async function deploy(name) {
 
   const mail = await startMail({ folder });
   const payments = await startPayments({ folder, hook: () => `${url}/hooks/payments` });
+  const stripe = await startStripe({ folder, hook: () => `${url}/hooks/stripe` });
   const config = (existsSync(source('vivarium.toml')) ? readFileSync(source('vivarium.toml'), 'utf8') : '')
     .replace(`http://127.0.0.1:${PORTS.mail}`, mail.url)
-    .replace(`http://127.0.0.1:${PORTS.payments}`, payments.url);
+    .replace(`http://127.0.0.1:${PORTS.payments}`, payments.url)
+    .replace(`http://127.0.0.1:${PORTS.stripe}`, stripe.url);
   writeFileSync(join(folder, 'vivarium.toml'), config + RATE_LIMITS);
-  copy('schema.graphql');
-  copy('app.js');
+  const sources = readdirSync(source('')).filter(file => /\.(graphql|js|ts)$/.test(file));
+  for (const file of sources) copy(file);
 
-  const files = ['schema.graphql', '--functions', 'app.js'];
+  const files = ['schema.graphql', '--functions', sources.includes('app.ts') ? 'app.ts' : 'app.js'];
   const options = ['--config', 'vivarium.toml', '--admin-key-file', 'admin.key'];
   const server = serve(['serve', ...options, '--schema', ...files], { cwd: folder });
-  process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
   const url = await server.url;
   const admin = new Client({ url, token: readFileSync(join(folder, 'admin.key'), 'utf8').trim() });
   const visitor = new Client({ url, admin });
@@ -77,6 +87,7 @@ export async function deploy(name) {
     visitor,
     mail,
     payments,
+    stripe,
     enter,
     jobs,
     vivarium,
@@ -84,13 +95,14 @@ export async function deploy(name) {
     delivered: () => until('an empty outbox', async () => (await jobs()).every(({ kind }) => kind !== 'DELIVERY')),
     /** Applies the example again with edits, so that a test need not wait for half an hour or a night. */
     async apply(edits = {}) {
-      for (const file of ['schema.graphql', 'app.js']) copy(file, edits[file]);
+      for (const file of sources) copy(file, edits[file]);
       await vivarium('schema', 'apply', ...files);
     },
     async stop() {
       await server.stop();
       mail.stop();
       payments.stop();
+      stripe.stop();
     },
   };
 }
@@ -99,9 +111,15 @@ export async function deploy(name) {
 export function serve(args, { cwd, host = '127.0.0.1:0' } = {}) {
   const server = spawn(BINARY, [...args, '--listen', host], { cwd });
   const exited = once(server, 'close');
-  process.on('exit', () => server.kill('SIGKILL'));
+  // It ends before its folder is removed.
+  process.prependListener('exit', () => server.kill('SIGKILL'));
+  let log = '';
+  server.stderr.on('data', chunk => {
+    log += chunk;
+  });
   return {
-    url: addressOf(server, exited),
+    url: addressOf(server, exited, () => log),
+    log: () => log,
     async stop() {
       server.kill();
       await exited;
@@ -120,15 +138,11 @@ export async function until(what, probe) {
   assert.fail(`waited in vain for ${what}`);
 }
 
-async function addressOf(server, exited) {
-  let log = '';
-  server.stderr.on('data', chunk => {
-    log += chunk;
-  });
+async function addressOf(server, exited, log) {
   for await (const line of createInterface({ input: server.stdout })) {
     const address = /http:\/\/127\.0\.0\.1:\d+/.exec(line)?.[0];
     if (address) return address;
   }
   await exited;
-  assert.fail(`the server did not start: ${log}`);
+  assert.fail(`the server did not start: ${log()}`);
 }

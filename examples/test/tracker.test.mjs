@@ -341,4 +341,50 @@ describe('tracker', () => {
     await app.delivered();
     assert.equal(app.mail.requests.findLast(({ to }) => to === bob.email).subject, 'Your address has changed');
   });
+
+  test('a reminder in local time', async () => {
+    const acme = await found(ann);
+    const [issue, closed] = [await open(ann, acme.team, 'Water the fern'), await open(ann, acme.team)];
+    const remind = (user, { id }, at, zone = 'Europe/Berlin') =>
+      user.run(`mutation { remindMe(issue: "${id}", at: "${at}", timeZone: "${zone}") }`).then(Date.parse);
+    const waiting = async () =>
+      (await app.jobs()).filter(({ name }) => name === 'sendReminder').map(({ dueAt }) => Date.parse(dueAt));
+    await refused('NOT_ALLOWED', remind(eve, issue, '2080-01-15T09:00'));
+    await refused('INVALID_TIME', remind(ann, issue, 'tomorrow'));
+    await refused('INVALID_TIME', remind(ann, issue, '2080-01-15T09:00', 'Europe/Atlantis'));
+    await refused('INVALID_TIME', remind(ann, issue, '2020-01-15T09:00'));
+
+    // The one in summer replaces the one in winter.
+    assert.equal(await remind(ann, issue, '2080-01-15T09:00'), Date.parse('2080-01-15T08:00Z'));
+    await remind(ann, issue, '2080-07-15T09:00');
+    await eve.run(`mutation { cancelReminder(issue: "${issue.id}") }`);
+    assert.deepEqual(await waiting(), [Date.parse('2080-07-15T07:00Z')]);
+    await ann.run(`mutation { cancelReminder(issue: "${issue.id}") }`);
+    assert.deepEqual(await waiting(), []);
+
+    await ann.write(update(closed, 'status: DONE'));
+    await app.apply({ 'reminders.ts': { 'at: time.toJSDate()': 'at: new Date()' } });
+    for (const each of [issue, closed]) await remind(ann, each, '2080-01-15T09:00', 'Asia/Kathmandu');
+    await until('the reminders', async () => (await waiting()).length === 0);
+    await app.delivered();
+    assert.deepEqual(
+      app.mail.requests.filter(({ subject }) => subject.startsWith('Reminder')).map(({ to, text }) => [to, text]),
+      [[ann.email, 'It is 2080-01-15 09:00 Asia/Kathmandu: Water the fern']],
+    );
+  });
+
+  test('a weekly digest in local time', async () => {
+    const { dueAt } = (await app.jobs()).find(({ name }) => name === 'startDigests');
+    const inBerlin = { timeZone: 'Europe/Berlin', weekday: 'long', hour: '2-digit', minute: '2-digit' };
+    assert.match(new Date(dueAt).toLocaleString('en-GB', inBerlin), /^Monday,? 08:00$/);
+
+    const acme = await found(ann, 'OLD');
+    const issue = await open(ann, acme.team, 'Overlooked');
+    await admin.write(update(issue, `assignee: ${connect(await membership(acme, ann))}`));
+    const its = `where: { issue: { id: { eq: "${issue.id}" } } }`;
+    await admin.write(`updateNotifications(${its}, data: { createdAt: "2020-01-01T00:00:00Z" })`);
+    await app.apply({ 'schema.graphql': { 'cron: "0 8 * * MON", timeZone: "Europe/Berlin"': 'every: "PT1S"' } });
+    const digest = await until('the digest', () => app.mail.requests.find(({ text }) => text.includes('Overlooked')));
+    assert.deepEqual([digest.to, digest.text], [ann.email, 'OLD-1 was assigned to you: Overlooked']);
+  });
 });

@@ -1,24 +1,22 @@
-// @ts-check
 // The tracker's functions and triggers. `tx.run` has the caller's rights. `tx.admin` has all rights, so a function
 // checks its caller before it writes with it.
 
-/** @import { Functions, Tx } from "./app.d" */
+import type { Functions, Tx } from "./app.d";
+import { mail, SITE, userId } from "./calls";
 
-/** The front end, whose pages take the tokens in mailed links. */
-const SITE = "https://tracker.example.com";
+export * from "./reminders";
+
 /** The most records that one list returns, or one createXs takes. */
 const PAGE_MAX = 1000;
 
 // Accounts
 
-/** @type {Functions["sendAccountMail"]} */
-export function sendAccountMail({ to, kind, token }, tx) {
+export const sendAccountMail: Functions["sendAccountMail"] = ({ to, kind, token }, tx) => {
   if (kind === "VERIFY") mail(tx, to, "Confirm your address", `${SITE}/verify#${token}`);
   else mail(tx, to, "Choose a new password", `${SITE}/reset#${token}`);
-}
+};
 
-/** @type {Functions["changeEmail"]} */
-export async function changeEmail({ email }, tx) {
+export const changeEmail: Functions["changeEmail"] = async ({ email }, tx) => {
   const token = tx.token();
   await tx.admin(
     `mutation ($me: ID!, $email: Email!, $token: String!) {
@@ -31,10 +29,9 @@ export async function changeEmail({ email }, tx) {
   );
   mail(tx, email, "Confirm your new address", `${SITE}/confirm#${token}`);
   return true;
-}
+};
 
-/** @type {Functions["confirmEmail"]} */
-export async function confirmEmail({ token }, tx) {
+export const confirmEmail: Functions["confirmEmail"] = async ({ token }, tx) => {
   const { emailChange: change } = await tx.admin(
     `query ($token: String!) { emailChange(by: { token: $token }) { id email user { id email } } }`,
     { token },
@@ -57,12 +54,11 @@ export async function confirmEmail({ token }, tx) {
   );
   mail(tx, change.user.email, "Your address has changed", `You now sign in as ${change.email}.`);
   return change.user.id;
-}
+};
 
 // Organisations
 
-/** @type {Functions["foundOrg"]} */
-export async function foundOrg({ name }, tx) {
+export const foundOrg: Functions["foundOrg"] = async ({ name }, tx) => {
   const { createOrg } = await tx.admin(
     `mutation ($me: ID!, $name: String!) {
       createOrg(data: { name: $name, members: { create: [{ role: OWNER, user: { connect: { id: $me } } }] } }) {
@@ -72,10 +68,9 @@ export async function foundOrg({ name }, tx) {
     { me: userId(tx), name },
   );
   return createOrg.org;
-}
+};
 
-/** @type {Functions["invite"]} */
-export async function invite({ org, email, role }, tx) {
+export const invite: Functions["invite"] = async ({ org, email, role }, tx) => {
   email = email.toLowerCase();
   const { sender, invitee } = await tx.run(
     `query ($org: ID!, $me: ID!, $email: String!) {
@@ -97,16 +92,14 @@ export async function invite({ org, email, role }, tx) {
   );
   mail(tx, email, "You are invited", `Join ${sender.org?.name}: ${SITE}/join#${token}`);
   return createInvitation.invitation;
-}
+};
 
-/** @type {Functions["invitingOrg"]} */
-export async function invitingOrg({ token }, tx) {
+export const invitingOrg: Functions["invitingOrg"] = async ({ token }, tx) => {
   const invitation = await findInvitation(tx, token);
   return invitation?.org.name ?? null;
-}
+};
 
-/** @type {Functions["acceptInvitation"]} */
-export async function acceptInvitation({ token }, tx) {
+export const acceptInvitation: Functions["acceptInvitation"] = async ({ token }, tx) => {
   const invitation = await findInvitation(tx, token);
   if (!invitation) return tx.fail("INVALID_TOKEN", "This invitation is not valid.");
   const { me } = await tx.run(`{ me { email } }`);
@@ -123,14 +116,10 @@ export async function acceptInvitation({ token }, tx) {
     { id: invitation.id, org: invitation.org.id, me: userId(tx), role: invitation.role },
   );
   return invitation.org.id;
-}
+};
 
-/**
- * An invitation is valid while its sender is an owner.
- * @param {Tx} tx
- * @param {string} token
- */
-async function findInvitation(tx, token) {
+/** An invitation is valid while its sender is an owner. */
+async function findInvitation(tx: Tx, token: string) {
   const { invitation } = await tx.admin(
     `query ($token: String!) { invitation(by: { token: $token }) { id email role org { id name } sender { role } } }`,
     { token },
@@ -140,8 +129,7 @@ async function findInvitation(tx, token) {
 
 // Issues
 
-/** @type {Functions["openIssue"]} */
-export async function openIssue({ team, title, body }, tx) {
+export const openIssue: Functions["openIssue"] = async ({ team, title, body }, tx) => {
   const { members } = await tx.run(
     `query ($team: ID!, $me: ID!) {
       members(where: {
@@ -162,12 +150,11 @@ export async function openIssue({ team, title, body }, tx) {
     { data: { team: { connect: { id: team } }, number: updateTeam.team.lastNumber, title, body } },
   );
   return createIssue.issue;
-}
+};
 
 // Triggers run before the commit of every write to issues, by any API. Each gets all changes of that write.
 
-/** @type {Functions["checkAndNotifyAssignees"]} */
-export async function checkAndNotifyAssignees(changes, tx) {
+export const checkAndNotifyAssignees: Functions["checkAndNotifyAssignees"] = async (changes, tx) => {
   const assigned = changes.filter(({ before, after }) => after?.assignee && after.assignee.id !== before?.assignee?.id);
   for (const page of pages(assigned)) {
     const { issues } = await tx.admin(
@@ -190,10 +177,9 @@ export async function checkAndNotifyAssignees(changes, tx) {
       { data },
     );
   }
-}
+};
 
-/** @type {Functions["logActivity"]} */
-export async function logActivity(changes, tx) {
+export const logActivity: Functions["logActivity"] = async (changes, tx) => {
   const actor = tx.user?.id ? { connect: { id: tx.user.id } } : undefined;
   const entries = changes.flatMap(({ id, before, after }) => {
     const texts = [];
@@ -212,28 +198,8 @@ export async function logActivity(changes, tx) {
       { data },
     );
   }
-}
+};
 
-/**
- * @template T
- * @param {T[]} list
- */
-function* pages(list) {
+function* pages<T>(list: T[]) {
   for (let start = 0; start < list.length; start += PAGE_MAX) yield list.slice(start, start + PAGE_MAX);
-}
-
-/**
- * The request leaves after the commit, and only if there is one. vivarium.toml has the service's URL and key.
- * @param {Tx} tx
- * @param {string} to
- * @param {string} subject
- * @param {string} text
- */
-function mail(tx, to, subject, text) {
-  tx.send("mail", { path: "/messages", json: { to, subject, text } });
-}
-
-/** @param {Tx} tx */
-function userId(tx) {
-  return tx.user?.id ?? tx.fail("NO_USER", "Sign in as a user.");
 }
