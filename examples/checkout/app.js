@@ -2,11 +2,12 @@
 // The shop's functions. Each call is one transaction, and `tx.send` and `tx.later` are part of it: a call that fails
 // takes no stock, sends nothing and leaves no job. Amounts stay strings, and the database does their arithmetic.
 
-/** @import { Functions, Reply, Tx } from "./app.d" */
+/** @import { Functions, GivenUp, Reply, Tx } from "./app.d" */
 
 const TIME_TO_PAY = "PT30M";
 const LINES_MAX = 100;
 const QUANTITY_MAX = 100;
+const EVENT_AGE_S_MAX = 300;
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 // What customers call
@@ -106,6 +107,115 @@ export async function paymentEvent({ headers, body }, tx) {
     { id: order.id, day: dayOf(tx.now) },
   );
   mail(tx, order.customer.email, `Order ${order.number} is confirmed`, `We have received ${order.total}. Thank you!`);
+}
+
+// The plant club: a subscription at Stripe
+
+/**
+ * An action is no transaction: it can wait for Stripe, and answer with what that says.
+ * @type {Functions["joinClub"]}
+ */
+export async function joinClub(_, ctx) {
+  const { id, email } = await ctx.call("newMember");
+  const response = await ctx.fetch("stripe", {
+    path: "/checkout/sessions",
+    form: {
+      mode: "subscription",
+      line_items: [{ price: ctx.env.CLUB_PRICE, quantity: 1 }],
+      customer_email: email,
+      subscription_data: { metadata: { user: id } },
+      success_url: `${ctx.env.SITE}/club`,
+    },
+  });
+  if (response.ok) return (await response.json()).url;
+  console.error("Stripe has refused a checkout:", response.status, await response.text());
+  return ctx.fail("PROVIDER", "The checkout is closed. Try again later.");
+}
+
+/**
+ * @param {unknown} _
+ * @param {Tx} tx
+ */
+export async function newMember(_, tx) {
+  const { me, memberships } = await tx.run(
+    `query ($me: ID!) {
+      me { id email }
+      memberships(where: { user: { id: { eq: $me } }, status: { in: ["active", "trialing", "past_due"] } }) { totalCount }
+    }`,
+    { me: userId(tx) },
+  );
+  return memberships.totalCount === 0 ? me : tx.fail("ALREADY_MEMBER", "You are in the club.");
+}
+
+/** @type {Functions["stripeEvent"]} */
+export async function stripeEvent({ headers, body }, tx) {
+  const parts = (headers["stripe-signature"] ?? "").split(",").map((part) => part.split("="));
+  const values = (/** @type {string} */ name) => parts.filter(([key]) => key === name).map(([, value]) => value);
+  const [time] = values("t");
+  const isRecent = Date.now() / 1000 - Number(time) <= EVENT_AGE_S_MAX;
+  if (!isRecent || !tx.verify(`${time}.${body}`, values("v1"))) return;
+
+  // Stripe repeats an event until it gets 200, so one that is of no use here returns too.
+  const { type, created, data } = JSON.parse(body);
+  if (!type.startsWith("customer.subscription.") || !data.object.metadata.user) return;
+  const { id: stripeId, status, metadata } = data.object;
+  const { membership: known } = await tx.admin(
+    `query ($stripeId: String!) { membership(by: { stripeId: $stripeId }) { status reportedAt } }`,
+    { stripeId },
+  );
+  // Events come in any order, and their times are whole seconds. No subscription returns to its start, or from its end.
+  const reportedAt = new Date(created * 1000);
+  if (known && (reportedAt < new Date(known.reportedAt) || status === "incomplete" || known.status === "canceled")) return;
+  await tx.admin(
+    `mutation ($stripeId: String!, $user: ID!, $status: String!, $reportedAt: DateTime!) {
+      upsertMembership(
+        by: { stripeId: $stripeId }
+        create: { stripeId: $stripeId, user: { connect: { id: $user } }, status: $status, reportedAt: $reportedAt }
+        update: { status: $status, reportedAt: $reportedAt }
+      ) { created }
+    }`,
+    { stripeId, user: metadata.user, status, reportedAt },
+  );
+}
+
+/** @type {Functions["leaveClub"]} */
+export async function leaveClub({ id }, tx) {
+  const { membership } = await tx.run(
+    `query ($id: ID!) { membership(by: { id: $id }) { stripeId status isLeaving user { id } } }`,
+    { id },
+  );
+  if (!membership || membership.user?.id !== tx.user?.id) return tx.fail("NOT_YOURS", "You have no such membership.");
+  if (membership.isLeaving || membership.status === "canceled") return id;
+  await setLeaving(tx, id, true);
+  const path = `/subscriptions/${encodeURIComponent(membership.stripeId)}`;
+  tx.send("stripe", { method: "DELETE", path, attempts: 8, onGiveUp: "leavingFailed", context: { id } });
+  return id;
+}
+
+/**
+ * Stripe has refused the request of `leaveClub`, or answered none of its attempts. The member would go on paying.
+ * @param {GivenUp<{ id: string }>} request
+ * @param {Tx} tx
+ */
+export async function leavingFailed({ error, context: { id } }, tx) {
+  console.error(`The membership ${id} was not ended:`, error);
+  const { status, user } = await setLeaving(tx, id, false);
+  if (status !== "canceled") mail(tx, user.email, "You are still in the club", "We could not end it. Please try again.");
+}
+
+/**
+ * @param {Tx} tx
+ * @param {string} id
+ * @param {boolean} isLeaving
+ */
+async function setLeaving(tx, id, isLeaving) {
+  const { updateMembership } = await tx.admin(
+    `mutation ($id: ID!, $isLeaving: Boolean!) {
+      updateMembership(by: { id: $id }, data: { isLeaving: $isLeaving }) { membership { status user { email } } }
+    }`,
+    { id, isLeaving },
+  );
+  return updateMembership.membership;
 }
 
 // Jobs

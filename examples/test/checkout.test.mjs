@@ -275,6 +275,51 @@ describe('checkout', () => {
     assert.equal(await stockOf(fern), 8);
   });
 
+  test("a subscription with Stripe's checkout", async () => {
+    const { stripe } = app;
+    const join = user => user.run('mutation { joinClub }');
+    const leave = (user, { id }) => user.write(`leaveClub(id: "${id}")`, 'isLeaving');
+    const memberships = user => user.nodes('memberships', 'id status isLeaving');
+    await refused('GRAPHQL_VALIDATION_FAILED', join(visitor));
+    stripe.refusals.push(400);
+    await refused('PROVIDER', join(ann));
+
+    const url = await join(ann);
+    const { mode, customer_email: email, 'line_items[0][price]': price } = stripe.requests.at(-1);
+    assert.deepEqual([mode, email, price], ['subscription', ann.email, 'price_club']);
+    assert.deepEqual(await memberships(ann), []);
+    const subscription = await (await fetch(url)).json();
+    const [membership] = await memberships(ann);
+    assert.equal(membership.status, 'active');
+    await refused('ALREADY_MEMBER', join(ann));
+    assert.deepEqual(await memberships(eve), []);
+    await ann.cannot(`updateMembership(${by(membership)}, data: { status: "trialing" })`);
+
+    // Forged, replayed, repeated and overtaken events change nothing.
+    const report = (status, options) => stripe.report('updated', { ...subscription, status }, options);
+    const anHourAgo = Math.floor(Date.now() / 1000) - 3600;
+    assert.equal(await report('unpaid', { secret: 'whsec_guessed' }), 401);
+    assert.equal(await report('unpaid', { timestamp: anHourAgo }), 401);
+    assert.equal(await report('active'), 200);
+    assert.equal(await report('incomplete'), 200);
+    assert.equal(await report('unpaid', { created: anHourAgo }), 200);
+    assert.deepEqual(await memberships(ann), [membership]);
+
+    for (const user of [eve, sam]) await refused('NOT_YOURS', leave(user, membership));
+    stripe.refusals.push(400);
+    assert.deepEqual(await leave(ann, membership), { isLeaving: true });
+    const isApology = ({ to, subject }) => to === ann.email && subject === 'You are still in the club';
+    await until('the mail about a request that is given up', () => app.mail.requests.some(isApology));
+    const [givenUp] = JSON.parse((await app.vivarium('jobs', 'list', '--failed', '--json')).stdout);
+    await app.vivarium('jobs', 'drop', givenUp.id);
+    assert.deepEqual(await memberships(ann), [membership]);
+
+    await leave(ann, membership);
+    await app.delivered();
+    assert.equal(await report('active'), 200);
+    assert.deepEqual(await ann.list('memberships', 'status'), ['canceled']);
+  });
+
   test('a nightly job', async () => {
     const { dueAt } = (await app.jobs()).find(({ name }) => name === 'reportSales');
     assert.match(dueAt, /T03:00:00/);
