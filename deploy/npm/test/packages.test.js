@@ -74,7 +74,7 @@ test('an empty folder becomes a live page', async t => {
 
 test('a removed field makes tsc fail where it is used', async () => {
   const types = read('vivarium/graphql.ts');
-  const dev = machine.start('chat', LAUNCHER, 'dev', '--accept', 'Message.text');
+  const dev = machine.start('chat', LAUNCHER, 'dev', '--accept', 'Message.text', '--accept', 'functions');
   await until('it serves', () => dev.assertRuns() && dev.printed.includes('listening on'));
   writeFileSync(inApp('vivarium/schema.graphql'), read('vivarium/schema.graphql').replace(/^ {2}text: .*\n/m, ''));
   await until('the types change', () => dev.assertRuns() && read('vivarium/graphql.ts') !== types);

@@ -11,7 +11,7 @@ const ChannelMessages = graphql(`
   subscription ChannelMessages($channel: String!, $first: Int!, $after: String, $before: String) {
     channel(by: { name: $channel }) {
       messages(orderBy: { sentAt: DESC }, first: $first, after: $after, before: $before) {
-        edges { cursor node { id text sentAt author { name picture } } }
+        edges { cursor node { id text sentAt answer answerStatus author { name picture } } }
       }
     }
   }
@@ -27,7 +27,7 @@ const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle
 
 /** Shows the message at once. Without a network it waits, behind those that were sent before it. */
 function send(channel: string, text: string, author: Person) {
-  const unsent = { id: `unsent-${Math.random()}`, text, sentAt: '', author };
+  const unsent = { id: `unsent-${Math.random()}`, text, sentAt: '', answer: null, answerStatus: null, author };
   return db.request(
     Send,
     { channel, text },
@@ -59,12 +59,17 @@ export function Messages({ channel, me }: { channel: string; me: Person }) {
       <div className="history" ref={scroller}>
         {messages.error && <p role="alert">{messages.error.message}</p>}
         <ol aria-label="Messages">
-          {messages.nodes.toReversed().map(({ id, text, sentAt, author }) => (
+          {messages.nodes.toReversed().map(({ id, text, sentAt, answer, answerStatus, author }) => (
             <li key={id} className={sentAt ? undefined : 'sending'}>
               <Avatar person={author} />
               <div>
                 <b>{author.name}</b> <small>{sentAt ? TIME.format(new Date(sentAt)) : 'sending…'}</small>
                 <p>{text}</p>
+                {answerStatus && (
+                  <blockquote className={answerStatus.toLowerCase()}>
+                    <b>Gecko</b> {answer ?? 'is thinking…'}
+                  </blockquote>
+                )}
               </div>
             </li>
           ))}
@@ -78,7 +83,7 @@ export function Messages({ channel, me }: { channel: string; me: Person }) {
       <form className="composer" onSubmit={submit}>
         <input
           aria-label="Message"
-          placeholder={`Write to #${channel}`}
+          placeholder={`Write to #${channel}, or ask @gecko`}
           value={draft}
           onChange={event => setDraft(event.target.value)}
         />

@@ -96,6 +96,12 @@ async function pictures({ ada, bob }) {
   await screenshot(bob, 'dark');
 }
 
+async function asking({ ada, bob }) {
+  await send(ada, '@gecko What do you eat?');
+  await bob.getByRole('blockquote').filter({ hasText: 'vivarium/config.toml' }).waitFor();
+  await screenshot(bob, 'answer');
+}
+
 async function refusals({ ada, bob }) {
   const create = name =>
     ada
@@ -246,6 +252,7 @@ test('the chat', async t => {
   const chat = await deploy(t);
   await t.test('two users sign up, see each other and talk, and a second tab follows', () => signingUp(chat));
   await t.test('any picture is made small enough, and reaches the other user', () => pictures(chat));
+  await t.test('Gecko says that it has no model', () => asking(chat));
   await t.test('a refused write fails alone, and its text returns', () => refusals(chat));
   await t.test('a list of several pages loses no message to new ones', () => paging(chat));
   await t.test('writes made offline commit in order', () => offline(chat, 'offline', () => closingWarns(chat.ada)));

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { startModel } from '../../services.mjs';
 import { until } from '../../test/deployment.mjs';
 import { emailOf, Project, TEMPLATE } from './project.mjs';
 
@@ -59,11 +60,66 @@ const rulesFor = (ada, bob) => [
     outcome: 'GRAPHQL_VALIDATION_FAILED',
     bug: ['@default(value: "$user.id") @readOnly', '@default(value: "$user.id")'],
   },
+  {
+    name: 'no user answers for Gecko',
+    caller: ada,
+    query: `mutation { createMessage(data: {
+      text: "hello", channel: { connect: { name: "general" } }, answer: "forged"
+    }) { message { id } } }`,
+    outcome: 'GRAPHQL_VALIDATION_FAILED',
+    bug: ['answer: String @access(to: [READ])', 'answer: String'],
+  },
 ];
 
 async function check(project, { caller, query, outcome }) {
   const { data, errors } = await project.post('/graphql', { query }, caller?.token);
   assert.deepEqual(errors?.[0].extensions.code ?? data, outcome);
+}
+
+async function answers(t, project, dev, { token }) {
+  const send = `mutation ($text: String!) {
+    createMessage(data: { channel: { connect: { name: "random" } }, text: $text }) { message { id } }
+  }`;
+  const read = async id =>
+    (await project.post('/graphql', { query: `{ message(by: { id: "${id}" }) { answerStatus answer } }` }, token)).data
+      .message;
+  const write = async text =>
+    (await project.post('/graphql', { query: send, variables: { text } }, token)).data.createMessage.message.id;
+  const answered = id =>
+    until('an answer', async () => {
+      const { answerStatus, answer } = await read(id);
+      return answerStatus !== 'PENDING' && `${answerStatus} ${answer}`;
+    });
+  assert.equal(await answered(await write('I am ada@gecko.example')), 'null null');
+  assert.match(await answered(await write('@gecko Hello?')), /^FAILED .* vivarium\/config\.toml/);
+
+  let release;
+  const held = new Promise(resolve => {
+    release = resolve;
+  });
+  const replies = [held, 404, 503];
+  const model = await startModel({ reply: () => replies.shift() });
+  t.after(model.stop);
+  project.edit('vivarium/functions.js', 'attempts: 2', 'attempts: 1');
+  const config = project.read('vivarium/config.toml');
+  project.write(
+    'vivarium/config.toml',
+    config.replace('# MODEL', 'MODEL').replace('http://127.0.0.1:11434', model.url),
+  );
+  await dev.printed(/(The server has restarted)/);
+  const id = await write('What do you eat, @Gecko?');
+  assert.equal((await read(id)).answerStatus, 'PENDING');
+  release('Crickets.');
+  assert.equal(await answered(id), 'DONE Crickets.');
+
+  for (const text of ['@gecko is refused', '@gecko is given up']) {
+    assert.equal(await answered(await write(text)), 'FAILED My language model has not answered. Ask me again later.');
+  }
+  assert.deepEqual(model.requests[1].messages.slice(-3), [
+    { role: 'user', content: 'Ada: What do you eat, @Gecko?' },
+    { role: 'assistant', content: 'Crickets.' },
+    { role: 'user', content: 'Ada: @gecko is refused' },
+  ]);
 }
 
 async function agentsPage(project) {
@@ -78,6 +134,7 @@ async function agentsPage(project) {
 
 async function changeOfSchema(project) {
   project.edit(SCHEMA, 'text: String!', 'body: String! @rename(from: "text")');
+  project.edit('vivarium/functions.js', 'nodes { text', 'nodes { text: body');
   await project.run('vivarium', 'schema', 'apply', 'vivarium/', '--accept', 'Message.body');
   await until('the new types', () => project.read('vivarium/graphql.ts').includes("'body'"));
   const { message } = await project.run('tsc').then(assert.fail, error => error);
@@ -92,7 +149,8 @@ test('npm run dev', async t => {
   for (const name of GENERATED) rmSync(project.path(name));
   const dev = await project.serve('npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', '0');
   const site = await dev.printed(/Local: +(http:\S+)\/\n/);
-  const rules = rulesFor(await project.signUp('Ada'), await project.signUp('Bob'));
+  const ada = await project.signUp('Ada');
+  const rules = rulesFor(ada, await project.signUp('Bob'));
 
   await t.test('the committed generated files are current', () => {
     for (const name of GENERATED) {
@@ -105,6 +163,7 @@ test('npm run dev', async t => {
     assert.equal((await fetch(`${site}/vivarium/.dev/admin-key`)).status, 403);
   });
   for (const rule of rules) await t.test(rule.name, () => check(project, rule));
+  await t.test('Gecko asks for a model, and then answers with it', () => answers(t, project, dev, ada));
   await t.test('the examples of AGENTS.md work', () => agentsPage(project));
   if (process.env.LONG_TESTS) {
     for (const rule of rules) {

@@ -17,8 +17,9 @@ async function deploy(t) {
   cpSync(new URL('next', import.meta.url), project.folder, { recursive: true });
   project.write('next.config.mjs', `export default ${JSON.stringify({ turbopack: { root: TEMPLATE } })};`);
   project.write('limits.toml', `[rate_limits]\nsign_ins_per_minute = ${SIGN_INS_PER_MINUTE}\n`);
+  const files = ['--schema=vivarium/schema.graphql', '--functions=vivarium/functions.js'];
   const options = ['--config=limits.toml', '--admin-key-file=key', '--origin=http://localhost:*', '--data=data'];
-  await project.serve('vivarium', 'serve', '--schema=vivarium/schema.graphql', ...options);
+  await project.serve('vivarium', 'serve', ...files, ...options);
   const vivarium = (...args) => project.run('vivarium', ...args, '--key-file=key');
   await vivarium('query', 'vivarium/seed.graphql');
   project.env.VIVARIUM_FORWARD_KEY = (await vivarium('key', 'create', 'web', '--role', '@forward')).trim();
