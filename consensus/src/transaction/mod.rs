@@ -120,6 +120,11 @@ impl Transaction {
         self.budget.remote_wait()
     }
 
+    /// Counts as [`Transaction::remote_wait`] a time that is not the cost of its own work either.
+    pub fn discount(&self, time: std::time::Duration) {
+        self.budget.add_remote_wait(time);
+    }
+
     /// The version that it reads.
     pub fn version(&self) -> Version {
         self.version

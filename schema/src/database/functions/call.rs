@@ -88,6 +88,8 @@ impl Execution<'_> {
             call.engine.allow_argument(argument.len());
             call.engine.connect(Tx::new(self, export, purpose.clone()));
             let ended = self.drive(transaction, &mut call, Invocation { export, argument, purpose }).await;
+            // The next call finds the engine loaded, so a live query must not pause for this time.
+            transaction.discount(call.loading);
             database.counters().function_calls.fetch_add(1, Relaxed);
             database.counters().function_micros.fetch_add(call.engine.took.as_micros() as u64, Relaxed);
             let (verified, jobs) = call.engine.with_tx(|tx| (tx.require_verified(), std::mem::take(&mut tx.jobs)));

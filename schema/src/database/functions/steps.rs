@@ -10,14 +10,17 @@ use crate::catalog::Module;
 use crate::{ApiError, Code, Database, TransactionError};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use vivarium_script::{Host, Instance, Step, Thrown};
-use vivarium_storage::runtime::Instant;
+use vivarium_storage::runtime::{self, Instant};
 
 /// A call that has a permit.
 pub(super) struct Call {
     /// Between steps, while it waits for an answer. Declared first, so that the heap goes before its permit.
     lease: Option<Lease>,
     pub(super) engine: Engine,
+    /// How long it has waited for the module to be compiled, and for its top-level code.
+    pub(super) loading: Duration,
     database: Database,
     program: Arc<Program>,
     /// What its steps have got so far, if it may be suspended.
@@ -45,10 +48,12 @@ impl Call {
         meter: Arc<Meter>,
         deadline: Instant,
     ) -> Result<Call, TransactionError> {
+        let began = runtime::now();
         let compiled = database.compiled(module, claim.party(), deadline).await?;
+        let loading = runtime::now() - began;
         let engine = Engine::admit(claim, meter, deadline).await?;
         let program = database.program(&module.digest, compiled);
-        Ok(Call { lease: None, engine, database: database.clone(), program, inputs: None })
+        Ok(Call { lease: None, engine, loading, database: database.clone(), program, inputs: None })
     }
 
     /// Records what the call gets from now on, so that it can be replayed. For a call that has not started.
@@ -116,7 +121,10 @@ impl Call {
             database.counters().function_loads.fetch_add(1, Relaxed);
             Ok(program.lease(Instance::new(&program.module, host, database.limits().function_heap_bytes_max)?))
         };
-        self.engine.step_aside(Meter::new(self.database.limits(), false), load).await
+        let began = runtime::now();
+        let loaded = self.engine.step_aside(Meter::new(self.database.limits(), false), load).await;
+        self.loading += runtime::now() - began;
+        loaded
     }
 }
 
