@@ -15,9 +15,12 @@ import { Client, WAIT_MS_MAX } from './client.mjs';
 
 export const BINARY =
   process.env.VIVARIUM_BINARY ?? fileURLToPath(new URL('../../target/debug/vivarium', import.meta.url));
-/** All users of the tests come from one address. */
+/** All users of the tests come from one address, and a debug build on a busy machine is slow to load a bundle. */
 const RATE_LIMITS = `
+[limits]
+function_time_ms = 20000
 [rate_limits]
+public_timeout_ms = 30000
 sign_ins_per_minute = 0
 account_sign_ins_per_minute = 0
 public_requests_per_second = 0

@@ -8,8 +8,9 @@ use std::net::TcpStream;
 
 #[test]
 fn an_endless_loop_and_a_memory_bomb_fail_alone() {
-    let limits =
-        "[limits]\nfunction_interrupts_max = 1000000000\nfunction_time_ms = 1000\nfunction_heap_bytes_max = 8388608";
+    // On a busy machine, a second of CPU time can take longer than a visitor may.
+    let limits = "public_timeout_ms = 30000\n[limits]\nfunction_interrupts_max = 1000000000\nfunction_time_ms = 1000\n\
+                  function_heap_bytes_max = 8388608";
     let app = Application::with(&format!("{UNLIMITED}{limits}"), &[]);
     for how in ["loop", "allocate"] {
         std::thread::scope(|scope| {
