@@ -173,7 +173,7 @@ impl<'s> Declarations<'_, 's> {
         let tokens = self.tokens;
         let first = self.all.len();
         let mut at = keyword;
-        while at == keyword || tokens.text(at) == "," {
+        while (at == keyword || tokens.text(at) == ",") && self.starts_pattern(at + 1) {
             let value = tokens.after(at + 1) + 1;
             let is_destructured = !tokens.is_name(at + 1) && tokens.before(value) == "=";
             let destructured = is_destructured.then(|| value..tokens.expression_end(value));
@@ -182,6 +182,15 @@ impl<'s> Declarations<'_, 's> {
         }
         for binding in &mut self.all[first..] {
             binding.is_exported = tokens.before(keyword) == "export";
+        }
+    }
+
+    /// A keyword may also be the key of a property, and then declares nothing.
+    fn starts_pattern(&self, at: usize) -> bool {
+        match self.tokens.text(at) {
+            "{" | "[" => true,
+            "var" | "let" | "const" => false,
+            _ => self.tokens.is_name(at),
         }
     }
 

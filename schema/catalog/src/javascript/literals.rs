@@ -22,8 +22,8 @@ pub(crate) struct Literal<'s> {
     pub(crate) is_operation: bool,
     /// With its quotes.
     written: &'s str,
-    /// The source up to it.
-    before: &'s str,
+    /// The line and the column of its opening quote.
+    start: (u32, u32),
 }
 
 /// Whether an expression has the value that is asked for.
@@ -45,6 +45,8 @@ struct Flow<'t, 's> {
     tokens: &'t Tokens<'s>,
     bindings: &'t Bindings<'s>,
     known: BTreeMap<(usize, Wanted), Certainty>,
+    /// By function and index. All names of a pattern share one parameter.
+    parameters: BTreeMap<(Option<usize>, usize, Wanted), Certainty>,
     depth: usize,
 }
 
@@ -52,7 +54,11 @@ struct Flow<'t, 's> {
 pub(crate) fn literals(source: &str) -> Vec<Literal<'_>> {
     let tokens = Tokens::of(source);
     let bindings = Bindings::of(&tokens);
-    let passed = Flow { tokens: &tokens, bindings: &bindings, known: BTreeMap::new(), depth: 0 }.passed_literals();
+    let flow =
+        Flow { tokens: &tokens, bindings: &bindings, known: BTreeMap::new(), parameters: BTreeMap::new(), depth: 0 };
+    let passed = flow.passed_literals();
+    let mut scanned = 0;
+    let mut start = (1, 1);
     let literal = |at: usize| {
         let written = tokens.text(at);
         let value = String::from_iter(string::decode(written)?.into_iter().map(|(_, letter)| letter));
@@ -63,12 +69,9 @@ pub(crate) fn literals(source: &str) -> Vec<Literal<'_>> {
             Some(_) => is_plainly_graphql(&value),
             None => false,
         };
-        (is_candidate || is_operation).then(|| Literal {
-            value,
-            is_operation,
-            written,
-            before: &source[..tokens.offset(at)],
-        })
+        start = place_after(start, &source[scanned..tokens.offset(at)]);
+        scanned = tokens.offset(at);
+        (is_candidate || is_operation).then_some(Literal { value, is_operation, written, start })
     };
     (0..tokens.len()).filter(|at| tokens.is_string(*at)).filter_map(literal).collect()
 }
@@ -79,9 +82,13 @@ impl Literal<'_> {
         let index = self.value.char_indices().take_while(|(at, _)| *at < value_offset).count();
         let letters = string::decode(self.written).unwrap_or_default();
         let offset = letters.get(index).map_or(self.written.len() - 1, |(offset, _)| *offset);
-        let before = self.before.chars().chain(self.written[..offset].chars());
-        before.fold((1, 1), |(line, column), letter| if letter == '\n' { (line + 1, 1) } else { (line, column + 1) })
+        place_after(self.start, &self.written[..offset])
     }
+}
+
+/// The line and the column at the end of a text that begins at `start`.
+fn place_after(start: (u32, u32), text: &str) -> (u32, u32) {
+    text.chars().fold(start, |(line, column), letter| if letter == '\n' { (line + 1, 1) } else { (line, column + 1) })
 }
 
 impl Flow<'_, '_> {
@@ -224,6 +231,10 @@ impl Flow<'_, '_> {
     }
 
     fn parameter(&mut self, parameter: Parameter, wanted: Wanted) -> Certainty {
+        let key = (parameter.function, parameter.index, wanted);
+        if let Some(known) = self.parameters.get(&key) {
+            return *known;
+        }
         let unseen = match self.function_of(parameter) {
             Some(function) if function.is_exported && (parameter.index, wanted) == (1, Wanted::Tx) => {
                 Certainty::Certain
@@ -231,7 +242,10 @@ impl Flow<'_, '_> {
             Some(function) if !function.escapes && !function.calls.is_empty() => Certainty::No,
             _ => Certainty::Possible,
         };
-        self.arguments(parameter).into_iter().map(|argument| self.expression(argument, wanted)).fold(unseen, Ord::max)
+        let arguments = self.arguments(parameter).into_iter();
+        let certainty = arguments.map(|argument| self.expression(argument, wanted)).fold(unseen, Ord::max);
+        self.parameters.insert(key, certainty);
+        certainty
     }
 }
 

@@ -13,6 +13,10 @@ const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 /// The file of code that a bundler has added.
 const BUNDLE: &str = "<bundle>";
 const PACKAGES: &str = "node_modules/";
+/// The name of a source, with the root, is repeated in each frame of a stack.
+const NAME_BYTES_MAX: usize = 1 << 10;
+/// Of all names, each of which repeats the root.
+const NAMES_BYTES_MAX: usize = 4 << 20;
 
 /// A place in a file that a module was made of.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,10 +66,15 @@ pub fn split_map_url(text: &str) -> (&str, Option<&str>) {
 }
 
 impl SourceMap {
-    /// `None` if it is no valid map, or is an index of several.
+    /// `None` if it is no valid map, is an index of several, or has names that are too long.
     pub fn parse(json: &[u8]) -> Option<SourceMap> {
         let Json { source_root, sources, mappings } = serde_json::from_slice(json).ok()?;
         let root = source_root.filter(|root| !root.is_empty()).map(|root| format!("{}/", root.trim_end_matches('/')));
+        let root_bytes = root.as_ref().map_or(0, String::len);
+        let sizes = || sources.iter().flatten().map(|source| root_bytes + source.len());
+        if sizes().any(|size| size > NAME_BYTES_MAX) || sizes().sum::<usize>() > NAMES_BYTES_MAX {
+            return None;
+        }
         let with_root = |source: String| format!("{}{source}", root.as_deref().unwrap_or_default());
         let sources = Vec::from_iter(sources.into_iter().map(|source| source.map_or(BUNDLE.to_owned(), with_root)));
         let mut segments = decode(&mappings)?;

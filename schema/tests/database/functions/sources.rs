@@ -62,6 +62,24 @@ fn operations_are_followed_to_tx() {
 }
 
 #[test]
+fn keywords_as_keys_declare_nothing() {
+    let module = format!("const x = {{{}}};\ntx.run('{{ a }}')", "var:0,tx:0,".repeat(1000));
+    assert_eq!(invalid(&module), [(2, 11)]);
+}
+
+#[test]
+fn a_map_with_long_names_is_ignored() {
+    let parse = |root_bytes: usize, count: usize| {
+        let sources = vec!["a"; count];
+        let map = serde_json::json!({ "sourceRoot": "r".repeat(root_bytes), "sources": sources, "mappings": "" });
+        SourceMap::parse(map.to_string().as_bytes())
+    };
+    assert!(parse(1022, 4096).is_some());
+    assert!(parse(1023, 1).is_none());
+    assert!(parse(1022, 4097).is_none());
+}
+
+#[test]
 fn other_texts_are_no_operations() {
     let modules = [
         r#"const check = (s, payload) => s._zod.run(payload); export function f() { const payload = '{ a }' }"#,
