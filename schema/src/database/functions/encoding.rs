@@ -137,7 +137,7 @@ impl<'a> Encoder<'a> {
         let usual = if form.0.iter().any(|field| is_nested(&field.value)) { Arrays::Indexed } else { Arrays::Repeated };
         self.text = start;
         for Field { step, name, value } in &form.0 {
-            self.below(step, |it| it.write_pairs(&percent_encode(name), value, arrays.unwrap_or(usual)))?;
+            self.below(step, |it| it.write_pairs(&mut percent_encode(name), value, arrays.unwrap_or(usual)))?;
         }
         Ok(self.text)
     }
@@ -170,12 +170,17 @@ impl<'a> Encoder<'a> {
         }
     }
 
-    /// `key` is encoded.
-    fn write_pairs(&mut self, key: &str, value: &Value, arrays: Arrays) -> Result<(), String> {
+    /// `key` is encoded. It is extended in place and restored, so only a pair that is written costs a copy of it.
+    fn write_pairs(&mut self, key: &mut String, value: &Value, arrays: Arrays) -> Result<(), String> {
+        let length = key.len();
         match value {
             Value::Array(items) => items.iter().enumerate().try_for_each(|(index, item)| {
-                let key = if matches!(arrays, Arrays::Indexed) { format!("{key}[{index}]") } else { key.to_owned() };
-                self.below(&index.to_string(), |it| it.write_pairs(&key, item, arrays))
+                if matches!(arrays, Arrays::Indexed) {
+                    key.push_str(&format!("[{index}]"));
+                }
+                let written = self.below(&index.to_string(), |it| it.write_pairs(key, item, arrays));
+                key.truncate(length);
+                written
             }),
             Value::Object(members) if members.contains_key("secret") && mutant("data-names-a-secret") => {
                 self.write_pairs(key, &Value::Null, arrays)?;
@@ -191,11 +196,14 @@ impl<'a> Encoder<'a> {
                         self.at.join(".")
                     ));
                 }
-                self.below(name, |it| it.write_pairs(&format!("{key}[{}]", percent_encode(name)), member, arrays))
+                key.push_str(&format!("[{}]", percent_encode(name)));
+                let written = self.below(name, |it| it.write_pairs(key, member, arrays));
+                key.truncate(length);
+                written
             }),
             scalar => {
                 let separator = if self.text.is_empty() || self.text.ends_with(['?', '&']) { "" } else { "&" };
-                self.text.extend([separator, key, "=", &percent_encode(&text(scalar).unwrap_or_default())]);
+                self.text.extend([separator, key.as_str(), "=", &percent_encode(&text(scalar).unwrap_or_default())]);
                 self.note_secret();
                 if self.text.len() > FORM_BYTES_MAX {
                     return Err(format!("{} has more than {FORM_BYTES_MAX} bytes", self.at[0]));
