@@ -38,6 +38,11 @@ impl Thrown {
     pub fn place(&self) -> Option<(u32, u32)> {
         place(self.stack.first()?)
     }
+
+    /// The line and the column of each frame that has them, innermost first.
+    pub fn places(&self) -> impl Iterator<Item = (u32, u32)> {
+        self.stack.iter().map(String::as_str).filter_map(place)
+    }
 }
 
 /// Frames of built-ins and of the prelude have none.

@@ -18,6 +18,8 @@ const SOURCE_MAP_BYTES_MAX: usize = 2 << 20;
 /// The commit of a schema has it twice, and may have 16 MiB. Its compilation must fit into the default heap.
 const MODULE_BYTES_MAX: usize = 3 << 20;
 const NAME_CHARS_MAX: usize = 100;
+/// A module can give an error any stack, and to locate a frame takes a pass over the text.
+const SEARCHED_FRAMES_MAX: usize = 64;
 
 /// A JavaScript module, as a client gives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,8 +77,7 @@ impl ModuleSource {
 /// The innermost frame outside of packages, or else the innermost.
 fn own_place(thrown: &Thrown, text: &str) -> Option<(u32, u32)> {
     let own = SourceMap::inline(text).and_then(|map| {
-        let place = |frame: &String| Thrown { stack: vec![frame.clone()], ..thrown.clone() }.place();
-        thrown.stack.iter().filter_map(place).find(|(line, column)| map.locate(text, *line, *column).is_own())
+        thrown.places().take(SEARCHED_FRAMES_MAX).find(|(line, column)| map.locate(text, *line, *column).is_own())
     });
     own.or_else(|| thrown.place())
 }
