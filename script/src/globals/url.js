@@ -6,13 +6,13 @@ import { charge, native, tag, toText } from "./index.js";
 const PARTS = ["href", "protocol", "username", "password", "host", "hostname", "port", "pathname", "search", "hash"];
 const SCHEMES_WITH_ORIGIN = ["http:", "https:", "ws:", "wss:", "ftp:"];
 
-/** Gives parameters a new query, and the function to tell of their changes. @type {(parameters: URLSearchParams, query: string, onChange: (query: string) => void) => void} */
+/** Gives parameters a new query, and the function to tell of their changes. @type {(parameters: URLSearchParams, query: string, onChange: () => void) => void} */
 let attach;
 
 export class URLSearchParams {
   /** @type {[string, string][]} */
   #pairs = [];
-  /** @type {((query: string) => void) | undefined} */
+  /** @type {(() => void) | undefined} */
   #onChange;
 
   static {
@@ -42,14 +42,14 @@ export class URLSearchParams {
   /** @param {unknown} name @param {unknown} value */
   append(name, value) {
     this.#pairs.push([toText(name), toText(value)]);
-    this.#onChange?.(this.toString());
+    this.#onChange?.();
   }
 
   /** @param {unknown} name @param {unknown} [value] */
   delete(name, value) {
     const matches = matcher(name, value);
     this.#pairs = this.#pairs.filter((pair) => !matches(pair));
-    this.#onChange?.(this.toString());
+    this.#onChange?.();
   }
 
   /** @param {unknown} name */
@@ -74,12 +74,12 @@ export class URLSearchParams {
     if (!first) return this.append(name, value);
     first[1] = toText(value);
     this.#pairs = this.#pairs.filter((pair) => pair === first || !matches(pair));
-    this.#onChange?.(this.toString());
+    this.#onChange?.();
   }
 
   sort() {
     this.#pairs.sort(([one], [other]) => (one < other ? -1 : one > other ? 1 : 0));
-    this.#onChange?.(this.toString());
+    this.#onChange?.();
   }
 
   /** @param {(value: string, name: string, parameters: this) => void} visit @param {unknown} [receiver] */
@@ -113,19 +113,21 @@ export class URL {
   #parts;
   /** @type {URLSearchParams | undefined} */
   #parameters;
+  /** The parameters have changed, and the parts do not have their query yet. */
+  #isStale = false;
 
   static {
-    for (const [at, name] of PARTS.entries()) {
+    for (const name of PARTS) {
       Object.defineProperty(this.prototype, name, {
         configurable: true,
         enumerable: true,
         /** @this {URL} */
         get() {
-          return this.#parts[at];
+          return this.#part(name);
         },
         /** @this {URL} @param {unknown} value */
         set(value) {
-          if (name === "href") this.#parts = parseOrThrow(value);
+          if (name === "href") this.#replace(parseOrThrow(value));
           // The parser would look for a path's first slash before it drops tabs and line breaks.
           else this.#change(name, name === "pathname" ? toText(value).replace(/[\t\n\r]/g, "") : toText(value));
           if (name === "href" || name === "search") this.#attach();
@@ -174,6 +176,10 @@ export class URL {
 
   /** @param {string} name */
   #part(name) {
+    if (this.#isStale) {
+      this.#isStale = false;
+      this.#change("search", String(this.#parameters));
+    }
     return this.#parts[PARTS.indexOf(name)];
   }
 
@@ -183,8 +189,17 @@ export class URL {
     this.#parts = native("changeUrl", this.#part("href"), name, value) ?? this.#parts;
   }
 
+  /** @param {string[]} parts */
+  #replace(parts) {
+    this.#parts = parts;
+    this.#isStale = false;
+  }
+
   #attach() {
-    if (this.#parameters) attach(this.#parameters, this.#part("search"), (query) => this.#change("search", query));
+    if (!this.#parameters) return;
+    attach(this.#parameters, this.#part("search"), () => {
+      this.#isStale = true;
+    });
   }
 }
 
