@@ -231,6 +231,7 @@ describe('grid', () => {
     await inspect('condition');
     await page.getByLabel('Value').fill('500');
     await press('Enter');
+    await page.waitForFunction(() => document.querySelector('.where').textContent.includes('500'));
     await button('Count all').click();
     await status('60 in total');
     assert.equal(await textOf(page, 'Filter'), '{ light: { eq: SHADE }, stock: { gte: 500 } }');

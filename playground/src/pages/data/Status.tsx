@@ -33,7 +33,7 @@ export function Status({ collection }: { collection: Collection }) {
       </span>
       {isRead && more && total !== undefined && <span>{count(total)} in total</span>}
       {isRead && more && total === undefined && (
-        <button type="button" class="link" onClick={() => void countAll()}>
+        <button type="button" class="link" disabled={reading.value} onClick={() => void countAll()}>
           Count all
         </button>
       )}
