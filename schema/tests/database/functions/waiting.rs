@@ -21,15 +21,17 @@ async fn await_calls(database: &Database, count: u64) {
 #[test]
 fn a_full_disk_is_no_failure_of_a_job() {
     run(async {
-        let host = open().await;
+        // It writes more than the removal of its job frees.
+        let host = open_with("", "export const grow = ({ body }, tx) => log(tx, body.repeat(3));").await;
         let (db, admin) = (&host.main, &Session::admin());
         db.pause_jobs(admin).await.unwrap();
-        result(db, "tx.later('write', { code: `await log(tx, 'x'.repeat(999))` }); tx.send('out', { then: 'record' })")
+        result(db, "tx.later('write', { code: `await log(tx, 'x'.repeat(999))` }); tx.send('out', { then: 'grow' })")
             .await;
         let job = waiting(db).await.into_iter().find(|job| job.kind == JobKind::Call).unwrap();
         host.node().set_disk_space(DiskSpace::BelowReserve);
         db.resume_jobs(admin).await.unwrap();
         db.next_delivery().await.finish(Ok(Reply::new(200, vec![b'y'; 999])));
+        until("the `then` is a job", async || waiting(db).await.iter().all(|job| job.kind == JobKind::Call)).await;
         // The mutation, the job, the `then`, and the job that the `then` has become.
         await_calls(db, 4).await;
         let jobs = waiting(db).await;
