@@ -114,7 +114,8 @@ async fn hurry(database: Database) -> Option<(Vec<String>, bool)> {
     database.node().begin(Consistency::Strong, now() + SETTLE_TIME_MAX).await.ok()?;
     let mut jobs = database.jobs(&admin, JobState::Waiting, JOBS_MAX).await.ok()?;
     jobs.retain(|job| job.kind != JobKind::Schedule);
-    let ids = Vec::from_iter(jobs.iter().map(|job| job.id.clone()));
+    // A text has one attempt. If it were given up before the retry, that would send it again, as an admin may ask.
+    let ids = Vec::from_iter(jobs.iter().filter(|job| job.name != "texts").map(|job| job.id.clone()));
     if !ids.is_empty() {
         database.retry_jobs(&admin, Some(&ids)).await.ok()?;
     }
