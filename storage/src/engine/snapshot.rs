@@ -65,6 +65,11 @@ impl Snapshot {
         self.engine.tables.approximate_rows(Table::Document) * Shard::COUNT as u64
             / self.holdings.held.len().max(1) as u64
     }
+    /// The size of the flushed memtables that stay in memory for newer snapshots. Each snapshot keeps those that it reads,
+    /// so the oldest have to end when this is too much.
+    pub fn memtable_bytes_kept_later(&self) -> u64 {
+        self.view.memtable_bytes_kept_later()
+    }
     /// The oldest version at which everything can be read.
     pub fn watermark(&self) -> Version {
         self.header.watermark

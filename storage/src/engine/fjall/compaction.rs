@@ -291,12 +291,7 @@ impl Tables {
         if self.oldest_view() < self.newest_view() {
             (0..CLOSES_PER_COLLECTION).for_each(|_| drop(self.database.snapshot()));
         }
-        let oldest = self.oldest_view();
-        for keyspace in &self.keyspaces {
-            let released = keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), oldest);
-            released.map_err(|error| self.translate(error.into()))?;
-        }
-        Ok(())
+        self.drop_unread()
     }
     /// Waits a few seconds at most for what other threads bring about. Without workers it does not wait.
     pub fn wait_until(&self, is_done: &mut dyn FnMut() -> Result<bool>) -> Result<bool> {
@@ -311,13 +306,6 @@ impl Tables {
             }
         }
         is_done()
-    }
-}
-
-impl View {
-    /// See [`Tables::newest_view`].
-    pub fn sequence(&self) -> u64 {
-        self.0.seqno()
     }
 }
 

@@ -7,8 +7,10 @@ mod compaction;
 mod filter;
 mod journal;
 pub(super) mod options;
+mod views;
 
 pub(super) use compaction::closed;
+pub(super) use views::View;
 
 use super::corruption::CorruptionFlag;
 use super::erasure::Erasures;
@@ -25,6 +27,7 @@ use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use views::OpenViews;
 
 /// Rotations that fjall can queue without workers before it blocks; see [`Tables::maintain`].
 const ROTATIONS_MAX: u64 = 900;
@@ -180,11 +183,8 @@ pub(super) struct Tables {
     droppable: Arc<Mutex<Droppable>>,
     traffic: [TrafficCounters; Table::ALL.len()],
     journal: Mutex<JournalState>,
+    views: OpenViews,
 }
-
-/// A consistent view of all tables.
-#[derive(Clone)]
-pub(super) struct View(fjall::Snapshot);
 
 /// Writes that become visible together.
 pub(super) struct Batch(OwnedWriteBatch, [Traffic; Table::ALL.len()]);
@@ -249,6 +249,7 @@ impl Tables {
             droppable,
             traffic: Default::default(),
             journal: Mutex::new(journal_state),
+            views: OpenViews::default(),
         };
         if let (Some(flushed), Some(kept)) = (tables.flushed_sequence(), kept)
             && flushed > kept
@@ -261,9 +262,6 @@ impl Tables {
     }
     fn keyspace(&self, table: Table) -> &Keyspace {
         &self.keyspaces[table as usize]
-    }
-    pub fn view(&self) -> View {
-        View(self.database.snapshot())
     }
     pub fn get(&self, view: &View, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
         let found = view.0.get(self.keyspace(table), key);
@@ -340,6 +338,9 @@ impl Tables {
         let due = self.compactions_due.load(Ordering::Relaxed).max(self.database.compactions_completed());
         if keyspace.rotate_memtable().map_err(|error| self.translate(error))? {
             self.compactions_due.store(due + self.options.workers, Ordering::Relaxed);
+            if let Err(error) = self.drop_unread() {
+                tracing::warn!(%error, "could not delete a replaced list of tables; the next start deletes it");
+            }
         }
         Ok(())
     }

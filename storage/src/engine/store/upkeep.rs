@@ -126,7 +126,7 @@ impl Store {
         act().inspect_err(|error| applier.stopped = Some(error.to_string()))
     }
     /// Publishes the same state on the newest files and memtables. Without writes, readers would keep the old ones.
-    pub(super) fn refresh_view(&self) {
+    pub(in crate::engine) fn refresh_view(&self) {
         let applier = self.applier();
         let (before, tables) = (self.snapshot(), &self.inner.engine.tables);
         // After a failed commit the tables may hold a batch that was never published.

@@ -120,6 +120,39 @@ fn gaps_hide_no_row_at_any_version() {
 }
 
 #[test]
+fn a_snapshot_keeps_its_own_memtables_and_no_later_ones() {
+    const ROUND_BYTES: u64 = 100 * 1_000;
+    let dir = scratch();
+    let store = open_at(dir.path(), 0);
+    let tables = &store.snapshot().engine.clone().tables;
+    let mut held = Vec::new();
+    for round in 0..20 {
+        write(&store, Space::KeyValue, 0..100, Some(&[round; 1_000]));
+        if [0, 7, 8, 15].contains(&round) {
+            held.push((round, store.snapshot()));
+        }
+        tables.seal(Table::KeyValue).unwrap();
+        tables.flush(Table::KeyValue).unwrap();
+        if round % 3 == 0 {
+            tables.merge(Table::KeyValue).unwrap();
+        }
+        store.refresh_view();
+        tables.release().unwrap();
+        for (written, snapshot) in &held {
+            let rows = snapshot.scan(Space::KeyValue, &all_rows(usize::MAX), snapshot.version()).unwrap();
+            let values: Vec<u8> = rows.map(|row| row.unwrap().1.value[0]).collect();
+            assert_eq!(values, [*written; 100], "in round {round}");
+        }
+    }
+    let rounds_kept_later = |at: usize| held[at].1.memtable_bytes_kept_later() / ROUND_BYTES;
+    // Each has its own memtable and the next, which was begun before the flush.
+    assert_eq!([0, 1, 2, 3].map(rounds_kept_later), [6, 4, 2, 0]);
+    held.clear();
+    tables.release().unwrap();
+    assert!(!tables.has_unreleased());
+}
+
+#[test]
 fn old_versions_go_once_scans_have_paid_for_it() {
     let dir = scratch();
     let store = open_at(dir.path(), 0);
@@ -356,6 +389,8 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         ("gap-hides-earlier-versions", "gaps_hide_no_row_at_any_version"),
         ("old-versions-walked-for-ever", "old_versions_go_once_scans_have_paid_for_it"),
         ("quiet-store-keeps-old-files", "old_versions_go_once_scans_have_paid_for_it"),
+        ("old-view-keeps-later-memtables", "a_snapshot_keeps_its_own_memtables_and_no_later_ones"),
+        ("newer-view-reads-older-tables", "a_snapshot_keeps_its_own_memtables_and_no_later_ones"),
         ("garbage-waits-for-writes", "a_quiet_store_gives_space_back_once_history_has_ended"),
         ("compaction-ignores-free-space", "a_compaction_needs_room_for_the_live_rows_only"),
         ("clean-stop-leaves-journal", "a_clean_stop_leaves_nothing_to_replay"),
