@@ -130,6 +130,11 @@ impl Transaction {
         self.version
     }
 
+    /// See [`Snapshot::memtable_bytes_kept_later`].
+    pub fn memtable_bytes_kept_later(&self) -> u64 {
+        self.snapshot.memtable_bytes_kept_later()
+    }
+
     /// True if the snapshot includes every commit acknowledged before the transaction began. A stale transaction can
     /// still commit, since the leader validates its reads; but they are validated only if it commits a write.
     pub fn is_newest(&self) -> bool {

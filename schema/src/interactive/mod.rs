@@ -137,6 +137,11 @@ impl Interactive {
         !self.transaction.is_read_only() || self.change.is_some()
     }
 
+    /// Whether it has to end, because the snapshots of newer transactions keep half of the node's memory in memtables.
+    pub fn is_crowded_out(&self) -> bool {
+        self.transaction.memtable_bytes_kept_later() > self.database.limits().node_memory_bytes_max as u64 / 2
+    }
+
     /// Continues after a pause, with a new deadline. The snapshot must not outlive the caller's rights.
     ///
     /// # Errors

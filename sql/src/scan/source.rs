@@ -44,6 +44,11 @@ impl TableSource {
         }
     }
 
+    /// See [`Interactive::is_crowded_out`].
+    pub fn is_crowded_out(&self) -> bool {
+        lock(&self.transaction).as_ref().is_some_and(Interactive::is_crowded_out)
+    }
+
     /// Calls the transaction, and counts what it holds afterwards against the memory budget.
     pub fn with<T>(&self, call: impl FnOnce(&mut Interactive) -> Result<T>) -> Result<T> {
         let mut open = lock(&self.transaction);

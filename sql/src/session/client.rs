@@ -128,10 +128,14 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Ends the session if an admin has ended it, or if its key is due for a check and fails it.
+    /// Ends the session if an admin has ended it, if its snapshot is one too many, or if its key is due for a check and
+    /// fails it.
     fn confirm_if_due(&mut self) -> Result<(), SessionError> {
         if self.context.backend.is_terminated() {
             return Err(SessionError::Fatal(terminated()));
+        }
+        if self.transaction.is_crowded_out() && !mutant("old-transactions-keep-any-memory") {
+            return Err(SessionError::Fatal(crowded_out()));
         }
         if runtime::now() < self.confirmed_at + CONFIRM_INTERVAL {
             return Ok(());
@@ -173,4 +177,10 @@ impl Session<'_> {
 /// Ends a session at a time limit.
 pub(super) fn reached(code: SqlState, setting: &str) -> SessionError {
     SessionError::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
+}
+
+fn crowded_out() -> Error {
+    Error::new(SqlState::SERIALIZATION_FAILURE, "terminating connection because its snapshot is too old")
+        .with_detail("Open transactions keep half of limits.node_memory_bytes_max in memtables, so the oldest end.")
+        .with_hint("Run the transaction again, and keep fewer transactions open during large writes.")
 }

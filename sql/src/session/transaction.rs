@@ -76,6 +76,10 @@ impl Transaction {
         self.snapshot.is_some()
     }
 
+    pub fn is_crowded_out(&self) -> bool {
+        self.snapshot.as_ref().is_some_and(TableSource::is_crowded_out)
+    }
+
     /// Whether its commit may change rows or tables.
     pub fn has_changes(&self) -> bool {
         self.has_written || self.schema_change.is_some()

@@ -85,6 +85,40 @@ fn connections_and_their_time_are_bounded() {
 }
 
 #[test]
+fn the_oldest_transactions_end_when_open_ones_keep_too_many_memtables() {
+    let config =
+        "storage.memtable_bytes = 1048576\nlimits = { memory_bytes_max = 16777216, node_memory_bytes_max = 33554432 }";
+    let server = SqlServer::with("", config);
+    let mut writer = server.session("CREATE TABLE blobs (id int PRIMARY KEY, body text)");
+    let mut written = 0;
+    let mut write = || {
+        writer
+            .run(&format!("INSERT INTO blobs SELECT {written} + g, repeat('x', 50000) FROM generate_series(1, 30) g"));
+        written += 30;
+        written
+    };
+    let begin = || server.session("BEGIN; SELECT count(*) FROM blobs");
+    // One transaction keeps only its own, however much is written.
+    let mut oldest = begin();
+    for _ in 0..16 {
+        write();
+    }
+    assert_eq!(oldest.rows("SELECT count(*) FROM blobs"), "0");
+
+    let mut newer = Vec::new();
+    let answer = loop {
+        newer.push((write(), begin()));
+        let answer = oldest.query("SELECT 1");
+        if !answer.code().is_empty() || newer.len() == 90 {
+            break answer;
+        }
+    };
+    assert_eq!(answer.code(), "40001");
+    let (rows, newest) = newer.last_mut().unwrap();
+    assert_eq!(newest.rows("SELECT count(*) FROM blobs"), rows.to_string());
+}
+
+#[test]
 fn connections_that_never_sign_in_are_bounded_too() {
     let server = SqlServer::with("", "sql.connections_max = 2");
     let mut session = server.session("");

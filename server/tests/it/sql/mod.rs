@@ -69,6 +69,10 @@ fn planted_bugs_are_detected() {
         ("transaction-keeps-its-search-path", "sql::schemas::tables_of_one_name_stay_apart_in_sql_and_in_graphql"),
         ("sql-retry-repeats-output", "sql::transactions::statements_outside_a_block_are_retried_and_answered_once"),
         ("memory-budget-never-refuses", "sql::sessions::what_sessions_hold_counts_in_one_budget"),
+        (
+            "old-transactions-keep-any-memory",
+            "sql::bounds::the_oldest_transactions_end_when_open_ones_keep_too_many_memtables",
+        ),
         ("slow-reader-keeps-its-slots", "sql::sessions::a_client_that_does_not_read_holds_no_slot_and_loses_no_row"),
         (
             "sql-session-outlives-its-key",
