@@ -34,6 +34,8 @@ pub(crate) struct Progress {
     checkpoint_version: AtomicU64,
     /// Bytes of entries that are committed and wait for the applier.
     queued_bytes: AtomicUsize,
+    /// The size of the conflict window; 0 unless this node leads.
+    window_bytes: AtomicUsize,
     /// The applied index at which to wake the driver; `u64::MAX` for none.
     wake_driver_at: AtomicU64,
     /// Wakes the driver when something that it reads from here has changed.
@@ -93,6 +95,7 @@ impl Progress {
             checkpoint: AtomicU64::new(position.index),
             checkpoint_version: AtomicU64::new(position.version.0),
             queued_bytes: AtomicUsize::new(0),
+            window_bytes: AtomicUsize::new(0),
             wake_driver_at: AtomicU64::new(u64::MAX),
             driver_wakeup: Notify::new(),
             sole_leader: AtomicBool::new(false),
@@ -163,6 +166,15 @@ impl Progress {
     /// Bytes of entries that wait for the applier.
     pub fn queued_bytes(&self) -> usize {
         self.queued_bytes.load(Ordering::Acquire)
+    }
+
+    /// The size of the conflict window, as the driver has last set it.
+    pub fn window_bytes(&self) -> usize {
+        self.window_bytes.load(Ordering::Relaxed)
+    }
+
+    pub fn set_window_bytes(&self, bytes: usize) {
+        self.window_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Makes the driver run an iteration. A wake-up while the driver is busy is kept for its next wait.

@@ -46,7 +46,7 @@ impl SqlListener {
         let threads_max = u32::try_from(sql.sockets_max()).unwrap_or(u32::MAX);
         let acceptor = Acceptor { port, threads: Arc::new(Semaphore::new(threads_max as usize)), service };
         if let Ok(address) = self.socket.local_addr() {
-            acceptor.service.announce_sql_port(address);
+            acceptor.service.announce_sql_port(&acceptor.port, address);
             tracing::info!(%address, "serving SQL");
         }
         loop {

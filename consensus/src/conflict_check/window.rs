@@ -94,6 +94,11 @@ impl ConflictWindow {
         self.evict(version);
     }
 
+    /// The memory of the writes that it holds exactly.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     fn evict(&mut self, now: Version) {
         let is_aged = |commit: &Commit| commit.version.0.saturating_add(WINDOW_MICROS) < now.0;
         while let Some(oldest) = self.commits.pop_front_if(|oldest| is_aged(oldest) || self.bytes > self.bytes_max) {

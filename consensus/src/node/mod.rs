@@ -8,6 +8,7 @@ mod disks;
 mod encryption;
 mod export;
 mod lifecycle;
+mod memory;
 mod rpc_server;
 mod shards;
 #[cfg(test)]
@@ -18,6 +19,7 @@ pub use backup_log::{LogGap, LogPage};
 pub use compaction::{NodeCompaction, Remnant};
 pub use encryption::MemberKeys;
 pub use export::ClusterExport;
+pub use memory::NodeMemory;
 pub use shards::Moves;
 
 use crate::address_book::AddressBook;

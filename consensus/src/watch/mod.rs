@@ -124,6 +124,11 @@ impl WatchTable {
         self.state().index.count()
     }
 
+    /// The memory of the recent writes.
+    pub fn recent_bytes(&self) -> usize {
+        self.state().recent_bytes
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         // `close` must work while the applier unwinds.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)

@@ -65,6 +65,10 @@ impl Authenticator {
         }
     }
 
+    pub(crate) fn cached_count(&self) -> usize {
+        self.cache.len()
+    }
+
     /// The caller as of the transaction's snapshot. Every cell that could revoke it is added to the read set.
     pub(crate) async fn identify(
         &self,

@@ -81,6 +81,10 @@ impl CompiledApi {
         })
     }
 
+    pub(super) fn plan_count(&self) -> usize {
+        self.prepared.len()
+    }
+
     /// The parsed and validated document, and whether it came from the cache.
     ///
     /// # Errors

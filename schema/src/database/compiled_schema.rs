@@ -48,6 +48,11 @@ impl CompiledSchema {
         }
     }
 
+    /// The APIs of sets of roles that are cached, in no order.
+    pub(super) fn role_apis(&self) -> Vec<Arc<CompiledApi>> {
+        self.role_apis.iter().map(|(_, api)| api).collect()
+    }
+
     /// The API of a set of roles, generated on first use.
     pub(super) fn role_api(&self, roles: &Roles, limits: &Limits) -> Arc<CompiledApi> {
         self.role_apis.get(roles).unwrap_or_else(|| {

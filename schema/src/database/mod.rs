@@ -18,6 +18,7 @@ mod kv;
 mod leftovers;
 mod live;
 mod loggable;
+mod memory_use;
 mod outage;
 mod past;
 mod quota;
@@ -70,6 +71,7 @@ pub use jobs::{Delivery, JobAction, JobInfo, JobKind, JobSelection, JobSet, JobS
 pub use jobs::{QueueRow, QueueWrites, begin_queue_journal};
 pub use leftovers::{ClearHistory, PurgedCollection, RemovedValues};
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
+pub use memory_use::{CacheEntries, SharedMemory};
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};
 pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, VersionedRecord};

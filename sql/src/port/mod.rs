@@ -74,6 +74,11 @@ impl Port {
         Port { options, handle, runtime, schemas, backends, stopping }
     }
 
+    /// How many schemas it has cached: one for each database, set of roles and search path.
+    pub fn cached_schemas(&self) -> usize {
+        self.schemas.count()
+    }
+
     /// Serves one connection on this thread, until it ends.
     pub fn serve(self: &Arc<Port>, stream: TcpStream, guard: Arc<dyn Guard>) {
         let socket = Socket::new(stream);

@@ -46,6 +46,10 @@ pub(crate) struct Schema {
 pub(crate) struct SchemaCache(Mutex<VecDeque<Arc<Schema>>>);
 
 impl SchemaCache {
+    pub fn count(&self) -> usize {
+        lock(&self.0).len()
+    }
+
     /// The schema of a transaction's caller. Plans stay valid as long as it is the same `Arc`.
     pub fn of(&self, transaction: &Interactive, search_path: SearchPath) -> Arc<Schema> {
         let catalog = transaction.catalog();

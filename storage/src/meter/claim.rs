@@ -155,6 +155,13 @@ impl RequestMemory {
         }
     }
 
+    /// What the requests hold: without their bodies, and for those.
+    pub fn bytes(&self) -> (usize, usize) {
+        let ledger = self.ledger();
+        let bodies = ledger.body_bytes.iter().sum();
+        (ledger.reservation.bytes() - bodies, bodies)
+    }
+
     fn ledger(&self) -> MutexGuard<'_, Ledger> {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }

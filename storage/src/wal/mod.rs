@@ -247,6 +247,14 @@ impl Wal {
     pub fn fsyncs(&self) -> u64 {
         self.inner.shared.fsyncs.load(Ordering::Relaxed)
     }
+    /// The bytes of written entries that are also in memory.
+    pub fn cached_bytes(&self) -> usize {
+        self.inner.shared.cached_bytes()
+    }
+    /// The bytes that wait for the writer.
+    pub fn queued_bytes(&self) -> usize {
+        self.inner.shared.backlog().bytes
+    }
     /// The progress of the writer, and the durations of its syncs.
     pub fn activity(&self) -> &Arc<DiskActivity> {
         &self.inner.shared.activity

@@ -126,6 +126,9 @@ impl SharedLog {
         self.notify();
         Ok(())
     }
+    pub fn cached_bytes(&self) -> usize {
+        self.state().cached_bytes
+    }
     pub fn backlog(&self) -> super::Backlog {
         super::Backlog { bytes: self.state().queue_bytes, bytes_max: self.queue_bytes_max }
     }

@@ -88,7 +88,7 @@ pub(super) struct Claim {
 impl Claim {
     pub(super) fn new(database: &Database, party: Party, export: &str) -> Claim {
         let engines = &database.inner.shared.engines;
-        let budget = if party.class == Class::Public { &engines.public_memory } else { database.memory() };
+        let budget = if party.class == Class::Public { &engines.public_memory } else { &engines.pool.running };
         Claim {
             scheduler: engines.scheduler.clone(),
             origin: Origin::new(&party, export),

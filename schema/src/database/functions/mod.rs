@@ -84,13 +84,14 @@ pub(super) struct Functions {
 impl Engines {
     pub(super) fn new(limits: &Limits, memory: &MemoryBudget) -> Engines {
         let share = (memory.bytes_max() / 100).saturating_mul(limits.public_share_percent);
-        let public_memory = memory.share(Limit {
+        let pool = pool::Pool::new(memory);
+        let public_memory = pool.running.share(Limit {
             name: "the share of public (rate_limits.public_share_percent)",
             bytes_max: share.max(limits.function_heap_bytes_max),
         });
         Engines {
             scheduler: scheduler::Scheduler::new(limits),
-            pool: pool::Pool::new(memory),
+            pool,
             actions: action::Places::new(limits),
             public_memory,
             endpoints: OnceLock::new(),

@@ -29,6 +29,8 @@ const PARKED_MAX: usize = 16;
 pub(super) struct Pool {
     node_memory: MemoryBudget,
     memory: MemoryBudget,
+    /// The part of `node_memory` that running calls hold. It has no limit of its own.
+    pub(super) running: MemoryBudget,
     /// The one that has been idle for longest comes first.
     kept: Mutex<VecDeque<Kept>>,
     /// For the numbers of programs and parked calls.
@@ -80,7 +82,8 @@ impl Pool {
     pub(super) fn new(node_memory: &MemoryBudget) -> Arc<Pool> {
         let bytes_max = (node_memory.bytes_max() / BUDGET_PARTS).min(BYTES_MAX);
         let memory = node_memory.share(Limit { name: "the share of kept engines", bytes_max });
-        Arc::new(Pool { node_memory: node_memory.clone(), memory, kept: Mutex::default(), numbers: AtomicU64::new(0) })
+        let running = node_memory.share(Limit { name: "running functions", bytes_max: usize::MAX });
+        Arc::new(Pool { node_memory: node_memory.clone(), memory, running, kept: Mutex::default(), numbers: AtomicU64::new(0) })
     }
 
     /// Drops all engines if the node is short of memory, or would be with so much more.
@@ -131,7 +134,7 @@ impl Program {
     }
 
     pub(super) fn lease(self: &Arc<Program>, instance: Instance) -> Lease {
-        let mut memory = self.pool.node_memory.reserve();
+        let mut memory = self.pool.running.reserve();
         memory.set(instance.image_bytes());
         Lease { program: self.clone(), instance: Some(instance), _image_memory: memory }
     }
@@ -187,6 +190,11 @@ impl Database {
     /// The memory of the engines that this node keeps between calls, for all its databases.
     pub fn kept_engine_bytes(&self) -> usize {
         self.inner.shared.engines.pool.memory.bytes()
+    }
+
+    /// The memory of the calls that run on this node, for all its databases.
+    pub(in crate::database) fn running_engine_bytes(&self) -> usize {
+        self.inner.shared.engines.pool.running.bytes()
     }
 
     /// The program of a compiled module. The engines of the one before go when its last call has ended.

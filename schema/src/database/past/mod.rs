@@ -40,7 +40,17 @@ pub(super) struct PastSchemas {
 #[derive(Default)]
 struct RecentSchemas<K>(Mutex<VecDeque<(K, Arc<CompiledSchema>)>>);
 
+impl PastSchemas {
+    pub(super) fn count(&self) -> usize {
+        self.archived.count() + self.without_indexes.count()
+    }
+}
+
 impl<K: PartialEq> RecentSchemas<K> {
+    fn count(&self) -> usize {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).len()
+    }
+
     fn get_or_compile(
         &self,
         key: K,

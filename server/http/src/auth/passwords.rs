@@ -24,6 +24,7 @@ const IMPORTED_BYTES_MAX: usize = 512;
 /// The slots for hashing, and the queue in front of them.
 pub struct PasswordPool {
     running: Arc<Semaphore>,
+    running_max: usize,
     /// Running and waiting.
     admitted: Arc<Semaphore>,
 }
@@ -34,7 +35,12 @@ impl PasswordPool {
         let half = || std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).max(1));
         let running = running_max.map_or_else(half, usize::from);
         let admitted = Arc::new(Semaphore::new(running + usize::from(waiting_max)));
-        PasswordPool { running: Arc::new(Semaphore::new(running)), admitted }
+        PasswordPool { running: Arc::new(Semaphore::new(running)), running_max: running, admitted }
+    }
+
+    /// The memory of the running hashes, if none of them was imported with other parameters.
+    pub fn bytes(&self) -> usize {
+        (self.running_max - self.running.available_permits()) * MEMORY_KIB as usize * 1024
     }
 
     /// Hashes a new password.

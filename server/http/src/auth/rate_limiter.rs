@@ -77,6 +77,11 @@ impl RateLimiter {
         rate.after_event(shard.get(&hash), now).map(drop)
     }
 
+    /// How many keys it remembers.
+    pub fn key_count(&self) -> usize {
+        self.shards.iter().map(|shard| shard.lock().unwrap_or_else(PoisonError::into_inner).len()).sum()
+    }
+
     fn shard(&self, key: impl Hash) -> (u64, MutexGuard<'_, HashMap<u64, Instant>>) {
         let hash = self.hasher.hash_one(key);
         (hash, self.shards[hash as usize % SHARDS].lock().unwrap_or_else(PoisonError::into_inner))

@@ -54,7 +54,7 @@ pub async fn metrics(service: &HttpService, request: &Request) -> Response {
     service.metrics().kept_engine_bytes.set(i64::try_from(main.kept_engine_bytes()).unwrap_or(i64::MAX));
     let expiry_lag = service.state().databases().expiry_lag();
     service.metrics().expiry_lag_seconds.set(expiry_lag.as_secs().try_into().unwrap_or(i64::MAX));
-    let metrics = service.metrics().encode(service.state().node());
+    let metrics = super::memory_metrics::encode(service) + &service.metrics().encode(service.state().node());
     let metrics = crate::metrics::encode_transient(service.state().databases()).await + &metrics;
     let mut accepted = request.headers().get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let (kind, body) = if accepted.any(|kinds| kinds.contains("application/openmetrics-text")) {

@@ -28,6 +28,7 @@ mod hook;
 mod host;
 mod kv;
 mod listener;
+mod memory_metrics;
 mod occupancy;
 mod operation;
 pub mod path_prefix;

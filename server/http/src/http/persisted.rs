@@ -38,6 +38,11 @@ impl Default for PersistedQueries {
 }
 
 impl PersistedQueries {
+    /// The memory of the documents.
+    pub fn bytes(&self) -> usize {
+        self.0.weight() as usize
+    }
+
     /// The document with this hash. `sent` is empty if the client omitted it.
     ///
     /// # Errors

@@ -32,6 +32,11 @@ impl ResponseMemory {
         ResponseMemory(node.share(Limit { name: "responses (http.answers_bytes_max)", bytes_max }))
     }
 
+    /// What is reserved now.
+    pub fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
     /// Reserves memory for a response; small ones are free. A mutation is never refused, because it has already
     /// committed.
     ///

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use vivarium_schema::{Code, Database};
+use vivarium_sql::port::Port;
 use vivarium_storage::runtime::BoxFuture;
 
 /// How often repeated attempts are logged.
@@ -218,8 +219,9 @@ impl HttpService {
     pub(super) fn simulator_turn(&self) -> Arc<Semaphore> {
         Arc::clone(&self.inner.simulator_turn)
     }
-    /// Notes the address of the SQL port, which admins can ask for.
-    pub fn announce_sql_port(&self, address: SocketAddr) {
+    /// Notes the SQL port, for the metrics, and its address, which admins can ask for.
+    pub fn announce_sql_port(&self, port: &Arc<Port>, address: SocketAddr) {
+        self.inner.sql_console.listener.get_or_init(|| Arc::downgrade(port));
         self.inner.sql_console.address.get_or_init(|| address);
     }
     pub(super) fn handlers(&self) -> &Handlers {

@@ -17,7 +17,7 @@ use poem::{Request, Response};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 use vivarium_schema::{ApiError, Catalog, Code};
@@ -35,6 +35,8 @@ const ROWS_MAX: usize = 10_000;
 pub struct SqlConsole {
     /// Where the SQL port listens, if it does.
     pub address: OnceLock<SocketAddr>,
+    /// What the connections to that address share.
+    pub listener: OnceLock<Weak<Port>>,
     /// Not that of the listener, so that an admin gets in while applications have all its sessions.
     port: OnceLock<Arc<Port>>,
     threads: Arc<Semaphore>,
@@ -51,7 +53,15 @@ struct Body {
 
 impl Default for SqlConsole {
     fn default() -> SqlConsole {
-        SqlConsole { address: OnceLock::new(), port: OnceLock::new(), threads: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+        SqlConsole { address: OnceLock::new(), listener: OnceLock::new(), port: OnceLock::new(), threads: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+    }
+}
+
+impl SqlConsole {
+    /// The schemas that it and the SQL port have cached.
+    pub fn cached_schemas(&self) -> usize {
+        let listener = self.listener.get().and_then(Weak::upgrade);
+        listener.iter().chain(self.port.get()).map(|port| port.cached_schemas()).sum()
     }
 }
 

@@ -100,6 +100,11 @@ impl QueryStats {
         all.into_iter().take(limit).cloned().collect()
     }
 
+    /// The operations that it tracks, in all databases.
+    pub fn count(&self) -> usize {
+        self.lock().values().map(|entries| entries.operations.len()).sum()
+    }
+
     /// Forgets the databases that `exists` rejects.
     pub fn retain(&self, exists: impl Fn(DatabaseId) -> bool) {
         self.lock().retain(|database, _| exists(*database));

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod background;
+mod memory;
 mod prometheus;
 mod running;
 mod slow_log;

@@ -56,6 +56,9 @@ impl CellCache {
     pub(super) fn replace(&self, key: &[u8], version: Version, cell: Option<Cell>) {
         self.cells.replace(key, version, cell);
     }
+    pub fn bytes(&self) -> usize {
+        self.cells.bytes()
+    }
     pub fn hits(&self) -> u64 {
         self.hits.load(Ordering::Relaxed)
     }

@@ -136,6 +136,10 @@ impl<V: Clone> KeyedCache<V> {
             _ => drop(shard.entries.remove(key)),
         }
     }
+    pub fn bytes(&self) -> usize {
+        let shards = self.shards.iter().map(|shard| shard.lock().expect("nothing panics while it holds a cache lock"));
+        shards.map(|shard| shard.entries.weight() as usize).sum()
+    }
     #[inline]
     fn locate(&self, key: &[u8]) -> (MutexGuard<'_, Shard<V>>, usize) {
         let hash = (KeyHash::default().hash_one(key) >> 32) as usize;

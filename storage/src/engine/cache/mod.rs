@@ -49,6 +49,10 @@ impl Caches {
         cache_bytes / 16 * (16 - DOCUMENTS - UNIQUE_ENTRIES - SCANS - SEGMENTS)
     }
 
+    pub fn scan_bytes(&self) -> usize {
+        self.scans.bytes()
+    }
+
     /// Takes the keys that the commits up to `version` wrote, each with its new cell if the store has one.
     pub fn written<'k>(&self, writes: impl Iterator<Item = ((Space, &'k [u8]), Option<Cell>)>, version: Version) {
         let (mut documents, mut previous) = (Vec::new(), None);

@@ -90,6 +90,10 @@ impl ScanCache {
         ScanCache(KeyedCache::new(bytes, version, |results| results.iter().map(|result| result.bytes).sum()))
     }
 
+    pub fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
     /// Evicts the results that may contain `key`, unless the `previous` key of the same batch has done so.
     pub fn evict(&self, key: &[u8], previous: Option<&[u8]>, version: Version) {
         let index = key.get(..INDEX_BYTES).filter(|_| !mutant("index-page-stays-cached"));

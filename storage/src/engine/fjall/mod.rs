@@ -399,6 +399,18 @@ impl Tables {
     pub fn memtable_bytes(&self) -> u64 {
         self.options.memtable_bytes
     }
+    /// The size of all memtables, also of the flushed ones that views still read. May wait for the fsync of a flush.
+    pub fn held_memtable_bytes(&self) -> usize {
+        self.keyspaces.iter().map(|keyspace| keyspace.tree.version_memtable_size_sum() as usize).sum()
+    }
+    /// The size of the files' filters and indexes that are kept outside the block cache.
+    pub fn pinned_bytes(&self) -> usize {
+        let trees = self.keyspaces.iter().map(|keyspace| &keyspace.tree);
+        trees.map(|tree| tree.pinned_filter_size() + tree.pinned_block_index_size()).sum()
+    }
+    pub fn cached_block_bytes(&self) -> usize {
+        self.database.cache_size() as usize
+    }
     pub fn approximate_rows(&self, table: Table) -> u64 {
         self.keyspace(table).approximate_len() as u64
     }

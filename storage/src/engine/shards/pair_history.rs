@@ -61,6 +61,10 @@ impl PairHistory {
         }
     }
 
+    pub fn bytes(&self) -> usize {
+        self.state().bytes
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

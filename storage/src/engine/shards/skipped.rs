@@ -62,6 +62,10 @@ impl SkippedWrites {
         }
     }
 
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// True if it has all writes of the entries after `index`.
     pub(super) fn reaches_back_to(&self, index: u64) -> bool {
         index >= self.since

@@ -1,8 +1,10 @@
 //! The store's write path: applies committed entries, publishes snapshots and tracks the exact log position.
 
 mod compactor;
+mod memory;
 mod upkeep;
 
+pub use memory::StoreMemory;
 pub use upkeep::{Compaction, Shrunk};
 
 use super::cache::Caches;
@@ -54,6 +56,9 @@ struct Size {
     disk_bytes: u64,
     journal_bytes: u64,
     documents: u64,
+    held_memtable_bytes: usize,
+    pinned_bytes: usize,
+    skipped_bytes: usize,
 }
 
 /// The write path's state; its lock serializes applies.
@@ -85,7 +90,7 @@ impl Store {
         // The journal of a killed process may have been read from the page cache, and not be durable yet.
         tables.persist()?;
         tables.allow_dropping(header.watermark, retained.clone(), &erasures);
-        let size = Size::of(&tables);
+        let size = Size::of(&tables, skipped.bytes());
         let engine = Arc::new(Engine {
             tombstones_seen: TombstonesSeen::load(&tables, &view),
             tables,
@@ -299,13 +304,14 @@ impl Store {
     }
     /// Refreshes the sizes of [`Store::usage`]. May block on an fsync.
     fn measure(&self) {
-        let size = Size::of(&self.inner.engine.tables);
+        let skipped_bytes = self.applier().skipped.bytes();
+        let size = Size::of(&self.inner.engine.tables, skipped_bytes);
         *self.size() = size;
     }
     /// The last measured disk usage and entry counts, for status and metrics. Never blocks on the disk.
     pub fn usage(&self) -> StoreUsage {
         let engine = &self.inner.engine;
-        let Size { disk_bytes, journal_bytes, documents } = *self.size();
+        let Size { disk_bytes, journal_bytes, documents, .. } = *self.size();
         StoreUsage {
             disk_bytes,
             journal_bytes,
@@ -341,12 +347,15 @@ impl Store {
 }
 
 impl Size {
-    fn of(tables: &Tables) -> Size {
+    fn of(tables: &Tables, skipped_bytes: usize) -> Size {
         let journal_bytes = tables.journal_bytes();
         Size {
             disk_bytes: tables.file_bytes() + journal_bytes,
             journal_bytes,
             documents: tables.approximate_rows(Table::Document),
+            held_memtable_bytes: tables.held_memtable_bytes(),
+            pinned_bytes: tables.pinned_bytes(),
+            skipped_bytes,
         }
     }
 }

@@ -44,7 +44,7 @@ pub(super) struct Answer {
 
 impl<'a> Pending<'a> {
     pub(super) fn new(action: &'a Action, meter: Arc<Meter>) -> Pending<'a> {
-        let mut memory = action.asked.database.memory().reserve();
+        let mut memory = action.asked.database.inner.shared.engines.pool.running.reserve();
         memory.set(action.asked.request.text_bytes());
         Pending { action, meter, fetches: Vec::new(), calls: VecDeque::new(), memory }
     }

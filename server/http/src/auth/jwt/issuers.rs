@@ -40,6 +40,11 @@ impl Issuers {
         self.0.iter().cloned().map(Verifier::keep_fresh)
     }
 
+    /// The length of the tokens in their caches.
+    pub fn cached_bytes(&self) -> usize {
+        self.0.iter().map(Verifier::cached_bytes).sum()
+    }
+
     /// The contents of a token that was verified before and is still valid.
     pub fn cached(&self, token: &str, now_micros: u64) -> Option<Arc<Jwt>> {
         let digest = (token.len() <= TOKEN_BYTES_MAX).then(|| Digest::of(token.as_bytes()))?;

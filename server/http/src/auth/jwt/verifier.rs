@@ -88,6 +88,11 @@ impl Verifier {
         Ok(Verifier(Arc::new(shared)))
     }
 
+    /// The length of the tokens in its cache.
+    pub fn cached_bytes(&self) -> usize {
+        self.0.cache.weight() as usize
+    }
+
     /// The `iss` of its tokens.
     pub fn issuer(&self) -> &str {
         &self.0.settings.issuer

@@ -1,0 +1,45 @@
+//! What a node holds in memory for its store, its log and its commits.
+
+use super::Node;
+use crate::Result;
+use crate::transport::Transport;
+use vivarium_storage::engine::StoreMemory;
+
+/// The bytes of a node's caches and buffers, as each of them counts for its own limit.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NodeMemory {
+    /// Those of its store.
+    pub store: StoreMemory,
+    /// The newest entries of the log.
+    pub log_cache: usize,
+    /// Entries that wait for the log's writer.
+    pub log_queue: usize,
+    /// Committed entries that wait for the applier.
+    pub apply_queue: usize,
+    /// Messages that wait for connections to other nodes.
+    pub peer_queues: usize,
+    /// The keys against which a leader checks commits.
+    pub conflict_window: usize,
+    /// The keys against which a new watch is checked.
+    pub recent_writes: usize,
+}
+
+impl Node {
+    /// Waits neither for a disk nor for the Raft loop.
+    ///
+    /// # Errors
+    /// `Reopened` while the node reopens, `Stopped` when that failed.
+    pub fn memory(&self) -> Result<NodeMemory> {
+        let running = self.running()?;
+        let peers = running.address_book.transport().map(Transport::peers).unwrap_or_default();
+        Ok(NodeMemory {
+            store: running.store.memory(),
+            log_cache: running.wal.cached_bytes(),
+            log_queue: running.wal.queued_bytes(),
+            apply_queue: running.progress.queued_bytes(),
+            peer_queues: peers.iter().map(|peer| peer.queued_bytes).sum(),
+            conflict_window: running.progress.window_bytes(),
+            recent_writes: running.watches.recent_bytes(),
+        })
+    }
+}
