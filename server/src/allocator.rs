@@ -2,6 +2,7 @@
 
 use rustix::process::{Resource, getrlimit};
 use std::ffi::{c_int, c_long};
+use std::time::Duration;
 
 /// Requests allocate many small buffers on many threads, which is what mimalloc is made for.
 #[global_allocator]
@@ -13,6 +14,8 @@ const ROOMY_BYTES_MIN: u64 = 2 << 30;
 const TIGHT_DATA_BYTES_MAX: u64 = 8 << 30;
 /// The part of such a limit that allows for one further thread, whose stack and pages count against it.
 const DATA_BYTES_PER_THREAD: u64 = 64 << 20;
+/// How long free pages stay with an idle process.
+const PURGE_INTERVAL: Duration = Duration::from_secs(5);
 
 // The positions in `mi_option_e` of `mimalloc.h`.
 /// Whether an arena is writable as a whole from the start.
@@ -30,6 +33,7 @@ const SMALL_PAGE_KIB: c_long = 64;
 // SAFETY: the signatures are those of `mimalloc.h`. The options may change at any time, and unknown ones are ignored.
 unsafe extern "C" {
     safe fn mi_option_set(option: c_int, value: c_long);
+    safe fn mi_collect(force: bool);
     #[cfg(test)]
     safe fn mi_option_get(option: c_int) -> c_long;
 }
@@ -69,6 +73,15 @@ pub fn fit(memory_bytes: u64) {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
         tracing::debug!(%error, "cannot turn huge pages off");
+    }
+}
+
+/// Returns free pages to the system, until it is dropped. The allocator does that only while it allocates, so an idle
+/// node would keep all that its last load has freed.
+pub async fn purge_periodically() {
+    loop {
+        tokio::time::sleep(PURGE_INTERVAL).await;
+        mi_collect(true);
     }
 }
 

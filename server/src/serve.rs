@@ -189,6 +189,7 @@ async fn serve_node(
     let stopping = stop.subscribe();
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());
+    tasks.spawn(crate::allocator::purge_periodically());
     tasks.spawn(vivarium_http::functions::deliver(service.clone()));
     tasks.spawn(supervise(state.node().clone(), settings.data.clone(), signals, stop.clone()));
     tasks.spawn(service.metrics().shards.watch(state.clone()));

@@ -91,7 +91,16 @@ impl ConflictWindow {
         for (space, key) in keys {
             self.writes.push(version, space, key);
         }
-        self.evict(version);
+        self.evict(Version(version.0.saturating_sub(WINDOW_MICROS)));
+    }
+
+    /// Forgets the commits up to `version`, as a much later one would, and frees their memory if none is left.
+    pub fn forget_through(&mut self, version: Version) {
+        self.evict(Version(version.0 + 1));
+        if self.commits.is_empty() {
+            self.commits.shrink_to_fit();
+            self.writes.shrink_to_fit();
+        }
     }
 
     /// The memory of the writes that it holds exactly.
@@ -99,8 +108,8 @@ impl ConflictWindow {
         self.bytes
     }
 
-    fn evict(&mut self, now: Version) {
-        let is_aged = |commit: &Commit| commit.version.0.saturating_add(WINDOW_MICROS) < now.0;
+    fn evict(&mut self, aged_before: Version) {
+        let is_aged = |commit: &Commit| commit.version < aged_before;
         while let Some(oldest) = self.commits.pop_front_if(|oldest| is_aged(oldest) || self.bytes > self.bytes_max) {
             if is_aged(&oldest) {
                 self.floor = oldest.version;

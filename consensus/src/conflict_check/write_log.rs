@@ -107,6 +107,11 @@ impl WriteLog {
         self.first = sequence;
     }
 
+    /// Frees the room that discarded writes have left.
+    pub fn shrink_to_fit(&mut self) {
+        self.writes.shrink_to_fit();
+    }
+
     /// Finds a write at or after `since` that overlaps `reads`, which must be normalized. Returns its version, and the
     /// key or range that was read.
     pub fn find(&self, space: Space, reads: &SpaceReads, since: Sequence) -> Option<(Version, KeyRange)> {

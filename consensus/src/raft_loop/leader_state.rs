@@ -105,10 +105,18 @@ impl LeaderState {
         while is_old(self.samples.get(1)) {
             self.samples.pop_front();
         }
+        self.age_window(now);
         let newest_then = self.samples.front().map_or(applied, |(_, version)| *version);
         let by_clock = Version(micros.saturating_sub(HISTORY.as_micros() as u64));
         let oldest = if is_old(self.samples.front()) { newest_then } else { newest_then.min(by_clock) };
         oldest.min(applied)
+    }
+
+    /// Forgets the writes whose history has ended. Otherwise only a commit ages the window, and an idle leader has none.
+    fn age_window(&mut self, now: Instant) {
+        if let Some((_, version)) = self.samples.front().filter(|(at, _)| *at + HISTORY <= now) {
+            self.window.forget_through(*version);
+        }
     }
 
     fn warn_of_clock_skew(&mut self, micros: u64) {
@@ -200,5 +208,21 @@ mod tests {
         read_set.normalize();
         assert!(leader_state.window().find_conflict(Version(8), &read_set).is_some());
         assert!(leader_state.window().find_conflict(Version(9), &read_set).is_none());
+    }
+
+    #[test]
+    fn the_window_of_an_idle_leader_empties_and_still_refuses_older_snapshots() {
+        let began = now();
+        let mut leader_state = LeaderState::new(1, Version(5), began);
+        leader_state.record_commit(Version(9), vec![(vivarium_storage::Space::Index, Box::new([1]))]);
+        let has_writes = [1, 15, 16].map(|minutes| {
+            leader_state.next_watermark(began + Duration::from_secs(60 * minutes), 9, Version(9));
+            leader_state.window().bytes() > 0
+        });
+        assert_eq!(has_writes, [true, true, false]);
+        let read_set = crate::conflict_check::ReadSet::default();
+        let conflicts =
+            [8, 9].map(|snapshot| leader_state.window().find_conflict(Version(snapshot), &read_set).is_some());
+        assert_eq!(conflicts, [true, false]);
     }
 }

@@ -39,7 +39,9 @@ impl Replica {
         if self.install_number.is_none() {
             self.publish_leadership();
             self.assert_invariants();
-            self.context.progress.set_window_bytes(self.leader_state.as_ref().map_or(0, |state| state.window().bytes()));
+            self.context
+                .progress
+                .set_window_bytes(self.leader_state.as_ref().map_or(0, |state| state.window().bytes()));
         }
         Ok(())
     }

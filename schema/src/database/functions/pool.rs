@@ -83,7 +83,13 @@ impl Pool {
         let bytes_max = (node_memory.bytes_max() / BUDGET_PARTS).min(BYTES_MAX);
         let memory = node_memory.share(Limit { name: "the share of kept engines", bytes_max });
         let running = node_memory.share(Limit { name: "running functions", bytes_max: usize::MAX });
-        Arc::new(Pool { node_memory: node_memory.clone(), memory, running, kept: Mutex::default(), numbers: AtomicU64::new(0) })
+        Arc::new(Pool {
+            node_memory: node_memory.clone(),
+            memory,
+            running,
+            kept: Mutex::default(),
+            numbers: AtomicU64::new(0),
+        })
     }
 
     /// Drops all engines if the node is short of memory, or would be with so much more.

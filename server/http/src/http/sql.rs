@@ -53,7 +53,12 @@ struct Body {
 
 impl Default for SqlConsole {
     fn default() -> SqlConsole {
-        SqlConsole { address: OnceLock::new(), listener: OnceLock::new(), port: OnceLock::new(), threads: Arc::new(Semaphore::new(REQUESTS_MAX)) }
+        SqlConsole {
+            address: OnceLock::new(),
+            listener: OnceLock::new(),
+            port: OnceLock::new(),
+            threads: Arc::new(Semaphore::new(REQUESTS_MAX)),
+        }
     }
 }
 

@@ -29,8 +29,8 @@ fn the_gauges_are_those_of_the_manual_and_follow_what_is_held() {
     assert_eq!(served, BTreeSet::from_iter(cells.flat_map(|cell| cell.split('`').skip(1).step_by(2))));
 
     assert_eq!(["documents", "unique_entries", "index_scans", "columns"].map(|part| bytes(&server, part)), [0.0; 4]);
-    let mut session =
-        server.session("INSERT INTO items (n, kind, text) SELECT n, n % 9, repeat('x', 1000) FROM generate_series(1, 300) n");
+    let mut session = server
+        .session("INSERT INTO items (n, kind, text) SELECT n, n % 9, repeat('x', 1000) FROM generate_series(1, 300) n");
     until("the memtables are measured", || (bytes(&server, "memtables") > 300e3).then_some(()));
     assert!(bytes(&server, "log_cache") > 300e3);
     assert!(bytes(&server, "conflict_window") > 900.0 * 100.0, "three keys of each record");
@@ -45,7 +45,8 @@ fn the_gauges_are_those_of_the_manual_and_follow_what_is_held() {
     assert_eq!(entries(&server, "plans"), plans + 1.0);
     assert_eq!(["sql_schemas", "operation_statistics"].map(|cache| entries(&server, cache)), [1.0; 2]);
 
-    session.run("BEGIN; DECLARE c CURSOR FOR SELECT repeat('x', 100000) || g FROM generate_series(1, 30) g ORDER BY -g");
+    session
+        .run("BEGIN; DECLARE c CURSOR FOR SELECT repeat('x', 100000) || g FROM generate_series(1, 30) g ORDER BY -g");
     session.run("FETCH 1 FROM c");
     assert!(bytes(&server, "sql_sessions") > 2.0 * MIB);
     session.run("ROLLBACK");

@@ -17,6 +17,8 @@ use std::collections::VecDeque;
 const ROUND_TICKS: u64 = 10;
 /// A store that was written less in a round is quiet.
 const QUIET_BYTES_MAX: u64 = 64 << 10;
+/// A quiet store flushes a memtable of this size. A smaller one is not worth a file.
+const QUIET_MEMTABLE_BYTES_MIN: u64 = 1 << 20;
 /// The least garbage for which a quiet store is merged. A busy one waits for a memtable's worth.
 const GARBAGE_BYTES_MIN: u64 = 128 << 10;
 /// The fixed cost of a flush or a merge, mostly fsyncs, in steps of an iterator.
@@ -215,7 +217,8 @@ impl Compactor {
         Ok(())
     }
 
-    /// Gives back the space of dead rows, of ended history and of the journal. True if there was enough.
+    /// Gives back the space of dead rows, of ended history and of the journal, and the memory of a quiet store. True
+    /// if it has become smaller.
     fn reclaim(&mut self, store: &Store) -> Result<bool> {
         let tables = tables(store);
         for (table, state) in Table::ALL.into_iter().zip(&mut self.tables) {
@@ -248,6 +251,9 @@ impl Compactor {
         if is_long && (self.is_quiet || has_halved) || tables.journal_count() > JOURNALS_MAX {
             is_smaller |= empty_journal(store)?;
             release(store)?;
+        }
+        if self.is_quiet && !mutant("quiet-store-keeps-memtables") {
+            free_memtables(store)?;
         }
         Ok(is_smaller)
     }
@@ -366,6 +372,18 @@ fn wasted_rows(tables: &Tables, table: Table, sample: &Sample) -> Result<(u64, u
 fn flush(store: &Store, table: Table) -> Result<()> {
     store.exclusively(|| tables(store).seal(table))?;
     tables(store).flush(table)
+}
+
+/// Flushes the large memtables, which no further write may ever fill.
+fn free_memtables(store: &Store) -> Result<()> {
+    for table in Table::ALL {
+        let bytes = tables(store).extent(table).memtable_bytes;
+        if bytes >= QUIET_MEMTABLE_BYTES_MIN && bytes + FLUSH_BYTES <= store.room() {
+            flush(store, table)?;
+            release(store)?;
+        }
+    }
+    Ok(())
 }
 
 /// Moves readers to the newest files, and deletes those that nobody reads.

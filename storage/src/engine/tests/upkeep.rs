@@ -246,6 +246,20 @@ fn a_clean_stop_leaves_nothing_to_replay() {
 }
 
 #[test]
+fn a_quiet_store_frees_its_large_memtables() {
+    let dir = scratch();
+    let store = open_at(dir.path(), 0);
+    // The journal compresses these values, so it stays too short to be emptied.
+    write(&store, Space::Document, 0..32, Some(&[0; 64 << 10]));
+    write(&store, Space::Index, 0..10, Some(b""));
+    tick(&store, 19);
+    assert!(store.memory().memtables > 2 << 20, "it was written in the last round");
+    tick(&store, 2);
+    assert!((1..4 << 10).contains(&store.memory().memtables), "{:?}", store.memory());
+    assert_eq!([Space::Document, Space::Index].map(|space| count(&store, space, 100)), [32, 10]);
+}
+
+#[test]
 fn a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes() {
     for is_closed in [true, false] {
         let dir = scratch();
@@ -392,6 +406,7 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         ("old-view-keeps-later-memtables", "a_snapshot_keeps_its_own_memtables_and_no_later_ones"),
         ("newer-view-reads-older-tables", "a_snapshot_keeps_its_own_memtables_and_no_later_ones"),
         ("garbage-waits-for-writes", "a_quiet_store_gives_space_back_once_history_has_ended"),
+        ("quiet-store-keeps-memtables", "a_quiet_store_frees_its_large_memtables"),
         ("compaction-ignores-free-space", "a_compaction_needs_room_for_the_live_rows_only"),
         ("clean-stop-leaves-journal", "a_clean_stop_leaves_nothing_to_replay"),
         ("journal-emptied-before-flush", "a_clean_stop_leaves_nothing_to_replay"),
