@@ -18,12 +18,11 @@ use vivarium_storage::meter::{BodyClaim, Sender};
 use vivarium_storage::runtime::mutant;
 
 /// A body up to this size never waits: the number of requests bounds the total.
-const UNCOUNTED_BYTES: usize = 16 << 10;
+pub const UNCOUNTED_BYTES: usize = 16 << 10;
 /// A program's body that takes longer than this keeps no others waiting while it arrives.
 const SLOW: Duration = Duration::from_secs(1);
-/// A body counts this many times: it is copied and parsed, and while its request waits to grow, that holds a snapshot,
-/// which keeps the memtables of all later commits.
-const WEIGHT: usize = 8;
+/// A body counts this many times: it is copied, and its parsed form is larger.
+pub const WEIGHT: usize = 8;
 
 /// Why reading the body failed.
 #[derive(Debug, PartialEq, Eq)]
@@ -72,6 +71,15 @@ pub async fn read_counted(
     Box::pin(read_large(context, caller, body, announced, bytes_max)).await
 }
 
+/// The kind of caller whose share its bodies use.
+pub fn sender(caller: &Caller, allowance: &Allowance) -> Sender {
+    match allowance.visitor_percent {
+        Some(percent) => Sender::Visitor(percent),
+        None if caller.principal.roles.contains(USER) && !mutant("slow-body-of-a-user-is-not-counted") => Sender::User,
+        None => Sender::Program,
+    }
+}
+
 fn announced_bytes(request: &Request, bytes_max: usize) -> Result<Option<usize>, BodyError> {
     match request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok()) {
         Some(bytes) if bytes > bytes_max => Err(BodyError::TooLarge),
@@ -110,11 +118,7 @@ async fn read_large(
 
     let main = service.state().databases().main();
     let allowance = Allowance::of(service, caller, main);
-    let sender = match allowance.visitor_percent {
-        Some(percent) => Sender::Visitor(percent),
-        None if caller.principal.roles.contains(USER) && !mutant("slow-body-of-a-user-is-not-counted") => Sender::User,
-        None => Sender::Program,
-    };
+    let sender = sender(caller, &allowance);
     let began = Instant::now();
     let expected = announced.unwrap_or(bytes_max);
     let claim = main.request_memory().claim_body(expected.saturating_mul(WEIGHT), sender);

@@ -3,10 +3,14 @@
 use crate::app::*;
 use crate::harness::cluster::until;
 use crate::harness::{Reply, request};
+use crate::live::clients::Socket;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 /// One body of the largest size fills the share of each kind of caller.
@@ -83,11 +87,47 @@ fn a_slow_body_of_an_admin_delays_the_next_and_both_are_answered() {
     data(&Reply::read(slow).unwrap());
 }
 
+/// Sends all of a large query but its last byte, as a fragment.
+fn begin_message(socket: &mut Socket) {
+    let mut text = json!({ "type": "subscribe", "id": "1", "payload": padded(100_000) }).to_string();
+    text.pop();
+    socket.0.send(Message::Frame(Frame::message(text, OpCode::Data(Data::Text), false))).unwrap();
+}
+
+#[test]
+fn a_large_message_of_a_socket_takes_the_memory_of_a_body() {
+    let app = App::start(&format!("{SMALL_NODE}\nrate_limits.public_timeout_ms = 1000"));
+    let (mut holder, large) = (Socket::open(&app, None), padded(100_000));
+    begin_message(&mut holder);
+    until("the memory is taken", || (app.post("/graphql", None, &large).status == 503).then_some(()));
+
+    let (mut waiting, query) = (Socket::open(&app, None), large["query"].as_str().unwrap());
+    waiting.subscribe("small", "{ __typename }").expect("next");
+    waiting.expect("complete");
+    waiting.subscribe("large", query);
+    Socket::open(&app, Some(&app.admin)).subscribe("1", query).expect("next");
+
+    holder.0.send(Message::Ping("between fragments".into())).unwrap();
+    holder.0.send(Message::Frame(Frame::message("}", OpCode::Data(Data::Continue), true))).unwrap();
+    assert_eq!(holder.expect("next")["data"]["__typename"], "Query");
+    assert_eq!(waiting.expect("next")["data"]["__typename"], "Query");
+    until("the memory is free", || (app.post("/graphql", None, &large).status == 200).then_some(()));
+}
+
+#[test]
+fn a_socket_whose_large_message_does_not_arrive_is_closed() {
+    let app = App::start("http.arrival_ms_max = 2000");
+    let mut socket = Socket::open(&app, None);
+    begin_message(&mut socket);
+    assert_eq!(socket.close_code(), 1013);
+}
+
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn the_planted_bugs_of_bodies_are_detected() {
     for (bug, test) in [
         ("bodies-are-not-counted", "a_large_body_of_a_visitor_waits_for_memory_and_no_other_request_does"),
+        ("socket-messages-are-not-counted", "a_large_message_of_a_socket_takes_the_memory_of_a_body"),
         ("slow-body-of-a-user-is-not-counted", "a_slow_body_of_a_user_keeps_its_memory_and_delays_no_admin"),
         ("slow-body-keeps-its-memory", "a_slow_body_of_an_admin_delays_the_next_and_both_are_answered"),
     ] {

@@ -2,14 +2,16 @@
 //!
 //! Invariant: no operation runs before the guard has admitted the caller.
 
+mod incoming;
 mod protocol;
 mod session;
 mod transport;
 
 use super::context::RequestContext;
+use super::execution::Allowance;
 use super::response::{HttpError, REQUEST_ID};
 use super::service::HttpService;
-use super::{credential, guard};
+use super::{body, credential, guard};
 use futures_util::FutureExt;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
@@ -68,7 +70,7 @@ pub fn upgrade(context: &RequestContext<'_>, request: Request) -> Result<Respons
         // Pings replace the timeouts of HTTP.
         let exemptions = service.exemptions();
         let _exemption = client.map(|client| exemptions.begin(client));
-        let mut transport = Transport::new(connection, &service.options().http).await;
+        let mut transport = Transport::new(connection, &service).await;
         let close = match &slot {
             Ok(_) => match AssertUnwindSafe(serve(&service, &mut transport, request, &request_id)).catch_unwind().await
             {
@@ -108,14 +110,15 @@ async fn serve(
     caller.session = caller.session.established();
     let database = service.database(&caller).map_err(refused)?;
     let _slots = guard::hold(&context, &caller, database).map_err(refused)?;
+    transport.set_sender(body::sender(&caller, &Allowance::of(service, &caller, database)));
     Ok(SocketSession::new(&context, &caller, database).run(transport).await)
 }
 
 /// Waits for `connection_init`, and returns the credentials in it.
 async fn receive_init(transport: &mut Transport) -> Result<HeaderMap, Close> {
     loop {
-        let Some(text) = transport.exchange().await? else { continue };
-        match ClientMessage::parse(&text)? {
+        let Some(received) = transport.exchange().await? else { continue };
+        match ClientMessage::parse(&received.text)? {
             ClientMessage::Init(credentials) => return Ok(credentials),
             ClientMessage::Subscribe { .. } => {
                 return Err(Close::new(CloseCode::Unauthorized, "Send connection_init before subscribe."));

@@ -4,7 +4,7 @@
 //! the client does not read, so they never pin an admission slot or a snapshot.
 
 use super::protocol::{self, ClientMessage, Close, CloseCode, Id};
-use super::transport::Transport;
+use super::transport::{Received, Transport};
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
 use crate::http::execution::{self, AdmittedSubscription};
@@ -18,6 +18,7 @@ use futures_util::{FutureExt, StreamExt};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use vivarium_schema::{Code, Database, EndReason, Request, SubscriptionEnd};
+use vivarium_storage::meter::BodyClaim;
 
 /// While this many messages wait for the client to read, its own messages are not read either.
 const QUEUED_MAX: usize = 256;
@@ -80,7 +81,7 @@ impl<'a> SocketSession<'a> {
                 async { if may_read { transport.exchange().await } else { transport.flush().await.map(|()| None) } };
             tokio::select! {
                 received = exchange => {
-                    if let Err(close) = received.and_then(|text| text.map_or(Ok(()), |text| self.on_message(&text))) {
+                    if let Err(close) = received.and_then(|sent| sent.map_or(Ok(()), |sent| self.on_message(sent))) {
                         return close;
                     }
                 }
@@ -105,8 +106,8 @@ impl<'a> SocketSession<'a> {
         }
     }
 
-    fn on_message(&mut self, text: &[u8]) -> Result<(), Close> {
-        match ClientMessage::parse(text)? {
+    fn on_message(&mut self, Received { text, claim }: Received) -> Result<(), Close> {
+        match ClientMessage::parse(&text)? {
             ClientMessage::Complete(id) => self.cancel(&id),
             // The client sends unanswered operations again after it has reconnected.
             _ if self.closing.is_some() => {}
@@ -117,7 +118,7 @@ impl<'a> SocketSession<'a> {
                 return Err(Close::new(CloseCode::SubscriberExists, format!("Subscriber for {id} already exists")));
             }
             ClientMessage::Subscribe { id, request } => {
-                if let Err(refusal) = request.and_then(|request| self.start(id.clone(), *request)) {
+                if let Err(refusal) = request.and_then(|request| self.start(id.clone(), *request, claim)) {
                     self.on_step(id, Step::Error(record_refusal(self.context, &refusal)));
                 }
             }
@@ -127,7 +128,8 @@ impl<'a> SocketSession<'a> {
         Ok(())
     }
 
-    fn start(&mut self, id: Id, request: Request) -> Result<(), HttpError> {
+    /// The operation keeps the memory of its message until it is answered or subscribed.
+    fn start(&mut self, id: Id, request: Request, claim: Option<BodyClaim>) -> Result<(), HttpError> {
         let (context, caller) = (self.context, self.caller);
         let limit = context.service.options().http.socket_operations_max;
         if self.operations.len() >= limit {
@@ -137,9 +139,9 @@ impl<'a> SocketSession<'a> {
         }
         guard::charge(context, caller, self.database)?;
         if request.is_subscription() {
-            self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, id, request));
+            self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, id, request, claim));
         } else {
-            let step = execute(context, caller, id.clone(), request);
+            let step = execute(context, caller, id.clone(), request).inspect(move |_| drop(claim));
             let step = step.map(|step| step.unwrap_or_else(|refusal| Step::Error(record_refusal(context, &refusal))));
             self.spawn(id, Kind::SingleResult, step);
         }
@@ -215,8 +217,16 @@ async fn execute(context: &RequestContext<'_>, caller: &Caller, id: Id, request:
     Ok(Step::Result(response_memory::hold(protocol::next(&id, &answer.body), memory)))
 }
 
-async fn subscribe(context: &RequestContext<'_>, caller: &Caller, id: Id, request: Request) -> Step {
-    let (code, response) = match execution::subscribe(context, caller, request).await {
+async fn subscribe(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    id: Id,
+    request: Request,
+    claim: Option<BodyClaim>,
+) -> Step {
+    let subscribed = execution::subscribe(context, caller, request).await;
+    drop(claim);
+    let (code, response) = match subscribed {
         Ok(Ok(subscription)) => return pull(context.service, id, Box::new(subscription)).await,
         Ok(Err(answer)) => (answer.refused.unwrap_or(Code::InternalServerError), answer.body),
         Err(refusal) => (refusal.code, record_refusal(context, &refusal)),

@@ -1,13 +1,15 @@
-//! WebSocket framing, pings and the closing handshake. The only file that uses tungstenite.
+//! WebSocket framing, pings and the closing handshake.
 //!
 //! Invariant: a client that stops reading or answering is dropped within three ping intervals.
 
+use super::incoming::Incoming;
 use super::protocol::{Close, CloseCode};
-use crate::config::HttpSettings;
+use crate::http::service::HttpService;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use poem::Upgraded;
 use std::future::poll_fn;
+use std::io::ErrorKind;
 use std::mem::{replace, take};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -19,6 +21,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
+use vivarium_storage::meter::{BodyClaim, Sender};
 
 pub use tokio_tungstenite::tungstenite::handshake::derive_accept_key as accept_key;
 
@@ -31,7 +34,7 @@ const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A WebSocket that sends one message at a time, and reads meanwhile.
 pub struct Transport {
-    socket: WebSocketStream<Upgraded>,
+    socket: WebSocketStream<Incoming>,
     /// The rest of the message that is being sent, and the opcode of its next fragment.
     unsent: Option<(Bytes, Data)>,
     /// The last write found the connection's buffers full.
@@ -41,8 +44,16 @@ pub struct Transport {
     unanswered_pings: u8,
 }
 
+/// A message of the client.
+pub struct Received {
+    pub text: Bytes,
+    /// The memory of a large one.
+    pub claim: Option<BodyClaim>,
+}
+
 impl Transport {
-    pub async fn new(connection: Upgraded, settings: &HttpSettings) -> Transport {
+    pub async fn new(connection: Upgraded, service: &HttpService) -> Transport {
+        let settings = &service.options().http;
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BUFFER_BYTES)
             .write_buffer_size(0)
@@ -50,10 +61,16 @@ impl Transport {
             .max_write_buffer_size(2 * FRAGMENT_BYTES_MAX)
             .max_frame_size(Some(settings.body_bytes_max))
             .max_message_size(Some(settings.body_bytes_max));
-        let socket = WebSocketStream::from_raw_socket(connection, Role::Server, Some(config)).await;
+        let socket =
+            WebSocketStream::from_raw_socket(Incoming::new(connection, service), Role::Server, Some(config)).await;
         let mut pings = tokio::time::interval_at(Instant::now() + settings.ping_interval(), settings.ping_interval());
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Transport { socket, unsent: None, is_blocked: false, pings, is_ping_due: false, unanswered_pings: 0 }
+    }
+
+    /// Sets whose share of the memory later messages use.
+    pub fn set_sender(&mut self, sender: Sender) {
+        self.socket.get_mut().sender = sender;
     }
 
     /// Whether the last message has been written to the connection.
@@ -68,7 +85,7 @@ impl Transport {
     }
 
     /// Writes and reads until a message arrives, or the outgoing one is written (`None`). Cancel-safe.
-    pub async fn exchange(&mut self) -> Result<Option<Bytes>, Close> {
+    pub async fn exchange(&mut self) -> Result<Option<Received>, Close> {
         let was_idle = self.is_idle();
         poll_fn(|context| {
             // A blocked write must not hold up reading.
@@ -98,7 +115,7 @@ impl Transport {
             while let Some(Ok(_)) = self.socket.next().await {}
             // Closing with unread bytes would reset the connection before the client sees the code.
             self.socket.get_mut().shutdown().await.ok()?;
-            tokio::io::copy(self.socket.get_mut(), &mut tokio::io::sink()).await.ok()
+            tokio::io::copy(self.socket.get_mut().connection(), &mut tokio::io::sink()).await.ok()
         };
         let _ = tokio::time::timeout(CLOSE_WAIT_MAX, handshake).await;
     }
@@ -135,11 +152,12 @@ impl Transport {
         Some(Message::Frame(frame))
     }
 
-    fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<Bytes, Close>> {
+    fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<Received, Close>> {
         let close = loop {
             match ready!(self.socket.poll_next_unpin(context)) {
                 Some(Ok(message @ (Message::Text(_) | Message::Binary(_)))) => {
-                    return Poll::Ready(Ok(message.into_data()));
+                    let claim = self.socket.get_mut().take_claim(message.len());
+                    return Poll::Ready(Ok(Received { text: message.into_data(), claim }));
                 }
                 // Unsolicited pongs do not excuse a client that does not read.
                 Some(Ok(Message::Pong(_))) if !self.is_ping_due => self.unanswered_pings = 0,
@@ -149,6 +167,12 @@ impl Transport {
                     break Close::new(
                         CloseCode::MessageTooBig,
                         "The message exceeds http.body_bytes_max. Send a smaller message.",
+                    );
+                }
+                Some(Err(Error::Io(error))) if error.kind() == ErrorKind::QuotaExceeded => {
+                    break Close::new(
+                        CloseCode::TryAgainLater,
+                        "A large message found no memory, or did not arrive, within http.arrival_ms_max.",
                     );
                 }
                 None | Some(Err(Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) => {
