@@ -1,13 +1,14 @@
 //! Evaluates a filter for a batch of records: each relation is one batch of reads, whatever the number of records.
 
+use super::any_relative::{AnyRelative, named_ids};
 use super::{IndexRef, Record, View};
 use crate::catalog::AccessOperation;
-use crate::filter::{Condition, Filter, Quantifier, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
+use crate::filter::{Condition, Filter, Operator, Quantifier, Relation, RelationKind, Resolution, Scope, Test, Truth, Unresolved};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
 use vivarium_storage::meter::{self, Holding};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, ValueRef};
 
 impl View<'_> {
     /// Which of the records match. Relations are followed in batches.
@@ -23,6 +24,23 @@ impl View<'_> {
             matches = records.iter().map(|record| permitted.binary_search(&record.id).is_ok()).collect();
         }
         Ok(matches)
+    }
+
+    /// Those of the records that match the filter, ascending.
+    pub(super) async fn matching_among(
+        &mut self,
+        target: CollectionId,
+        filter: &Filter,
+        mut ids: Vec<DocumentId>,
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        if let Some(named) = named_ids(filter) {
+            ids.retain(|id| named.binary_search(id).is_ok());
+        }
+        let found = self.records(target, &ascending(ids)).await?;
+        let records: Vec<Record> = found.into_iter().flatten().collect();
+        // Boxed, because filters nest.
+        let matches = Box::pin(self.matches(filter, &records)).await?;
+        Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
     }
 
     async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
@@ -101,7 +119,7 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
                 reader.view.repeat(records.len(), add_references).await?;
                 reader.targets(relation, field, ids).await?
             }
-            _ => reader.by_record(relation, records).await?,
+            _ => reader.by_record(filter.collection, relation, records).await?,
         };
         bytes += truth.bytes();
         relations.push(truth);
@@ -143,22 +161,33 @@ impl RelationReader<'_> {
                 RelationTruth::Targets { field, matching, wanted: *wanted }
             }
             Condition::Matches(filter) => {
-                let matching = self.matching(relation.target, filter, ids).await?;
+                let matching = self.view.matching_among(relation.target, filter, ids).await?;
                 RelationTruth::Targets { field, matching, wanted: true }
             }
             Condition::Quantified(..) | Condition::Count(_) => unreachable!("a reference leads to one record"),
         })
     }
 
-    async fn by_record(&mut self, relation: &Relation, records: &[&Record]) -> Result<RelationTruth, TransactionError> {
+    async fn by_record(
+        &mut self,
+        collection: CollectionId,
+        relation: &Relation,
+        records: &[&Record],
+    ) -> Result<RelationTruth, TransactionError> {
         let parents = ascending(records.iter().map(|record| record.id).collect());
+        if let Condition::Quantified(quantifier @ (Quantifier::Some | Quantifier::None), filter) = &relation.condition {
+            let any = self.view.any_relative(AnyRelative { collection, relation, filter }, &parents).await?;
+            let truths = any.into_iter().map(|any| Truth::of(any == (*quantifier == Quantifier::Some)));
+            return Ok(RelationTruth::Records(parents.into_iter().zip(truths).collect()));
+        }
         let relatives = match relation.kind {
             RelationKind::Unique { index, .. } => {
                 let found = self.view.referrers(IndexRef::new(index, relation.target), &parents).await?;
                 found.into_iter().map(Vec::from_iter).collect()
             }
             RelationKind::Many { index, .. } | RelationKind::Links { index, .. } => {
-                self.view.relatives(IndexRef::new(index, relation.target), &parents, usize::MAX).await?
+                let limit = if let Condition::Count(test) = &relation.condition { deciding_count(test) } else { usize::MAX };
+                self.view.relatives(IndexRef::new(index, relation.target), &parents, limit).await?
             }
             RelationKind::Reference { .. } => unreachable!("references are read from the record"),
         };
@@ -185,25 +214,29 @@ impl RelationReader<'_> {
         filter: &Filter,
         relatives: &[Vec<DocumentId>],
     ) -> Result<Vec<Truth>, TransactionError> {
-        let matching = self.matching(target, filter, relatives.concat()).await?;
+        let matching = self.view.matching_among(target, filter, relatives.concat()).await?;
         let truth = |id: &DocumentId| Truth::of(matching.binary_search(id).is_ok());
         Ok(relatives.iter().map(|ids| quantifier.over(ids.iter().map(truth))).collect())
     }
+}
 
-    /// Those of the records that match the filter, ascending.
-    async fn matching(
-        &mut self,
-        target: CollectionId,
-        filter: &Filter,
-        ids: Vec<DocumentId>,
-    ) -> Result<Vec<DocumentId>, TransactionError> {
-        let ids = ascending(ids);
-        let found = self.view.records(target, &ids).await?;
-        let records: Vec<Record> = found.into_iter().flatten().collect();
-        // Boxed, because filters nest.
-        let matches = Box::pin(self.view.matches(filter, &records)).await?;
-        Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
-    }
+/// A count from which on the test has the same result, so that counting can stop there.
+fn deciding_count(test: &Test) -> usize {
+    let beyond = |operand: &Value| match operand {
+        Value::Int(count) => usize::try_from(*count).unwrap_or(0).saturating_add(1),
+        _ => usize::MAX,
+    };
+    let of_operator = |operator: &Operator| match operator {
+        Operator::Equal(operand)
+        | Operator::NotEqual(operand)
+        | Operator::Less(operand)
+        | Operator::LessOrEqual(operand)
+        | Operator::Greater(operand)
+        | Operator::GreaterOrEqual(operand) => beyond(operand),
+        Operator::In(operands) | Operator::NotIn(operands) => operands.iter().map(beyond).max().unwrap_or(1),
+        Operator::IsNull(_) | Operator::Text(_) | Operator::Within(_) => 1,
+    };
+    test.operators.iter().map(of_operator).max().unwrap_or(1)
 }
 
 fn ascending(mut ids: Vec<DocumentId>) -> Vec<DocumentId> {

@@ -16,6 +16,8 @@ use vivarium_storage::{
 const BATCH_ENTRIES_MAX: usize = 100_000;
 /// The minimum entries per range in the first batch.
 const RANGE_ENTRIES_MIN: usize = 100;
+/// The hidden records that are expected among the first ones of a parent.
+const HIDDEN_EXPECTED: usize = 16;
 
 /// An index, or one direction of a relation's links, with the collection that its entries point to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,17 +106,39 @@ impl View<'_> {
         parents: &[DocumentId],
         limit: usize,
     ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
-        let ranges = parents.iter().map(|parent| self.relation_range(index, *parent)).collect();
         if !self.rules_hide(index.target) {
-            return self.ids_in_ranges(index, ranges, limit).await;
+            return self.first_related(index, parents, limit).await;
         }
-        let mut found = self.ids_in_ranges(index, ranges, usize::MAX).await?;
-        let visible = self.permitted(index.target, AccessOperation::Read, found.concat()).await?;
+        // The first entries are usually visible. Parents that have too few such among them are read to their end.
+        let portion = limit.saturating_add(HIDDEN_EXPECTED);
+        let mut found = self.first_related(index, parents, portion).await?;
+        let mut visible = self.permitted(index.target, AccessOperation::Read, found.concat()).await?;
+        let count_visible = |ids: &[DocumentId]| ids.iter().filter(|id| visible.binary_search(id).is_ok()).count();
+        let is_short = |at: &usize| found[*at].len() == portion && count_visible(&found[*at]) < limit;
+        let short = Vec::from_iter((0..found.len()).filter(is_short));
+        if !short.is_empty() {
+            let parents = Vec::from_iter(short.iter().map(|at| parents[*at]));
+            let whole = self.first_related(index, &parents, usize::MAX).await?;
+            visible.extend(self.permitted(index.target, AccessOperation::Read, whole.concat()).await?);
+            visible.sort_unstable();
+            short.into_iter().zip(whole).for_each(|(at, ids)| found[at] = ids);
+        }
         for ids in &mut found {
             ids.retain(|id| visible.binary_search(id).is_ok());
             ids.truncate(limit);
         }
         Ok(found)
+    }
+
+    /// The first `limit` records that are related to each parent, in index order. Rules may hide them.
+    pub(super) async fn first_related(
+        &mut self,
+        index: IndexRef,
+        parents: &[DocumentId],
+        limit: usize,
+    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
+        let ranges = parents.iter().map(|parent| self.relation_range(index, *parent)).collect();
+        self.ids_in_ranges(index, ranges, limit).await
     }
 
     /// Whether a parent has gained or lost related records after a version; `None` if it has more than `limit`.
@@ -137,19 +161,32 @@ impl View<'_> {
         ranges: Vec<KeyRange>,
         each: usize,
     ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
-        let limit = (BATCH_ENTRIES_MAX / ranges.len().max(1)).max(RANGE_ENTRIES_MIN).min(each);
-        let mut scans: Vec<Scan> = ranges.into_iter().map(|range| Scan { range, reverse: false, limit }).collect();
-        let first = self.entries(index, &scans).await?;
+        let mut scans = Vec::from_iter(ranges.into_iter().map(|range| Scan { range, reverse: false, limit: 0 }));
+        self.next_ids(index, &mut scans, each).await
+    }
+
+    /// As [`View::ids_in_ranges`]. A scan that has yielded `each` ids then begins after the last.
+    pub(super) async fn next_ids(
+        &mut self,
+        index: IndexRef,
+        scans: &mut [Scan],
+        each: usize,
+    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
+        let limit = (BATCH_ENTRIES_MAX / scans.len().max(1)).max(RANGE_ENTRIES_MIN).min(each);
+        scans.iter_mut().for_each(|scan| scan.limit = limit);
+        let first = self.entries(index, scans).await?;
         let mut found = Vec::with_capacity(scans.len());
-        for (mut entries, scan) in first.into_iter().zip(&mut scans) {
+        for (mut entries, scan) in first.into_iter().zip(scans) {
             let mut ids = Vec::with_capacity(entries.len());
             loop {
                 for entry in &entries {
                     ids.push(entry.id()?);
                 }
-                let more = entries.len() == scan.limit && ids.len() < each;
-                let Some(last) = entries.last().filter(|_| more) else { break };
+                let Some(last) = entries.last().filter(|_| entries.len() == scan.limit) else { break };
                 scan.range.start = key::successor(last.key());
+                if ids.len() >= each {
+                    break;
+                }
                 scan.limit = BATCH_ENTRIES_MAX.min(each - ids.len());
                 entries = self.entries(index, std::slice::from_ref(scan)).await?.pop().unwrap_or_default();
             }
@@ -174,7 +211,7 @@ impl View<'_> {
         Statistics::of(self.node).entries(std::slice::from_ref(range)) == Some(EntryCount::Exactly(0))
     }
 
-    fn relation_range(&self, index: IndexRef, parent: DocumentId) -> KeyRange {
+    pub(super) fn relation_range(&self, index: IndexRef, parent: DocumentId) -> KeyRange {
         KeyRange::prefix(&relation_prefix(self.database, index.id, parent))
     }
 }

@@ -1,0 +1,143 @@
+//! Whether records have some relative that matches a filter, without reading all their relatives.
+//!
+//! Relatives are read in growing portions until one matches. If the filter names records, as in "a member is this user",
+//! the relation is read from their end when that is shorter.
+
+use super::{IndexRef, View};
+use crate::TransactionError;
+use crate::filter::{Condition, Filter, Predicate, Relation, RelationKind};
+use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::{buggify_setting, mutant};
+use vivarium_storage::{CollectionId, DocumentId, ValueRef};
+
+/// The first portion, for a filter that names records and for others. Most relations end within it.
+const FIRST_NAMED: usize = 8;
+const FIRST: usize = 64;
+const GROWTH: usize = 8;
+
+/// A question about the relatives of records of `collection`.
+#[derive(Clone, Copy)]
+pub(super) struct AnyRelative<'a> {
+    pub(super) collection: CollectionId,
+    /// To many records.
+    pub(super) relation: &'a Relation,
+    pub(super) filter: &'a Filter,
+}
+
+/// Records that a filter names, and the index that leads from them towards the parents.
+struct Named<'a> {
+    ids: &'a [DocumentId],
+    index: IndexRef,
+}
+
+impl View<'_> {
+    /// The answer for each of the parents, which ascend.
+    pub(super) async fn any_relative(
+        &mut self,
+        question: AnyRelative<'_>,
+        parents: &[DocumentId],
+    ) -> Result<Vec<bool>, TransactionError> {
+        let AnyRelative { relation, filter, .. } = question;
+        let (RelationKind::Many { index, .. } | RelationKind::Links { index, .. }) = relation.kind else {
+            unreachable!("a quantifier is over many records")
+        };
+        let (index, named) = (IndexRef::new(index, relation.target), self.named(question));
+        let first = if named.is_some() { FIRST_NAMED } else { FIRST };
+        let mut portion = if buggify_setting("buggify: relatives are read one at first") { 1 } else { first };
+        let (mut answers, mut open) = (vec![false; parents.len()], Vec::from_iter(0..parents.len()));
+        while !open.is_empty() {
+            let asked = Vec::from_iter(open.iter().map(|at| parents[*at]));
+            let mut relatives = self.first_related(index, &asked, portion).await?;
+            let mut full = portion;
+            if let Some(named) = named.as_ref().filter(|_| relatives.iter().any(|ids| ids.len() == portion))
+                && let most = portion.saturating_mul(asked.len())
+                && let Some(found) = Box::pin(self.relatives_through(named, relation, &asked, most)).await?
+            {
+                (relatives, full) = (found, usize::MAX);
+            }
+            let matching = self.matching_among(relation.target, filter, relatives.concat()).await?;
+            let mut undecided = Vec::new();
+            for (at, ids) in open.into_iter().zip(relatives) {
+                answers[at] = ids.iter().any(|id| matching.binary_search(id).is_ok());
+                if !answers[at] && ids.len() == full && !mutant("only-first-relatives-are-tested") {
+                    undecided.push(at);
+                }
+            }
+            (open, portion) = (undecided, portion.saturating_mul(GROWTH));
+        }
+        Ok(answers)
+    }
+
+    /// The records of which a matching link leads to one, or a matching relative refers to one.
+    fn named<'q>(&self, AnyRelative { collection, relation, filter }: AnyRelative<'q>) -> Option<Named<'q>> {
+        if let RelationKind::Links { inverse, .. } = relation.kind {
+            return Some(Named { ids: named_ids(filter)?, index: IndexRef::new(inverse, collection) });
+        }
+        // The past may lack an index that the plan's own relation does not need.
+        if self.is_historical() {
+            return None;
+        }
+        find_conjunct(&filter.root, &|conjunct| {
+            let Predicate::Related(number) = conjunct else { return None };
+            let Relation { kind: RelationKind::Reference { index, .. }, condition: Condition::Matches(inner), .. } =
+                &filter.relations[*number]
+            else {
+                return None;
+            };
+            let index = self.collection(relation.target).index((*index)?)?;
+            let is_usable = index.ready && index.elements[0].direction == Direction::Ascending;
+            Some(Named { ids: named_ids(inner)?, index: IndexRef::new(index.id, relation.target) }).filter(|_| is_usable)
+        })
+    }
+
+    /// Those relatives of each parent that may match, hidden ones included; `None` if that needs `most` entries or more.
+    async fn relatives_through(
+        &mut self,
+        named: &Named<'_>,
+        relation: &Relation,
+        parents: &[DocumentId],
+        most: usize,
+    ) -> Result<Option<Vec<Vec<DocumentId>>>, TransactionError> {
+        let (mut view, each) = (self.including_hidden(), most / named.ids.len().max(1));
+        if each == 0 {
+            return Ok(None);
+        }
+        let found = view.first_related(named.index, named.ids, each).await?;
+        if found.iter().any(|ids| ids.len() == each) {
+            return Ok(None);
+        }
+        let mut relatives = vec![Vec::new(); parents.len()];
+        let mut add = |parent: &DocumentId, relative: DocumentId| {
+            if let Ok(at) = parents.binary_search(parent) {
+                relatives[at].push(relative);
+            }
+        };
+        if let RelationKind::Many { field, .. } = relation.kind {
+            for record in view.visible(relation.target, &found.concat()).await? {
+                if let ValueRef::Uuid(parent) = record.document().field(field) {
+                    add(&parent, record.id);
+                }
+            }
+        } else {
+            for (relative, linked) in named.ids.iter().zip(&found) {
+                linked.iter().for_each(|parent| add(parent, *relative));
+            }
+        }
+        Ok(Some(relatives))
+    }
+}
+
+/// The ids, ascending, outside which no record matches the filter.
+pub(super) fn named_ids(filter: &Filter) -> Option<&[DocumentId]> {
+    find_conjunct(&filter.root, &|conjunct| match conjunct {
+        Predicate::Id { ids, among: true } => Some(ids.as_slice()),
+        _ => None,
+    })
+}
+
+fn find_conjunct<'p, T>(root: &'p Predicate, find: &impl Fn(&'p Predicate) -> Option<T>) -> Option<T> {
+    match root {
+        Predicate::All(parts) => parts.iter().find_map(|part| find_conjunct(part, find)),
+        other => find(other),
+    }
+}
