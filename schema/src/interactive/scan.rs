@@ -28,7 +28,7 @@ pub struct Query {
     pub collection: CollectionId,
     /// The conditions that all records must satisfy.
     pub criteria: Vec<Criterion>,
-    /// The requested order: see [`Scan::is_ordered`].
+    /// The requested order: see [`Scan::is_ordered`]. Ties come in any order.
     pub order: Vec<SortKey>,
     /// The number of leading records needed. Ignored if the scan is not ordered.
     pub limit: Option<u32>,
@@ -263,18 +263,35 @@ impl ScanPlanner<'_> {
     }
 
     fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, ApiError> {
-        let mut select = Select::new(self.collection, Window::first(self.limit.unwrap_or(0)));
-        select.order = Order::new(self.collection, keys);
-        if !criteria.is_empty() {
-            select.predicate = Some(Criterion::All(criteria.to_vec()).compile(self.binder.catalog, self.collection)?);
+        let (catalog, planner) = (self.binder.catalog, &self.binder.planner);
+        let mut plan = self.plan(criteria, Order::new(self.collection, keys))?;
+        let is_sortable = |path: &[FieldId]| {
+            let field = self.collection.queryable_field(catalog, path);
+            field.is_some_and(|field| field.relation().is_none_or(|(target, _)| !planner.hides(target)))
+        };
+        // The order of ties is open, so they may come as an index has them.
+        for order in plan.continued_orders(self.collection, is_sortable) {
+            let other = self.plan(criteria, order)?;
+            if other.improves_on(&plan) && !mutant("sql-sorts-ties-by-id") {
+                plan = other;
+                break;
+            }
         }
-        let planner = &self.binder.planner;
-        let mut plan = if self.limit.is_some() { planner.plan(select) } else { planner.plan_all(select) };
         // The planner takes a small collection for a larger one, and `EXPLAIN` would show that.
         if let Some(records) = planner.statistics.known_records(planner.database, self.collection.id) {
             plan.access_path.rows = plan.access_path.rows.min(records as f64);
         }
         Ok(if self.limit.is_some() { Batches::window(plan) } else { Batches::all(plan) })
+    }
+
+    fn plan(&self, criteria: &[Criterion], order: Order) -> Result<SelectPlan, ApiError> {
+        let mut select = Select::new(self.collection, Window::first(self.limit.unwrap_or(0)));
+        select.order = order;
+        if !criteria.is_empty() {
+            select.predicate = Some(Criterion::All(criteria.to_vec()).compile(self.binder.catalog, self.collection)?);
+        }
+        let planner = &self.binder.planner;
+        Ok(if self.limit.is_some() { planner.plan(select) } else { planner.plan_all(select) })
     }
 
     fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, ApiError> {

@@ -43,6 +43,8 @@ pub(crate) struct AggregateSlot {
     pub(crate) filter: Option<Template>,
     pub(crate) aggregations: Vec<FieldAggregate>,
     pub(crate) groups: Option<GroupTemplates>,
+    /// Without groups: whether the count of the records or of a field is selected.
+    pub(crate) shows_counts: bool,
 }
 
 /// The arguments of `groups` or `groupCount`.
@@ -98,6 +100,16 @@ pub(crate) enum KeyField {
         field: FieldId,
         relation: usize,
     },
+}
+
+impl AggregateField {
+    pub(super) fn shows_a_count(&self) -> bool {
+        match self {
+            AggregateField::Typename(_) => false,
+            AggregateField::Count => true,
+            AggregateField::Aggregation { fields, .. } => fields.iter().any(|it| it.kind == AggregationField::Count),
+        }
+    }
 }
 
 impl RequiredStatistics {
@@ -224,6 +236,7 @@ impl<'d> Builder<'d> {
             filter: list.filter.clone(),
             aggregations,
             groups,
+            shows_counts: false,
         };
         list.aggregates.push(slot);
         self.slot(Slot::Aggregate(Box::new(aggregate)))

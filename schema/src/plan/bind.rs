@@ -231,11 +231,13 @@ impl Binder<'_> {
 
     fn aggregate(&self, slot: &AggregateSlot) -> Result<Aggregate, ApiError> {
         let mut aggregations = slot.aggregations.clone();
-        let Some(templates) = &slot.groups else { return Ok(Aggregate { aggregations, ..Aggregate::default() }) };
+        let Some(templates) = &slot.groups else {
+            return Ok(Aggregate { aggregations, is_uncounted: !slot.shows_counts, ..Aggregate::default() });
+        };
         let Binder { catalog, limits, variables, .. } = *self;
         let binder = GroupBinder { catalog, collection: self.collection(slot.collection), limits, variables };
         let (keys, groups) = binder.bind(templates, &mut aggregations)?;
-        Ok(Aggregate { aggregations, keys, groups: Some(groups) })
+        Ok(Aggregate { aggregations, keys, groups: Some(groups), is_uncounted: false })
     }
 
     /// Reports the full scans of an aggregate that was planned with its list, or else the errors in its arguments.

@@ -204,10 +204,15 @@ impl Explainer<'_> {
         };
         if bound.columns.is_some() {
             text.push_str(" from entries alone");
+        } else if !bound.ends.is_empty() {
+            text.push_str(" from the first record of each:");
         }
         let mut node = PlanNode::new(op, text);
         node.actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(aggregate));
-        self.selects().access_path(&bound.access_path, None, &mut node.children);
+        if bound.ends.is_empty() {
+            self.selects().access_path(&bound.access_path, None, &mut node.children);
+        }
+        bound.ends.iter().for_each(|end| self.selects().list(end, &mut node.children));
         node.children.extend(aggregate.relations.iter().flat_map(|relation| self.below(&relation.record)));
         node
     }
@@ -311,8 +316,14 @@ impl SelectExplainer<'_> {
         }
         match access_path.width() {
             _ if !access_path.ordered => {}
+            _ if node.index.is_some() && access_path.access.has_open_size() => {
+                text.push_str(" in order merged from a stream for each");
+            }
             1 => text.push_str(" in order"),
             width => text.push_str(&format!(" in order merged from {width} streams")),
+        }
+        if access_path.sorts_ties && node.index.is_some() {
+            text.push_str(" with ties sorted");
         }
         if access_path.residual.is_some() {
             text.push_str(" then filter");
@@ -443,6 +454,7 @@ fn element(element: &Element) -> String {
         ElementBound::Prefix(text) => format!("begins with {text:?}"),
         ElementBound::Intervals(intervals) if intervals.is_empty() => "in growing circles".to_owned(),
         ElementBound::Intervals(intervals) => format!("in {}", counted(intervals.len(), "range")),
+        ElementBound::Range { lower: None, upper: None } => "not null".to_owned(),
         ElementBound::Range { lower, upper } => {
             let side = |bound: &Option<(Value, bool)>, open: &str, closed: &str| {
                 bound.as_ref().map(|(value, with)| format!("{} {}", if *with { closed } else { open }, shown(value)))

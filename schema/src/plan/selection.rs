@@ -280,6 +280,7 @@ impl<'d> Builder<'d> {
                     let fields = self.aggregate(field, collection, &mut aggregations)?;
                     if let Slot::Aggregate(slot) = &mut self.slots[aggregates[aggregate].slot] {
                         slot.aggregations = aggregations;
+                        slot.shows_counts |= fields.iter().any(|field| field.kind.shows_a_count());
                     }
                     ConnectionField::Aggregate { aggregate, fields }
                 }

@@ -13,6 +13,8 @@ pub struct Aggregate {
     /// `GROUP BY`; empty if the result is a single row.
     pub(crate) keys: Vec<GroupKey>,
     pub(crate) groups: Option<Grouping>,
+    /// It has no groups, and nobody looks at its counts.
+    pub(crate) is_uncounted: bool,
 }
 
 /// The statistics to compute for a field in addition to its count.
@@ -41,7 +43,7 @@ impl Aggregate {
             offset: 0,
             is_paged: true,
         });
-        Some(Aggregate { aggregations: Vec::new(), keys, groups })
+        Some(Aggregate { aggregations: Vec::new(), keys, groups, is_uncounted: false })
     }
 
     /// Returns all groups as they were met, and fails if there are more than the limit.

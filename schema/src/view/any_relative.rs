@@ -5,10 +5,12 @@
 
 use super::{IndexRef, View};
 use crate::TransactionError;
-use crate::filter::{Condition, Filter, Predicate, Relation, RelationKind};
+use crate::catalog::FieldKind;
+use crate::filter::{Condition, Filter, Operator, Predicate, Relation, RelationKind};
+use vivarium_storage::engine::Scan;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{buggify_setting, mutant};
-use vivarium_storage::{CollectionId, DocumentId, ValueRef};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, ValueRef};
 
 /// The first portion, for a filter that names records and for others. Most relations end within it.
 const FIRST_NAMED: usize = 8;
@@ -25,8 +27,8 @@ pub(super) struct AnyRelative<'a> {
 }
 
 /// Records that a filter names, and the index that leads from them towards the parents.
-struct Named<'a> {
-    ids: &'a [DocumentId],
+struct Named {
+    ids: Vec<DocumentId>,
     index: IndexRef,
 }
 
@@ -45,9 +47,11 @@ impl View<'_> {
         let first = if named.is_some() { FIRST_NAMED } else { FIRST };
         let mut portion = if buggify_setting("buggify: relatives are read one at first") { 1 } else { first };
         let (mut answers, mut open) = (vec![false; parents.len()], Vec::from_iter(0..parents.len()));
+        let scan = |parent: &DocumentId| Scan { range: self.relation_range(index, *parent), reverse: false, limit: 0 };
+        let mut scans = Vec::from_iter(parents.iter().map(scan));
         while !open.is_empty() {
             let asked = Vec::from_iter(open.iter().map(|at| parents[*at]));
-            let mut relatives = self.first_related(index, &asked, portion).await?;
+            let mut relatives = self.next_ids(index, &mut scans, portion).await?;
             let mut full = portion;
             if let Some(named) = named.as_ref().filter(|_| relatives.iter().any(|ids| ids.len() == portion))
                 && let most = portion.saturating_mul(asked.len())
@@ -57,43 +61,41 @@ impl View<'_> {
             }
             let matching = self.matching_among(relation.target, filter, relatives.concat()).await?;
             let mut undecided = Vec::new();
-            for (at, ids) in open.into_iter().zip(relatives) {
+            for ((at, scan), ids) in open.into_iter().zip(scans).zip(relatives) {
                 answers[at] = ids.iter().any(|id| matching.binary_search(id).is_ok());
                 if !answers[at] && ids.len() == full && !mutant("only-first-relatives-are-tested") {
-                    undecided.push(at);
+                    undecided.push((at, scan));
                 }
             }
-            (open, portion) = (undecided, portion.saturating_mul(GROWTH));
+            (open, scans) = undecided.into_iter().unzip();
+            portion = portion.saturating_mul(GROWTH);
         }
         Ok(answers)
     }
 
     /// The records of which a matching link leads to one, or a matching relative refers to one.
-    fn named<'q>(&self, AnyRelative { collection, relation, filter }: AnyRelative<'q>) -> Option<Named<'q>> {
+    fn named(&self, AnyRelative { collection, relation, filter }: AnyRelative<'_>) -> Option<Named> {
         if let RelationKind::Links { inverse, .. } = relation.kind {
-            return Some(Named { ids: named_ids(filter)?, index: IndexRef::new(inverse, collection) });
+            return Some(Named { ids: named_ids(filter)?.to_vec(), index: IndexRef::new(inverse, collection) });
         }
         // The past may lack an index that the plan's own relation does not need.
         if self.is_historical() {
             return None;
         }
+        let target = self.collection(relation.target);
         find_conjunct(&filter.root, &|conjunct| {
-            let Predicate::Related(number) = conjunct else { return None };
-            let Relation { kind: RelationKind::Reference { index, .. }, condition: Condition::Matches(inner), .. } =
-                &filter.relations[*number]
-            else {
-                return None;
-            };
-            let index = self.collection(relation.target).index((*index)?)?;
+            let (field, ids) = named_targets(filter, conjunct)?;
+            let FieldKind::ToOne { index, .. } = target.field(field)?.kind else { return None };
+            let index = target.index(index?)?;
             let is_usable = index.ready && index.elements[0].direction == Direction::Ascending;
-            Some(Named { ids: named_ids(inner)?, index: IndexRef::new(index.id, relation.target) }).filter(|_| is_usable)
+            is_usable.then_some(Named { ids, index: IndexRef::new(index.id, target.id) })
         })
     }
 
     /// Those relatives of each parent that may match, hidden ones included; `None` if that needs `most` entries or more.
     async fn relatives_through(
         &mut self,
-        named: &Named<'_>,
+        named: &Named,
         relation: &Relation,
         parents: &[DocumentId],
         most: usize,
@@ -102,7 +104,7 @@ impl View<'_> {
         if each == 0 {
             return Ok(None);
         }
-        let found = view.first_related(named.index, named.ids, each).await?;
+        let found = view.first_related(named.index, &named.ids, each).await?;
         if found.iter().any(|ids| ids.len() == each) {
             return Ok(None);
         }
@@ -133,6 +135,24 @@ pub(super) fn named_ids(filter: &Filter) -> Option<&[DocumentId]> {
         Predicate::Id { ids, among: true } => Some(ids.as_slice()),
         _ => None,
     })
+}
+
+/// The reference that a conjunct limits to some records, and those. In a rule it compares the stored ids.
+fn named_targets(filter: &Filter, conjunct: &Predicate) -> Option<(FieldId, Vec<DocumentId>)> {
+    match conjunct {
+        Predicate::Related(number) => match &filter.relations[*number] {
+            Relation { kind: RelationKind::Reference { field, .. }, condition: Condition::Matches(inner), .. } => {
+                Some((*field, named_ids(inner)?.to_vec()))
+            }
+            _ => None,
+        },
+        Predicate::Value { field, test } => {
+            let [Operator::In(values)] = &test.operators[..] else { return None };
+            let id = |value: &Value| if let Value::Uuid(id) = value { Some(*id) } else { None };
+            Some((*field, values.iter().map(id).collect::<Option<_>>()?))
+        }
+        _ => None,
+    }
 }
 
 fn find_conjunct<'p, T>(root: &'p Predicate, find: &impl Fn(&'p Predicate) -> Option<T>) -> Option<T> {

@@ -187,6 +187,7 @@ pub(crate) fn binder<'a>(
         statistics,
         gather_max: limits.gather_max,
         lists_are_keys: false,
+        refuses_scans: limits.refuse_scans,
         is_past: caller.as_of.is_some(),
         policy: caller.planner_policy(),
     };

@@ -2,18 +2,13 @@
 
 use crate::catalog::ElementEncoder;
 use crate::filter::Filter;
+use crate::query::select::Outputs;
 use crate::view::IndexRef;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
 
 /// The most key ranges of one access. More are no cheaper than a full scan.
 pub(crate) const RANGES_MAX: usize = 2_000;
-
-/// Maximum sorted streams in one merge: each costs a page of its own.
-pub(super) const STREAMS_MAX: usize = 64;
-
-/// The most records that a merge holds in memory. Beyond that, a top-k sort is used.
-pub(super) const MERGED_MAX: usize = 20_000;
 
 /// An access method with its residual filter and its estimates.
 #[derive(Clone, Debug)]
@@ -27,14 +22,16 @@ pub(crate) struct AccessPath {
     pub(crate) full_filter: Option<Filter>,
     /// Records arrive in the requested order, so reading can stop early.
     pub(crate) ordered: bool,
+    /// The index has only the first sort keys, so the reader sorts the records that are equal in those.
+    pub(crate) sorts_ties: bool,
     /// Every record of the collection is read, because no index serves the filter or the order.
     pub(crate) scans: bool,
     /// It is a subquery of a rule, which sees all records.
     pub(crate) is_of_rule: bool,
     pub(crate) rows: f64,
     pub(crate) cost: f64,
-    /// An ordered path that is used instead if this one yields more than that many entries. With fewer, its index may
-    /// still supply the order.
+    /// The path that is used instead if this one collects more than that many entries, selected records or ties. With
+    /// fewer entries, its index may still supply the order.
     pub(crate) fallback: Option<(usize, Box<AccessPath>)>,
 }
 
@@ -66,7 +63,7 @@ pub(crate) enum Access {
     /// The union of the parts.
     Union {
         parts: Vec<AccessPath>,
-        /// Each part is ordered and has its own filter, so they are merged and can stop early.
+        /// Each part has its own filter and yields a page, so that ordered parts can stop early.
         merged: bool,
     },
 }
@@ -128,12 +125,33 @@ impl AccessPath {
         self.ordered && streams
     }
 
+    /// True if it streams in exactly the requested order.
+    pub(crate) fn needs_no_sort(&self) -> bool {
+        self.streams() && !self.sorts_ties
+    }
+
+    /// True if it streams for a page with these outputs: the matches of a filter can be counted only by reading all.
+    pub(crate) fn streams_for(&self, outputs: Outputs) -> bool {
+        self.streams() && !(outputs.total && self.residual.is_some())
+    }
+
+    /// Whether an ordered access is one range in exactly the requested order, given its elements with subqueries resolved.
+    pub(crate) fn is_one_stream(&self, elements: &[Element]) -> bool {
+        let is_list = |element: &Element| matches!(&element.bound, ElementBound::Values(values) if values.len() > 1);
+        !self.sorts_ties && !elements.iter().any(is_list)
+    }
+
+    /// Whether it or one of its parts reads a whole collection.
+    pub(super) fn has_scan(&self) -> bool {
+        self.scans || self.parts().into_iter().any(AccessPath::has_scan)
+    }
+
     /// The filter that candidates must still pass, depending on whether the access was read completely.
     pub(crate) fn remaining_filter(&self, followed: bool) -> Option<&Filter> {
         if followed { self.residual.as_ref() } else { self.full_filter.as_ref() }
     }
 
-    /// The number of sorted streams that an index access yields.
+    /// The number of sorted streams that an index access yields, for each record of its subqueries.
     pub(crate) fn width(&self) -> usize {
         let Access::Index { elements, .. } = &self.access else { return 1 };
         let values = |element: &Element| match &element.bound {
@@ -166,6 +184,16 @@ impl AccessPath {
 }
 
 impl Access {
+    /// Whether it first collects ids, whose number is not known before.
+    pub(crate) fn has_open_size(&self) -> bool {
+        match self {
+            Access::Index { elements, .. } => elements.iter().filter_map(Element::selected).any(|it| !it.is_point()),
+            Access::Union { parts, .. } => parts.iter().any(|part| !part.streams() || part.access.has_open_size()),
+            Access::SemiJoin { .. } | Access::Intersection(_) => true,
+            Access::Ids(_) | Access::Links { .. } | Access::Documents { .. } => false,
+        }
+    }
+
     /// Whether it reads one key of a unique index.
     pub(crate) fn is_point_lookup(&self) -> bool {
         let Access::Index { unique: true, elements, rest, .. } = self else { return false };
@@ -174,6 +202,13 @@ impl Access {
             _ => false,
         };
         rest.is_empty() && elements.iter().all(is_value)
+    }
+}
+
+impl ElementBound {
+    /// Whether it excludes only nulls.
+    pub(crate) fn is_not_null(&self) -> bool {
+        matches!(self, ElementBound::Range { lower: None, upper: None })
     }
 }
 

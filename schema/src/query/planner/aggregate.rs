@@ -1,13 +1,15 @@
-//! Planning an aggregate: from a covering index if that is cheaper, else from the records.
+//! Planning an aggregate: from the ends of indexes or from a covering index if that is cheaper, else from the records.
 
-use super::Planner;
 use super::access_path::{Access, AccessPath, Element};
 use super::optimizer::Requirements;
-use crate::catalog::{Collection, Field};
+use super::{Planner, SelectPlan};
+use crate::catalog::{Collection, Field, Index};
+use crate::filter::{Filter, Operator, Predicate, Test};
 use crate::query::aggregate::{Aggregate, FieldAggregate, GroupKey, Grouping};
-use vivarium_storage::FieldId;
+use crate::query::{Order, RequiredStatistics, Select, Window};
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
+use vivarium_storage::{FieldId, meter};
 
 /// An aggregate with its access path.
 #[derive(Debug)]
@@ -15,6 +17,8 @@ pub(crate) struct AggregatePlan {
     pub(crate) access_path: AccessPath,
     /// For a covering index, the role of each element up to the last one that is needed.
     pub(crate) columns: Option<Vec<Column>>,
+    /// If only minima and maxima are wanted: selects of the records that have them, which are all that is aggregated.
+    pub(crate) ends: Vec<SelectPlan>,
     pub(crate) aggregations: Vec<FieldAggregate>,
     /// The group keys; empty if the result is a single row.
     pub(crate) keys: Vec<GroupKey>,
@@ -34,8 +38,8 @@ pub(crate) struct Column {
 impl AggregatePlan {
     /// An aggregate that is fed with records.
     pub(super) fn of_records(access_path: AccessPath, aggregate: Aggregate) -> AggregatePlan {
-        let Aggregate { aggregations, keys, groups } = aggregate;
-        AggregatePlan { access_path, columns: None, aggregations, keys, groups }
+        let Aggregate { aggregations, keys, groups, .. } = aggregate;
+        AggregatePlan { access_path, columns: None, ends: Vec::new(), aggregations, keys, groups }
     }
 
     pub(super) fn new(
@@ -44,7 +48,7 @@ impl AggregatePlan {
         requirements: &Requirements<'_>,
         aggregate: Aggregate,
     ) -> AggregatePlan {
-        let Aggregate { aggregations, keys, groups } = aggregate;
+        let Aggregate { aggregations, keys, groups, is_uncounted } = aggregate;
         let planner =
             &Planner { policy: planner.policy.filter(|_| !mutant("aggregate-plan-ignores-rules")), ..*planner };
         let fields = fields_to_read(&keys, &aggregations);
@@ -57,8 +61,56 @@ impl AggregatePlan {
         let fetching = AccessPath::of(planner, collection, requirements);
         let covering = covering.filter(|covering| covering.cost <= fetching.cost);
         let columns = covering.as_ref().map(|covering| columns(collection, covering, &keys, &aggregations));
-        AggregatePlan { access_path: covering.unwrap_or(fetching), columns, aggregations, keys, groups }
+        let access_path = covering.unwrap_or(fetching);
+        let of_field = |aggregation| ends(planner, collection, requirements, aggregation);
+        let ends = aggregations.iter().filter(|_| is_uncounted).map(of_field).collect::<Option<Vec<_>>>();
+        let ends = Vec::from_iter(ends.into_iter().flatten().flatten());
+        // Without a filter each end is one seek, however wrong the estimate of the whole range is.
+        let are_seeks = ends.iter().all(|end| end.access_path.residual.is_none());
+        let cost: f64 = ends.iter().map(|end| end.access_path.cost).sum();
+        if let Some(first) = ends.first().filter(|_| are_seeks || cost < access_path.cost) {
+            let access_path = first.access_path.clone();
+            return AggregatePlan { access_path, columns: None, ends, aggregations, keys, groups };
+        }
+        AggregatePlan { access_path, columns, ends: Vec::new(), aggregations, keys, groups }
     }
+
+    /// Whether it needs no pass over the records.
+    pub(crate) fn is_from_indexes(&self) -> bool {
+        self.columns.is_some() || !self.ends.is_empty()
+    }
+}
+
+/// The selects of a record with the least and one with the greatest value, if only those are wanted and indexes have them.
+fn ends(
+    planner: &Planner<'_>,
+    collection: &Collection,
+    requirements: &Requirements<'_>,
+    aggregation: &FieldAggregate,
+) -> Option<[SelectPlan; 2]> {
+    let only_extremes = RequiredStatistics { extremes: true, ..RequiredStatistics::default() };
+    let field = aggregation.field.filter(|_| aggregation.wants == only_extremes)?;
+    let has_field = |index: &Index| index.elements.iter().any(|element| element.path == [field]);
+    if !collection.indexes.iter().any(has_field) {
+        return None;
+    }
+    let not_null = (!aggregation.required && !mutant("end-of-index-may-be-null")).then(|| {
+        let root = Predicate::Value { field, test: Test { operators: vec![Operator::IsNull(false)], folded: false } };
+        Filter { collection: collection.id, root, relations: Vec::new(), requires: None }
+    });
+    let predicate = requirements.filter.cloned().into_iter().chain(not_null).reduce(Filter::and);
+    let plan = |order| {
+        meter::keep(predicate.as_ref().map_or(0, Filter::bytes));
+        let (via, predicate) = (requirements.via, predicate.clone());
+        planner.plan(Select { via, predicate, order, ..Select::new(collection, Window::first(1)) })
+    };
+    let end = |direction| {
+        let plain = plan(Order::by_fields(collection, &[(field, direction)]));
+        let mut continued = plain.continued_orders(collection, |_| true).into_iter().map(plan);
+        let best = continued.find(|other| other.improves_on(&plain)).unwrap_or(plain);
+        (best.access_path.needs_no_sort() && !best.access_path.has_scan()).then_some(best)
+    };
+    Some([end(Direction::Ascending)?, end(Direction::Descending)?])
 }
 
 /// The fields that a covering index must contain.

@@ -1,21 +1,19 @@
 //! Enumerates the access paths that a filter and an order allow.
 
 use super::Planner;
-use super::access_path::{
-    Access, AccessPath, Element, ElementBound, MERGED_MAX, RANGES_MAX, STREAMS_MAX, SemiJoinRelation,
-};
+use super::access_path::{Access, AccessPath, Element, ElementBound, RANGES_MAX, SemiJoinRelation};
 use super::cost::{self, DEFAULT_SELECTIVITY, FIRST_EQUALITY_SELECTIVITY, ResidualWork, selectivity};
-use super::filter_to_index_range::{IndexablePredicate, conjuncts, extract_indexable};
+use super::filter_to_index_range::{IndexablePredicate, conjuncts, extract_indexable, narrow_end};
+use super::index_order::OrderMatch;
 use super::key_ranges::key_ranges;
 use super::optimizer::{Requirements, SubqueryPlanner};
-use crate::catalog::{Catalog, Collection, FieldKind, Index, IndexElement};
+use crate::catalog::{Collection, Index, IndexElement};
 use crate::filter::{CONDITION_STEPS, Condition, Filter, Operator, Predicate, Quantifier, RelationKind};
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
+use vivarium_storage::FieldId;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::meter;
-use vivarium_storage::runtime::mutant;
-use vivarium_storage::{FieldId, Value};
 
 /// The words and regions of one filter after which no further ones are looked at.
 const PARTS_MAX: usize = 256;
@@ -29,6 +27,8 @@ pub(super) struct Candidate {
     /// Conjuncts that it makes use of.
     pub(super) used: Vec<usize>,
     pub(super) ordered: bool,
+    /// See [`AccessPath::sorts_ties`].
+    pub(super) sorts_ties: bool,
     /// It reads one trigram of a pattern, so the other trigrams narrow it further.
     pub(super) is_trigram: bool,
     /// Sorted streams that are merged.
@@ -47,6 +47,7 @@ impl Candidate {
             covered,
             used,
             ordered: false,
+            sorts_ties: false,
             is_trigram: false,
             width: 1,
             rows,
@@ -67,7 +68,7 @@ impl Candidate {
 
     /// Whether the index yields entries in the requested order.
     pub(super) fn is_ordered_index(&self) -> bool {
-        self.ordered && self.width == 1 && matches!(self.access, Access::Index { .. })
+        self.ordered && !self.sorts_ties && self.width == 1 && matches!(self.access, Access::Index { .. })
     }
 }
 
@@ -209,17 +210,23 @@ impl<'a> PathEnumerator<'a> {
         cost::cost(candidate, &left, self.requirements)
     }
 
-    /// Completes a candidate with its residual filter.
-    pub(super) fn access_path(&self, candidate: Candidate) -> AccessPath {
-        let Candidate { access, covered, ordered, rows, cost, .. } = candidate;
-        let residual = self.residual(&covered);
-        let bound = match &access {
-            Access::Index { elements, .. } => !elements.is_empty(),
+    /// See [`AccessPath::scans`].
+    pub(super) fn scans(&self, candidate: &Candidate) -> bool {
+        let is_bound = match &candidate.access {
+            Access::Index { elements, .. } => elements.iter().any(|element| !element.bound.is_not_null()),
             Access::Documents { .. } => false,
             _ => true,
         };
+        let is_filtered = || (0..self.conjuncts.len()).any(|at| !candidate.covered.contains(&at));
         // An order that an index serves stops early, unless a filter rejects too many records.
-        let scans = !bound && (residual.is_some() || !ordered);
+        !is_bound && (!candidate.ordered || self.requirements.filter.is_some() && is_filtered())
+    }
+
+    /// Completes a candidate with its residual filter.
+    pub(super) fn access_path(&self, candidate: Candidate) -> AccessPath {
+        let scans = self.scans(&candidate);
+        let Candidate { access, covered, ordered, sorts_ties, rows, cost, .. } = candidate;
+        let residual = self.residual(&covered);
         let full_filter = match &access {
             Access::Intersection(_) => self.residual(&[]),
             Access::Union { parts, .. } if parts.iter().any(|part| part.full_filter.is_some()) => self.residual(&[]),
@@ -232,6 +239,7 @@ impl<'a> PathEnumerator<'a> {
             residual,
             full_filter,
             ordered,
+            sorts_ties,
             scans,
             is_of_rule: false,
             rows,
@@ -311,8 +319,10 @@ impl<'a> PathEnumerator<'a> {
             startup_cost: 0.0,
             ranges: 1,
         };
+        let is_sorted_page = self.requirements.limit.is_some() && !self.requirements.order.by_id();
         for element in index.elements.iter().take_while(|element| element.kind.is_value()) {
-            let Some((bound, term)) = self.bound(element, known.ranges) else { break };
+            let Some((mut bound, term)) = self.bound(element, known.ranges) else { break };
+            let implied = self.narrow_range(element, &mut bound, term);
             // Without the key of a blind index the records are read, which reports that it is missing.
             let Ok(encoder) = element.encoder() else { break };
             match &bound {
@@ -321,10 +331,10 @@ impl<'a> PathEnumerator<'a> {
                 _ => {}
             }
             known.rows *= selectivity(&bound, known.elements.is_empty());
-            if let Some(keys) = cost::listed_keys(&bound).filter(|_| self.planner.lists_are_keys) {
+            if let Some(keys) = cost::listed_keys(&bound).filter(|_| self.planner.lists_are_keys && !is_sorted_page) {
                 known.rows = known.rows.min(keys);
             }
-            if let Some(term) = term {
+            for term in term.into_iter().chain(implied) {
                 let unknown = |known: &Vec<usize>| !known.contains(&term.conjunct);
                 known.covered.extend((term.whole && unknown(&known.covered)).then_some(term.conjunct));
                 known.used.extend(unknown(&known.used).then_some(term.conjunct));
@@ -351,7 +361,7 @@ impl<'a> PathEnumerator<'a> {
         }
         let Some(one) = self.index_candidate(index) else { return };
         if one.width != 1 {
-            let mut gathered = Candidate { ordered: false, width: 1, ..one.clone() };
+            let mut gathered = Candidate { ordered: false, sorts_ties: false, width: 1, ..one.clone() };
             if let Access::Index { keys, reverse, .. } = &mut gathered.access {
                 (*keys, *reverse) = (Vec::new(), false);
             }
@@ -372,16 +382,22 @@ impl<'a> PathEnumerator<'a> {
             rows = ranges as f64;
         }
         let served = if each.is_some() { None } else { self.serves_order(index, &elements) };
-        if elements.is_empty() && served.is_none() {
+        if elements.iter().all(|element| element.bound.is_not_null()) && served.is_none() {
             return None;
         }
         let fixed = elements.iter().take_while(|element| element.is_equal()).count();
         let rest = index.elements[fixed..].iter().map(|element| element.direction).collect();
         let ordered = served.is_some();
-        let OrderMatch { reverse, keys, streams } =
-            served.unwrap_or(OrderMatch { reverse: false, keys: Vec::new(), streams: 1 });
+        let OrderMatch { reverse, keys, streams, sorts_ties } = served.unwrap_or(OrderMatch::NONE);
         let access = Access::Index { index: index.id, unique: index.unique, elements, rest, keys, reverse };
-        Some(Candidate { used, startup_cost, ordered, width: streams, ..Candidate::new(access, covered, rows) })
+        Some(Candidate {
+            used,
+            startup_cost,
+            ordered,
+            sorts_ties,
+            width: streams,
+            ..Candidate::new(access, covered, rows)
+        })
     }
 
     /// The bound of an element, and the predicate that it comes from.
@@ -391,85 +407,44 @@ impl<'a> PathEnumerator<'a> {
         {
             return Some((ElementBound::Parent, None));
         }
-        let fits = |term: &&IndexablePredicate| {
-            let is_usable = match &term.bound {
-                ElementBound::Values(values) => ranges * values.len() <= RANGES_MAX,
-                _ => element.blind.is_none(),
-            };
-            term.kind.is_value()
-                && term.path == element.path
-                && term.json == element.json
-                && term.each == element.each
-                && is_usable
+        let is_sorted_by =
+            || self.requirements.order.keys.iter().any(|key| key.own_path().as_ref() == Some(&element.path));
+        let preference = |term: &IndexablePredicate| match &term.bound {
+            ElementBound::Values(values) => (ranges * values.len() <= RANGES_MAX).then_some(0),
+            _ if element.blind.is_some() => None,
+            // Leaving out the nulls pays only for a read in order, which would otherwise pass them all.
+            bound if bound.is_not_null() => is_sorted_by().then_some(2),
+            ElementBound::Range { .. } | ElementBound::Prefix(_) => Some(1),
+            _ => Some(0),
         };
-        let equal = |term: &&IndexablePredicate| {
-            fits(term) && !matches!(term.bound, ElementBound::Range { .. } | ElementBound::Prefix(_))
-        };
-        let term = self.indexable.iter().find(equal).or_else(|| self.indexable.iter().find(fits))?;
+        let terms = self.indexable.iter().filter(|term| term.is_on(element));
+        let (_, term) = terms.filter_map(|term| Some((preference(term)?, term))).min_by_key(|(rank, _)| *rank)?;
         Some((term.bound.clone(), Some(term)))
     }
 
-    /// Whether the index yields the requested order, in one stream or in one for each combination of values.
-    fn serves_order(&self, index: &Index, elements: &[Element]) -> Option<OrderMatch> {
-        let order = self.requirements.order;
-        let fixed = elements.iter().take_while(|element| element.is_equal()).count();
-        let merges = |values: &[Value]| self.requirements.via.is_none() && !values.is_empty();
-        let streams = elements[..fixed].iter().try_fold(1, |streams, element| match &element.bound {
-            _ if element.is_single() => Some(streams),
-            ElementBound::Values(values) if merges(values) => Some(streams * values.len()),
-            _ => None,
-        })?;
-        if streams > 1 && !self.merges(streams) {
-            return None;
-        }
-        let rest = &index.elements[fixed..];
-        let is_fixed =
-            |path: &[FieldId]| index.elements[..fixed].iter().any(|each| each.json.is_empty() && each.path == path);
-        let mut keys = Vec::with_capacity(order.keys.len());
-        let mut whole = true;
-        for (at, key) in order.keys.iter().enumerate() {
-            // Sort keys beyond the index's last element do not matter if its entries are distinct.
-            let Some(path) = key.own_path() else {
-                whole = false;
-                break;
-            };
-            if !is_fixed(&path) {
-                keys.push((at, path, key));
-            }
-        }
-        let serving = || keys.iter().take(rest.len()).map(|(at, ..)| *at).collect();
-        let mut reverse = None;
-        for (at, element) in rest.iter().enumerate() {
-            let (_, path, key) = keys.get(at)?;
-            let turned = element.direction != key.direction;
-            if *path != element.path
-                || !element.json.is_empty()
-                || element.blind.is_some() && !mutant("blind-index-serves-an-order")
-                || !key.natural_nulls
-                || *reverse.get_or_insert(turned) != turned
+    /// Narrows a range to those of the other conjuncts on its element, which are returned.
+    fn narrow_range(
+        &self,
+        element: &IndexElement,
+        bound: &mut ElementBound,
+        own: Option<&IndexablePredicate>,
+    ) -> Vec<&IndexablePredicate> {
+        let mut implied = Vec::new();
+        // Two conjuncts on a list may hold for different elements.
+        let (ElementBound::Range { lower, upper }, false, []) = (bound, element.each, &element.json[..]) else {
+            return implied;
+        };
+        for term in &self.indexable {
+            if let ElementBound::Range { lower: from, upper: to } = &term.bound
+                && term.is_on(element)
+                && !own.is_some_and(|own| std::ptr::eq(own, term))
             {
-                return None;
+                narrow_end(lower, from.as_ref(), Direction::Ascending);
+                narrow_end(upper, to.as_ref(), Direction::Descending);
+                implied.push(term);
             }
         }
-        let never_null = |path: &[FieldId]| never_null(self.planner.catalog, self.collection, path);
-        let distinct =
-            index.unique && index.elements.iter().all(|element| element.json.is_empty() && never_null(&element.path));
-        if distinct && keys.len() >= rest.len() {
-            // Entries are distinct, so further sort keys do not matter.
-            let reverse = reverse.unwrap_or(order.ids == Direction::Descending);
-            return Some(OrderMatch { reverse, keys: serving(), streams });
-        }
-        if keys.len() > rest.len() || !whole {
-            return None;
-        }
-        let turned = order.ids == Direction::Descending;
-        (reverse.unwrap_or(turned) == turned).then(|| OrderMatch { reverse: turned, keys: serving(), streams })
-    }
-
-    /// Whether merging this many streams is worthwhile: a page of each is held in memory.
-    pub(super) fn merges(&self, streams: usize) -> bool {
-        let merged = |limit: usize| streams.saturating_mul(limit) <= MERGED_MAX;
-        streams <= STREAMS_MAX && self.requirements.limit.is_some_and(merged)
+        implied
     }
 
     /// The estimated selectivity of the residual filter.
@@ -497,27 +472,4 @@ impl<'a> PathEnumerator<'a> {
         meter::keep(residual.bytes());
         Some(residual)
     }
-}
-
-/// How an index serves an order.
-struct OrderMatch {
-    reverse: bool,
-    /// The sort keys that the elements after the equality prefix serve.
-    keys: Vec<usize>,
-    streams: usize,
-}
-
-/// True when no record has null at the path.
-fn never_null(catalog: &Catalog, collection: &Collection, path: &[FieldId]) -> bool {
-    let mut fields = &collection.fields;
-    for id in path {
-        let Some(field) = fields.iter().find(|field| field.id == *id) else { return false };
-        if !field.required {
-            return false;
-        }
-        if let FieldKind::Embedded(type_id) = field.kind {
-            fields = &catalog.embedded(type_id).expect("a catalog resolves its own types").fields;
-        }
-    }
-    true
 }

@@ -13,6 +13,8 @@ const PARTS_MAX: usize = 4;
 const BRANCHES_MAX: usize = 16;
 /// The most `or` conjuncts that are considered for a union. The others stay in the residual filter.
 const UNIONS_MAX: usize = 4;
+/// The most records that the pages of a merge's branches hold. Beyond that, a top-k sort is used.
+const MERGED_MAX: usize = 20_000;
 
 impl<'a> PathEnumerator<'a> {
     /// Intersects accesses over disjoint conjuncts, as long as each saves more fetches than it costs.
@@ -53,12 +55,13 @@ impl<'a> PathEnumerator<'a> {
             chosen.into_iter().map(|part| ids_only(self.access_path(part.clone()), cost::gathering(part))).collect();
         whole.access = Access::Intersection(parts);
         whole.ordered = self.requirements.order.by_id();
+        whole.sorts_ties = false;
         whole.width = 1;
         whole.cost = self.cost(&whole);
         Some(whole)
     }
 
-    /// For each `or`: a union of one access per branch, and a merge if all branches can be read in order.
+    /// For each `or`: a union of one access per branch, and a merge if some branch can be read in order.
     pub(super) fn unions(&self) -> Vec<Candidate> {
         let mut candidates = Vec::new();
         let alternatives = |(at, conjunct): (usize, &&'a Predicate)| match conjunct {
@@ -77,7 +80,11 @@ impl<'a> PathEnumerator<'a> {
                 merged = merged.zip(branch.sorted()).map(pushed);
             }
             candidates.extend(gathered.map(|parts| self.union(at, parts)));
-            let stops = |parts: &Vec<AccessPath>| self.merges(parts.len()) && !self.requirements.counted;
+            let limit = self.requirements.limit.filter(|_| !self.requirements.counted);
+            let stops = |parts: &Vec<AccessPath>| {
+                limit.is_some_and(|limit| parts.len().saturating_mul(limit) <= MERGED_MAX)
+                    && parts.iter().any(AccessPath::streams)
+            };
             candidates.extend(merged.filter(stops).map(|parts| self.merge(at, parts)));
         }
         candidates
@@ -98,8 +105,9 @@ impl<'a> PathEnumerator<'a> {
 
     fn merge(&self, at: usize, parts: Vec<AccessPath>) -> Candidate {
         let rows = parts.iter().map(|part| part.rows).sum();
+        let sorts_ties = parts.iter().any(|part| part.sorts_ties);
         let access = Access::Union { parts, merged: true };
-        let merge = Candidate { used: vec![at], ordered: true, ..Candidate::new(access, Vec::new(), rows) };
+        let merge = Candidate { used: vec![at], ordered: true, sorts_ties, ..Candidate::new(access, Vec::new(), rows) };
         Candidate { cost: self.cost(&merge), ..merge }
     }
 }
@@ -156,16 +164,17 @@ impl<'a> Branch<'a> {
         Some((self.enumerator.access_path(cheapest.clone()), cost::gathering(cheapest)))
     }
 
-    /// The cheapest access whose records come in the requested order.
+    /// The cheapest access to a page: in the requested order, or else from indexes that serve the branch.
     fn sorted(&self) -> Option<AccessPath> {
-        let at = cheapest(&self.candidates, Candidate::streams)?;
-        Some(self.enumerator.access_path(self.candidates[at].clone()))
+        let at = cheapest(&self.candidates, Candidate::streams).or_else(|| cheapest(&self.candidates, |_| true))?;
+        let path = self.enumerator.access_path(self.candidates[at].clone());
+        (path.streams() || !path.has_scan()).then_some(path)
     }
 }
 
 /// An input that only supplies ids. Filtering and sorting happen after the inputs are combined.
 fn ids_only(part: AccessPath, gathering: f64) -> AccessPath {
-    AccessPath { residual: None, ordered: false, cost: gathering, ..part }
+    AccessPath { residual: None, ordered: false, sorts_ties: false, cost: gathering, ..part }
 }
 
 /// The disjuncts: at least one must hold.

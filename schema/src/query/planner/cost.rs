@@ -36,6 +36,10 @@ const ENTRY: f64 = 0.2;
 const SORT: f64 = 0.5;
 /// One more stream that is merged.
 const STREAM: f64 = 5.0;
+/// The most streams that are assumed for the records of a subquery. Few, because a merge gives way if there are many.
+pub(super) const SELECTED_STREAMS: usize = 64;
+/// The records that are assumed to tie with the last one of a page.
+const TIES: f64 = 5.0;
 
 /// The residual filter of a candidate.
 pub(super) struct ResidualWork {
@@ -49,22 +53,26 @@ pub(super) struct ResidualWork {
 
 /// The cost of reading a candidate's records.
 pub(super) fn cost(candidate: &Candidate, left: &ResidualWork, requirements: &Requirements<'_>) -> f64 {
-    let Candidate { rows, startup_cost, ordered, .. } = *candidate;
+    let Candidate { rows, startup_cost, ordered, sorts_ties, .. } = *candidate;
     if let Access::Union { parts, merged: true } = &candidate.access {
         return parts.iter().map(|part| part.cost + STREAM).sum();
     }
     let streams = candidate.streams() && !left.filters;
     let stops = ordered && (streams || !requirements.counted);
-    // Every stream has to supply a full page.
     let wide = candidate.width.max(1) as f64;
-    let limit = requirements.limit.filter(|_| stops).map(|limit| limit as f64);
+    let ties = if sorts_ties { TIES } else { 0.0 };
+    let limit = requirements.limit.filter(|_| stops).map(|limit| limit as f64 + ties);
     let counting = if requirements.counted && streams { rows * ENTRY } else { 0.0 };
+    // A merge gives up a subquery that selects much, so it pays neither for such a one nor for all records.
+    let gives_up = limit.is_some() && !requirements.counted && candidate.streams() && candidate.access.has_open_size();
+    let startup_cost = if gives_up { startup_cost.min(wide * (FOLLOW + STREAM)) } else { startup_cost };
+    let worst_case = WORST_CASE_WEIGHT * if gives_up { LIST_SELECTIVITY_MAX } else { 1.0 };
     let read = match limit {
         Some(limit) if left.filters => {
-            let expected = rows.min(wide * limit / left.selectivity);
-            expected + (rows - expected) * WORST_CASE_WEIGHT
+            let expected = rows.min(limit / left.selectivity);
+            expected + (rows - expected) * worst_case
         }
-        Some(limit) => rows.min(wide * limit),
+        Some(limit) => rows.min(limit),
         None => rows,
     };
     let entry = match candidate.access {
@@ -73,9 +81,14 @@ pub(super) fn cost(candidate: &Candidate, left: &ResidualWork, requirements: &Re
         _ => 1.0,
     };
     // Entries that an offset skips in a single stream need no fetch.
-    let passed = if limit.is_some() && streams && wide == 1.0 { read.min(requirements.passed as f64) } else { 0.0 };
+    let skips = limit.is_some() && streams && wide == 1.0 && !sorts_ties;
+    let passed = if skips { read.min(requirements.passed as f64) } else { 0.0 };
     let each = entry + FETCH + if left.follows { FOLLOW } else { 0.0 };
-    let sorting = if ordered { 0.0 } else { rows * SORT };
+    let sorting = match (ordered, sorts_ties) {
+        (false, _) => rows * SORT,
+        (true, true) => read * SORT / 2.0,
+        (true, false) => 0.0,
+    };
     let opening = (wide - 1.0) * STREAM;
     let reading = (read - passed) * each + passed * ENTRY + counting + sorting;
     let reading =

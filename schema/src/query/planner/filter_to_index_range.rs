@@ -4,11 +4,12 @@
 use super::access_path::ElementBound;
 use super::optimizer::SubqueryPlanner;
 use super::text;
-use crate::catalog::ElementKind;
+use crate::catalog::{ElementKind, IndexElement};
 use crate::filter::{
     Condition, Filter, JSON_CONTAINER, JsonTest, ListTest, Operator, Predicate, Quantifier, RelationKind, Test,
     TextOperator,
 };
+use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{FieldId, Value};
 
 /// A condition that an index can serve.
@@ -25,6 +26,13 @@ pub(super) struct IndexablePredicate {
     pub(super) conjunct: usize,
     /// The bound is equivalent to the conjunct, which then needs no recheck.
     pub(super) whole: bool,
+}
+
+impl IndexablePredicate {
+    /// Whether it bounds the values that an element of an index holds.
+    pub(super) fn is_on(&self, element: &IndexElement) -> bool {
+        self.kind.is_value() && self.path == element.path && self.json == element.json && self.each == element.each
+    }
 }
 
 /// The conjuncts: all must hold.
@@ -142,6 +150,18 @@ pub(super) fn extract_indexable(
     }
 }
 
+/// Moves the end of a range to another, if that lies further `inward`.
+pub(super) fn narrow_end(end: &mut Option<(Value, bool)>, other: Option<&(Value, bool)>, inward: Direction) {
+    let place = |(value, is_inclusive): &(Value, bool)| {
+        let mut bytes = Vec::new();
+        key::encode_value(value, inward, &mut bytes);
+        (bytes, !is_inclusive)
+    };
+    if other.map(place) > end.as_ref().map(place) {
+        *end = other.cloned();
+    }
+}
+
 /// The bound that a test implies, and whether it is equivalent to the test.
 fn bound_of(test: &Test) -> Option<(ElementBound, bool)> {
     if test.folded {
@@ -149,6 +169,7 @@ fn bound_of(test: &Test) -> Option<(ElementBound, bool)> {
     }
     let alone = test.operators.len() == 1;
     let (mut lower, mut upper, mut others) = (None, None, false);
+    let mut rejects_null = false;
     for operator in &test.operators {
         match operator {
             Operator::Equal(value) => return Some((ElementBound::Values(vec![value.clone()]), alone)),
@@ -161,10 +182,11 @@ fn bound_of(test: &Test) -> Option<(ElementBound, bool)> {
             Operator::GreaterOrEqual(value) if lower.is_none() => lower = Some((value.clone(), true)),
             Operator::Less(value) if upper.is_none() => upper = Some((value.clone(), false)),
             Operator::LessOrEqual(value) if upper.is_none() => upper = Some((value.clone(), true)),
+            Operator::IsNull(false) => rejects_null = true,
             _ => others = true,
         }
     }
-    (lower.is_some() || upper.is_some()).then_some((ElementBound::Range { lower, upper }, !others))
+    (lower.is_some() || upper.is_some() || rejects_null).then_some((ElementBound::Range { lower, upper }, !others))
 }
 
 /// As [`bound_of`], for a part of JSON: numbers are ordered among numbers and strings among strings.

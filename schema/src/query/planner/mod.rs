@@ -1,15 +1,18 @@
 //! The planner: chooses the cheapest access path for a select.
 //!
 //! `filter_to_index_range` finds the bounds that a filter puts on indexed fields, `candidate` and `combine` enumerate access paths,
-//! `cost` prices them, `optimizer` picks one, and `key_ranges` encodes its bounds as ranges of keys.
+//! `index_order` tells which of them have the order, `cost` prices them, `optimizer` picks one and `fallback` a second, and
+//! `key_ranges` encodes their bounds as ranges of keys.
 
 pub(crate) mod access_path;
 pub(crate) mod aggregate;
 mod candidate;
 mod combine;
 mod cost;
+mod fallback;
 mod filter_to_index_range;
 pub(crate) mod index_advice;
+mod index_order;
 pub(super) mod key_ranges;
 mod optimizer;
 pub(crate) mod place;
@@ -45,6 +48,8 @@ pub struct Planner<'a> {
     pub gather_max: usize,
     /// Whether a long list of values holds the keys of a join, so that each value is expected to have few records.
     pub lists_are_keys: bool,
+    /// Whether a plan that reads a whole collection would be refused.
+    pub refuses_scans: bool,
     /// Whether the plans may read an earlier version, whose references may lead to erased records.
     pub is_past: bool,
     /// The policy of the view that the plans will be read through. Its rules are added to each filter.
@@ -151,7 +156,10 @@ impl SelectPlan {
             self.circles.iter().for_each(|circles| add_indexes(&circles.access_path, &mut found));
         }
         found.extend(self.nearest().into_iter().flat_map(SelectPlan::indexes));
-        self.aggregates.iter().for_each(|aggregate| add_indexes(&aggregate.access_path, &mut found));
+        for aggregate in &self.aggregates {
+            add_indexes(&aggregate.access_path, &mut found);
+            found.extend(aggregate.ends.iter().flat_map(SelectPlan::indexes));
+        }
         found
     }
 

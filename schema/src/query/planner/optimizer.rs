@@ -52,13 +52,10 @@ impl AccessPath {
             candidates.extend(enumerator.intersection(&candidates));
             candidates.extend(enumerator.unions());
         }
-        let at = cheapest(&candidates, |_| true).expect("there is always a scan");
+        // Walking an index for a part of the order may be cheapest, but it counts as a scan.
+        let is_refused = |it: &Candidate| planner.refuses_scans && it.sorts_ties && enumerator.scans(it);
+        let at = cheapest(&candidates, |it| !is_refused(it)).expect("there is always a scan");
         let chosen = candidates.swap_remove(at);
-        let gathers = match &chosen.access {
-            Access::Index { .. } | Access::SemiJoin { .. } | Access::Intersection(_) => true,
-            Access::Union { merged, .. } => !merged,
-            Access::Ids(_) | Access::Links { .. } | Access::Documents { .. } => false,
-        };
         let mut access_path = enumerator.access_path(chosen);
         access_path.count(planner);
         // An ordered read stops at the limit.
@@ -68,17 +65,7 @@ impl AccessPath {
         {
             access_path.rows = access_path.rows.min(limit as f64);
         }
-        if requirements.limit.is_some() && requirements.via.is_none() && gathers && !access_path.ordered {
-            // A count needs all ids anyway, so the fallback index only supplies their order.
-            let (most, tells): (_, fn(&Candidate) -> bool) = match requirements.counted {
-                false => (planner.gather_max, Candidate::streams),
-                true if access_path.residual.is_none() => (usize::MAX, Candidate::is_ordered_index),
-                true => return access_path,
-            };
-            let ordered = cheapest(&candidates, tells);
-            let fallback = ordered.map(|at| Box::new(enumerator.access_path(candidates.swap_remove(at))));
-            access_path.fallback = fallback.map(|fallback| (most, fallback));
-        }
+        access_path.fallback = enumerator.fallback(&access_path, &mut candidates);
         access_path
     }
 

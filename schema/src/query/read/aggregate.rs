@@ -8,6 +8,7 @@ use super::selection::AggregateRows;
 use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::filter::Filter;
+use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
 use crate::query::planner::key_ranges::key_ranges;
@@ -53,9 +54,12 @@ impl Reader<'_> {
                 }
                 self.record_step(&plan.access_path, 0, began);
             }
+            for end in &plan.ends {
+                Box::pin(self.aggregate_end(end, distinct.as_deref(), aggregators, &mut budget)).await?;
+            }
         }
-        // All aggregates without a covering index share one pass over the records.
-        if let Some(first) = plans.iter().find(|plan| plan.columns.is_none()) {
+        // All other aggregates share one pass over the records.
+        if let Some(first) = plans.iter().find(|plan| !plan.is_from_indexes()) {
             sometimes("records are read to be added up");
             let began = self.start_step();
             let fields: Vec<FieldId> =
@@ -81,13 +85,33 @@ impl Reader<'_> {
         self.view.compute(|| aggregators.into_iter().map(finish).collect())?
     }
 
+    /// Feeds the one record of a select to the aggregator of each parent.
+    async fn aggregate_end(
+        &mut self,
+        end: &SelectPlan,
+        parents: Option<&[DocumentId]>,
+        aggregators: &mut [Aggregator<'_>],
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
+        let found = match parents {
+            Some(parents) => self.related_pages(end, end.outputs, parents).await?,
+            None => self.root_page(end, end.outputs).await?,
+        };
+        for (page, aggregator) in found.pages.iter().zip(aggregators) {
+            for record in &found.records[page.start..page.start + page.count] {
+                aggregator.document(record.document(), budget)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Replaces a pass over a whole covering index with the kept count or with columns. False if neither serves.
     async fn bypass_index(
         &mut self,
         aggregator: &mut Aggregator<'_>,
         budget: &mut AggregateBudget,
     ) -> Result<bool, TransactionError> {
-        let AggregatePlan { access_path, columns, aggregations, keys, groups } = aggregator.bound;
+        let AggregatePlan { access_path, columns, aggregations, keys, groups, .. } = aggregator.bound;
         if !matches!(&access_path.access, Access::Index { elements, .. } if elements.is_empty()) {
             return Ok(false);
         }

@@ -42,7 +42,8 @@ impl Batches {
 
     /// At least the window of a plan, in its order.
     pub(crate) fn window(plan: SelectPlan) -> Batches {
-        let state = if plan.access_path.streams() { State::Streaming } else { State::Window };
+        // Each page would sort its run of ties again.
+        let state = if plan.access_path.needs_no_sort() { State::Streaming } else { State::Window };
         Batches { size: plan.window.count.clamp(1, BATCH), plan, state, is_new: true }
     }
 

@@ -52,9 +52,9 @@ impl Reader<'_> {
     pub(super) async fn sort_columns(
         &mut self,
         list: &SelectPlan,
+        path: &AccessPath,
         top_k: &mut TopK<'_>,
     ) -> Result<bool, TransactionError> {
-        let path = &list.access_path;
         let Some(fields) = list.order.keys.iter().map(own_field).collect::<Option<Vec<_>>>() else { return Ok(false) };
         let Some(mut scan) = self.view.column_scan(path.collection, path.residual.as_ref(), &fields).await? else {
             return Ok(false);

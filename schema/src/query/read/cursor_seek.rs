@@ -75,8 +75,9 @@ impl Reader<'_> {
 }
 
 impl OrderedRange {
-    /// Maps a sort key to a position in the range. Its record need not have a row there.
-    fn seek(
+    /// Maps a sort key to a position in the range. Its record need not have a row there. If ties are not in order, the
+    /// position spans them.
+    pub(super) fn seek(
         &self,
         database: DatabaseId,
         access_path: &AccessPath,
@@ -112,6 +113,10 @@ impl OrderedRange {
                     assert!(*key == at, "keys of the order are served in turn");
                     null |= value.is_null();
                     key::encode_value(value, *direction, &mut bytes);
+                }
+                if access_path.sorts_ties {
+                    let KeyRange { start, end } = KeyRange::prefix(&bytes);
+                    return CursorPosition { at: start, behind: end, shared: false };
                 }
                 with_id = !*unique || null;
             }

@@ -127,9 +127,9 @@ impl<'b> Aggregator<'b> {
         aggregate
     }
 
-    /// True if it is fed from a covering index.
+    /// True if it is not fed by the pass over the records.
     pub(super) fn is_covered(&self) -> bool {
-        self.bound.columns.is_some()
+        self.bound.is_from_indexes()
     }
 
     fn group(&self) -> Group {

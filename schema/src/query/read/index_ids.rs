@@ -18,6 +18,8 @@ const ENTRIES: usize = 10_000;
 const NARROWING: usize = 4;
 /// The minimum entries read from each further index, regardless of the number of ids.
 const NARROWING_MIN: usize = 16;
+/// How many candidates a subquery's filter may reject for each record that it may select.
+const CANDIDATES_FOR_EACH_MATCH: usize = 16;
 
 /// The ids that an access yields.
 pub(super) struct CandidateIds {
@@ -29,18 +31,28 @@ pub(super) struct CandidateIds {
 impl Reader<'_> {
     /// Runs the subqueries among the bounds and replaces them with their ids.
     pub(super) async fn resolve_subqueries(&mut self, elements: &[Element]) -> Result<Vec<Element>, TransactionError> {
+        Ok(self.resolve_within(elements, usize::MAX).await?.expect("nothing is more than the most"))
+    }
+
+    /// As [`Reader::resolve_subqueries`]; `None` if one of them is too large for `most`.
+    pub(super) async fn resolve_within(
+        &mut self,
+        elements: &[Element],
+        most: usize,
+    ) -> Result<Option<Vec<Element>>, TransactionError> {
         let mut resolved = Vec::with_capacity(elements.len());
         for element in elements {
             let bound = match &element.bound {
                 ElementBound::Selected(access_path) => {
-                    let ids = Box::pin(self.subquery_reader(access_path).matching_ids(access_path)).await?;
+                    let mut reader = self.subquery_reader(access_path);
+                    let Some(ids) = Box::pin(reader.matching_ids(access_path, most)).await? else { return Ok(None) };
                     ElementBound::Values(ids.into_iter().map(Value::Uuid).collect())
                 }
                 other => other.clone(),
             };
             resolved.push(Element { encoder: element.encoder.clone(), bound });
         }
-        Ok(resolved)
+        Ok(Some(resolved))
     }
 
     /// The reader for a subquery. Its ids are transient, so nothing is charged to this reader's budget.
@@ -50,7 +62,17 @@ impl Reader<'_> {
     }
 
     /// The sorted ids of all records that match an access path and its filter.
-    pub(super) async fn matching_ids(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, TransactionError> {
+    pub(super) async fn all_matching_ids(&mut self, path: &AccessPath) -> Result<Vec<DocumentId>, TransactionError> {
+        Ok(self.matching_ids(path, usize::MAX).await?.expect("nothing is more than the most"))
+    }
+
+    /// As [`Reader::all_matching_ids`]; `None` if an index leads to more than `most` of them, or to far more
+    /// candidates.
+    async fn matching_ids(
+        &mut self,
+        access_path: &AccessPath,
+        most: usize,
+    ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
         if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             let mut ids = Vec::new();
@@ -59,7 +81,7 @@ impl Reader<'_> {
                 let rows = stream.next_piece(&mut self.view, BATCH).await?;
                 self.record_step(access_path, rows.len(), began);
                 if rows.is_empty() {
-                    return Ok(ids);
+                    return Ok(Some(ids));
                 }
                 let records = rows.records(&mut self.view).await?;
                 let records = self.matching(filter.as_ref(), records).await?;
@@ -67,17 +89,22 @@ impl Reader<'_> {
             }
         }
         let began = self.start_step();
-        let CandidateIds { ids, complete } = self.all_candidate_ids(access_path).await?;
+        let slack = if access_path.residual.is_some() { CANDIDATES_FOR_EACH_MATCH } else { 1 };
+        let candidates = self.candidate_ids(access_path, most.saturating_mul(slack)).await?;
         self.record_step(access_path, 0, began);
-        let Some(filter) = access_path.remaining_filter(complete) else { return Ok(ids) };
+        let Some(CandidateIds { ids, complete }) = candidates else { return Ok(None) };
+        let Some(filter) = access_path.remaining_filter(complete) else { return Ok(Some(ids)) };
         let mut matching = Vec::new();
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
             let records = self.records(access_path.collection, ids).await?;
             let records = self.matching(Some(filter), records).await?;
             matching.extend(records.iter().map(|record| record.id));
+            if matching.len() > most {
+                return Ok(None);
+            }
         }
-        Ok(matching)
+        Ok(Some(matching))
     }
 
     /// All ids that an access yields, before any filter.
@@ -99,7 +126,7 @@ impl Reader<'_> {
         let mut ids = match &access_path.access {
             Access::Ids(ids) => self.view.screened(access_path.collection, ids.clone()).await?,
             Access::Index { index, unique, elements, rest, .. } => {
-                let elements = self.resolve_subqueries(elements).await?;
+                let Some(elements) = self.resolve_within(elements, most).await? else { return Ok(None) };
                 let ranges = key_ranges(key::index(self.view.database(), *index), &elements, None);
                 let ids = if *unique && rest.is_empty() {
                     self.points_and_ranges(access_path.index(), ranges, &elements, most).await?
@@ -115,7 +142,7 @@ impl Reader<'_> {
             }
             Access::SemiJoin { relation, from } => {
                 let mut reader = self.subquery_reader(from);
-                let selected = Box::pin(reader.matching_ids(from)).await?;
+                let Some(selected) = Box::pin(reader.matching_ids(from, most)).await? else { return Ok(None) };
                 let ids = reader.semi_join(*relation, from.collection, &selected, access_path.collection).await?;
                 self.view.screened(access_path.collection, ids).await?
             }

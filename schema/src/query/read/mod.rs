@@ -21,6 +21,7 @@ pub(crate) mod ranked;
 mod related_pages;
 pub(crate) mod selection;
 pub(crate) mod sort;
+mod streams;
 mod top_k;
 
 use super::planner::SelectPlan;

@@ -39,7 +39,7 @@ pub(super) struct Neighbours<'a> {
 
 impl<'a> Neighbours<'a> {
     pub(super) fn new(list: &'a SelectPlan) -> Neighbours<'a> {
-        Neighbours { list, top_k: TopK::new(list), distances: Vec::new() }
+        Neighbours { list, top_k: TopK::new(&list.window), distances: Vec::new() }
     }
 
     /// The distance beyond which no record matters; infinite until there are enough.

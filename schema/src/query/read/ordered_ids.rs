@@ -40,11 +40,11 @@ impl Reader<'_> {
         let entries = self.view.estimated_count(index.collection) as f64;
         let expected = 2.0 * wanted * entries / ids.len().max(1) as f64;
         let is_misjudged = buggify_setting("buggify: an ordered read tries its index with few entries to spare");
-        if selects || index.width() != 1 || expected > left as f64 && !is_misjudged {
+        if selects || index.sorts_ties || index.width() != 1 || expected > left as f64 && !is_misjudged {
             return Ok(None);
         }
         let mut id_scan = OrderedIdScan { ids, left: if is_misjudged { 2 * ids.len() } else { left }, gave_up: false };
-        let (records, mut page) = self.ordered_page(request, index, elements, Some(&mut id_scan)).await?;
+        let (records, mut page) = self.ordered_page(request, index, elements, None, Some(&mut id_scan)).await?;
         if id_scan.gave_up {
             sometimes("an ordered read gives up its index, and sorts");
             return Ok(None);

@@ -12,7 +12,7 @@ use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::order::Order;
 use crate::query::planner::SelectPlan;
-use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
+use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::select::Outputs;
 use crate::query::window::Window;
 use crate::view::{RangeScan, Record, ScanSource};
@@ -63,13 +63,22 @@ impl Reader<'_> {
         if outputs == Outputs::default() {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
         }
-        let (access_path, began) = (&list.access_path, self.start_step());
-        let (mut records, mut page) = if access_path.streams() && !(outputs.total && access_path.residual.is_some()) {
-            self.streamed_page(PageRequest { order: &list.order, window: &list.window, outputs }, access_path).await?
-        } else {
-            self.sorted_page(list, outputs).await?
+        let request = PageRequest { order: &list.order, window: &list.window, outputs };
+        let (mut access_path, began) = (&list.access_path, self.start_step());
+        let (mut records, mut page) = loop {
+            let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
+            let streams = access_path.streams_for(outputs);
+            let mut found = if streams { self.streamed_page(request, access_path, most).await? } else { None };
+            if found.is_none() && !(streams && access_path.fallback.is_some()) {
+                found = self.sorted_page(list, access_path, outputs, most).await?;
+            }
+            match (found, &access_path.fallback) {
+                (Some(found), _) => break found,
+                (None, Some((_, fallback))) => access_path = fallback,
+                (None, None) => unreachable!("nothing is more than the most"),
+            }
         };
-        self.record_step(access_path, 0, began);
+        self.record_step(&list.access_path, 0, began);
         page.count = records.len();
         if !outputs.records {
             records.clear();
@@ -78,44 +87,50 @@ impl Reader<'_> {
         Ok(Pages { records, keys, pages: vec![page] })
     }
 
-    /// A page of rows that come in one sorted stream or in several.
+    /// A page of rows that come in one sorted stream or in several; `None` if it would collect more than `most` of them.
     async fn streamed_page(
         &mut self,
         request: PageRequest<'_>,
         access_path: &AccessPath,
-    ) -> Result<(Vec<Record>, Page), TransactionError> {
-        let PageRequest { order, window, outputs } = request;
-        let part = input_window(window);
-        let wanted = PageRequest { order, window: &part, outputs: input_outputs(outputs) };
-        let mut parts = Vec::new();
-        match &access_path.access {
-            Access::Union { parts: access_paths, .. } => {
-                for access_path in access_paths {
-                    let (records, page) = Box::pin(self.streamed_page(wanted, access_path)).await?;
-                    parts.push(self.sorted(order, records, page).await?);
-                }
-            }
-            Access::Index { elements, .. } => {
-                let elements = self.resolve_subqueries(elements).await?;
-                let streams = streams(elements);
-                if let [elements] = streams.as_slice() {
-                    return self.ordered_page(request, access_path, elements, None).await;
-                }
-                for elements in streams {
-                    let (records, page) = self.ordered_page(wanted, access_path, &elements, None).await?;
-                    parts.push(self.sorted(order, records, page).await?);
-                }
-            }
-            _ => return self.ordered_page(request, access_path, &[], None).await,
+        most: usize,
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+        let elements = match &access_path.access {
+            Access::Union { parts, .. } => return Box::pin(self.union_page(request, parts, most)).await,
+            Access::Index { elements, .. } => self.resolve_within(elements, most).await?,
+            _ => Some(Vec::new()),
+        };
+        let Some(elements) = elements else { return Ok(None) };
+        if access_path.is_one_stream(&elements) {
+            return self.ordered_page(request, access_path, &elements, None, None).await.map(Some);
         }
-        let merged = merge(parts, true, window);
-        Ok((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page))
+        Box::pin(self.merged_page(request, access_path, &elements, None, most)).await
     }
 
-    /// Adds sort keys to a page, so that it can be merged.
-    async fn sorted(&mut self, order: &Order, records: Vec<Record>, page: Page) -> Result<Pages, TransactionError> {
-        let keys = self.sort_keys(order, &records).await?;
-        Ok(Pages { records, keys, pages: vec![page] })
+    /// Merges a page of each part.
+    async fn union_page(
+        &mut self,
+        request: PageRequest<'_>,
+        parts: &[AccessPath],
+        most: usize,
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
+        let PageRequest { order, window, outputs } = request;
+        let part_window = input_window(window);
+        let wanted = PageRequest { order, window: &part_window, outputs: input_outputs(outputs) };
+        let mut pages = Vec::with_capacity(parts.len());
+        for part in parts {
+            let found = if part.streams() {
+                self.streamed_page(wanted, part, most).await?
+            } else if let Some(candidates) = self.candidate_ids(part, most).await? {
+                Some(self.page_of_candidates(wanted, part, candidates).await?)
+            } else {
+                None
+            };
+            let Some((records, page)) = found else { return Ok(None) };
+            let keys = self.sort_keys(order, &records).await?;
+            pages.push(Pages { records, keys, pages: vec![page] });
+        }
+        let merged = merge(pages, true, window);
+        Ok(Some((merged.rows.into_iter().map(|(_, _, record)| record).collect(), merged.page)))
     }
 
     /// Seeks to the start of the page in an ordered range and reads only as far as needed. Each equality among
@@ -125,10 +140,11 @@ impl Reader<'_> {
         request: PageRequest<'_>,
         access_path: &AccessPath,
         elements: &[Element],
+        parent: Option<DocumentId>,
         mut id_scan: Option<&mut OrderedIdScan<'_>>,
     ) -> Result<(Vec<Record>, Page), TransactionError> {
         let PageRequest { order, window, outputs } = request;
-        let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, None) else {
+        let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, parent) else {
             return Ok((Vec::new(), Page::default()));
         };
         let fixed = self.fixed_keys(access_path, elements, order);
@@ -274,70 +290,65 @@ impl Reader<'_> {
         Ok(self.read_slice(&mut stream, access_path, id_scan, slice).await?.more)
     }
 
-    /// The page of an unordered access: reads all matches and keeps the top k.
+    /// The page of an unordered access: reads all matches and keeps the top k. `None` beyond `most` candidates.
     async fn sorted_page(
         &mut self,
         list: &SelectPlan,
+        access_path: &AccessPath,
         outputs: Outputs,
-    ) -> Result<(Vec<Record>, Page), TransactionError> {
+        most: usize,
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
         if let Some(circles) = list.circles.as_deref().filter(|_| !outputs.total)
             && let Some(found) = Box::pin(self.page_by_circles(list, circles)).await?
         {
-            return Ok(found);
+            return Ok(Some(found));
         }
-        let (access_path, is_by_distance) = (&list.access_path, list.order.nearest().is_some());
-        let mut top_k = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
-            let filter = access_path.residual.as_ref();
-            if is_by_distance
-                && !(outputs.total && filter.is_some())
-                && let Some((records, page)) = Box::pin(self.page_by_bounds(list, filter, None)).await?
-            {
-                let total = if outputs.total { self.view.count(access_path.collection).await? } else { page.total };
-                return Ok((records, Page { total, ..page }));
-            }
-            if !Box::pin(self.sort_columns(list, &mut top_k)).await? {
-                self.sort_records(list, &mut top_k).await?;
-            }
-        } else {
-            let request = PageRequest { order: &list.order, window: &list.window, outputs };
-            let most = access_path.fallback.as_ref().map_or(usize::MAX, |(most, _)| *most);
-            let candidates = match (self.candidate_ids(access_path, most).await?, &access_path.fallback) {
-                (Some(candidates), _) => candidates,
-                (None, Some((_, fallback))) => return self.streamed_page(request, fallback).await,
-                (None, None) => unreachable!("nothing is more than the most"),
-            };
-            let CandidateIds { mut ids, complete } = candidates;
-            let filter = access_path.remaining_filter(complete);
-            if is_by_distance
-                && !outputs.total
-                && let Some(found) = Box::pin(self.page_by_bounds(list, filter, Some(&ids))).await?
-            {
-                return Ok(found);
-            }
-            if let (Some((_, fallback)), None) = (&access_path.fallback, filter)
-                && let Some(found) = self.page_of_ids(request, fallback, &ids).await?
-            {
-                return Ok(found);
-            }
-            let backward = (list.order.ids == Direction::Descending) != list.window.backward;
-            if access_path.ordered && backward {
-                ids.reverse();
-            }
-            // In id order, fetching can stop when the page is full.
-            let mut batch = if access_path.ordered { (2 * (top_k.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
-            let mut left = ids.as_slice();
-            while let Some((ids, rest)) = left.split_at_checked(batch.min(left.len())).filter(|_| !left.is_empty()) {
-                (left, batch) = (rest, (2 * batch).min(BATCH));
-                self.check_deadline()?;
-                let found = self.records(access_path.collection, ids).await?;
-                let records = self.matching(filter, found).await?;
-                let keys = self.sort_keys(&list.order, &records).await?;
-                top_k.add(records, keys);
-                self.memory.check(top_k.bytes())?;
-                if access_path.ordered && !outputs.total && top_k.within > top_k.wanted() {
-                    break;
-                }
+            return Box::pin(self.page_of_collection(list, access_path, outputs)).await.map(Some);
+        }
+        let request = PageRequest { order: &list.order, window: &list.window, outputs };
+        let Some(candidates) = self.candidate_ids(access_path, most).await? else { return Ok(None) };
+        let filter = access_path.remaining_filter(candidates.complete);
+        if list.order.nearest().is_some()
+            && !outputs.total
+            && let Some(found) = Box::pin(self.page_by_bounds(list, filter, Some(&candidates.ids))).await?
+        {
+            return Ok(Some(found));
+        }
+        if let (Some((_, fallback)), None) = (&access_path.fallback, filter)
+            && let Some(found) = self.page_of_ids(request, fallback, &candidates.ids).await?
+        {
+            return Ok(Some(found));
+        }
+        self.page_of_candidates(request, access_path, candidates).await.map(Some)
+    }
+
+    /// Sorts the matching records among the candidates of an access.
+    async fn page_of_candidates(
+        &mut self,
+        request: PageRequest<'_>,
+        access_path: &AccessPath,
+        CandidateIds { mut ids, complete }: CandidateIds,
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
+        let PageRequest { order, window, outputs } = request;
+        let (filter, mut top_k) = (access_path.remaining_filter(complete), TopK::new(window));
+        // In id order, fetching can stop when the page is full.
+        let stops = access_path.ordered && order.by_id() && !outputs.total;
+        if stops && (order.ids == Direction::Descending) != window.backward {
+            ids.reverse();
+        }
+        let mut batch = if stops { (2 * (top_k.wanted() + 1)).clamp(16, BATCH) } else { BATCH };
+        let mut left = ids.as_slice();
+        while let Some((ids, rest)) = left.split_at_checked(batch.min(left.len())).filter(|_| !left.is_empty()) {
+            (left, batch) = (rest, (2 * batch).min(BATCH));
+            self.check_deadline()?;
+            let found = self.records(access_path.collection, ids).await?;
+            let records = self.matching(filter, found).await?;
+            let keys = self.sort_keys(order, &records).await?;
+            top_k.add(records, keys);
+            self.memory.check(top_k.bytes())?;
+            if stops && top_k.within > top_k.wanted() {
+                break;
             }
         }
         let mut records = Vec::new();
@@ -345,9 +356,36 @@ impl Reader<'_> {
         Ok((self.with_documents(access_path.collection, records).await?, page))
     }
 
+    /// Sorts the matching records of a whole collection.
+    async fn page_of_collection(
+        &mut self,
+        list: &SelectPlan,
+        access_path: &AccessPath,
+        outputs: Outputs,
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
+        let (filter, mut top_k) = (access_path.residual.as_ref(), TopK::new(&list.window));
+        if list.order.nearest().is_some()
+            && !(outputs.total && filter.is_some())
+            && let Some((records, page)) = Box::pin(self.page_by_bounds(list, filter, None)).await?
+        {
+            let total = if outputs.total { self.view.count(access_path.collection).await? } else { page.total };
+            return Ok((records, Page { total, ..page }));
+        }
+        if !Box::pin(self.sort_columns(list, access_path, &mut top_k)).await? {
+            self.sort_records(&list.order, access_path, &mut top_k).await?;
+        }
+        let mut records = Vec::new();
+        let page = top_k.page(&mut records);
+        Ok((self.with_documents(access_path.collection, records).await?, page))
+    }
+
     /// Offers all matching records of a collection to `top_k`.
-    async fn sort_records(&mut self, list: &SelectPlan, top_k: &mut TopK<'_>) -> Result<(), TransactionError> {
-        let access_path = &list.access_path;
+    async fn sort_records(
+        &mut self,
+        order: &Order,
+        access_path: &AccessPath,
+        top_k: &mut TopK<'_>,
+    ) -> Result<(), TransactionError> {
         let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
         loop {
             let rows = stream.next_piece(&mut self.view, BATCH).await?;
@@ -357,7 +395,7 @@ impl Reader<'_> {
             }
             let found = rows.records(&mut self.view).await?;
             let records = self.matching(access_path.residual.as_ref(), found).await?;
-            let keys = self.sort_keys(&list.order, &records).await?;
+            let keys = self.sort_keys(order, &records).await?;
             top_k.add(records, keys);
             self.memory.check(top_k.bytes())?;
         }
@@ -382,27 +420,6 @@ impl Reader<'_> {
         }
         Ok(fetched)
     }
-}
-
-/// Expands multi-valued bounds into one list of single-valued bounds for each stream.
-fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
-    let mut streams = vec![Vec::with_capacity(elements.len())];
-    for element in elements {
-        let bounds: Vec<ElementBound> = match element.bound {
-            ElementBound::Values(values) => values.into_iter().map(|value| ElementBound::Values(vec![value])).collect(),
-            bound => vec![bound],
-        };
-        let with = |stream: &Vec<Element>| {
-            let one = |bound: &ElementBound| {
-                let mut stream = stream.clone();
-                stream.push(Element { encoder: element.encoder.clone(), bound: bound.clone() });
-                stream
-            };
-            bounds.iter().map(one).collect::<Vec<_>>()
-        };
-        streams = streams.iter().flat_map(with).collect();
-    }
-    streams
 }
 
 /// Unwraps the records of index entries. A missing one means that the data is corrupt.

@@ -116,7 +116,7 @@ impl Reader<'_> {
         }
         Ok(match parents {
             None if plan.is_indexed => vec![Source::Indexes(None)],
-            None => vec![Source::Records(self.matching_ids(access_path).await?)],
+            None => vec![Source::Records(self.all_matching_ids(access_path).await?)],
             Some(parents) if plan.is_indexed => parents.iter().map(|parent| Source::Indexes(Some(*parent))).collect(),
             Some(parents) => {
                 let elements = match &access_path.access {
@@ -219,7 +219,7 @@ impl Reader<'_> {
         if !list.reads_window() {
             return Ok((Vec::new(), Page::default()));
         }
-        let (collection, mut top_k) = (list.access_path.collection, TopK::for_offers(list, hits.len()));
+        let (collection, mut top_k) = (list.access_path.collection, TopK::for_offers(&list.window, hits.len()));
         for hits in hits.chunks(BATCH) {
             self.check_deadline()?;
             let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));

@@ -1,7 +1,8 @@
 //! The pages of a select over a relation: one for each parent, all read in the same batches.
 
+use super::memory::bytes_of;
 use super::ordered_range::OrderedRange;
-use super::page::{Pages, require_all};
+use super::page::{PageRequest, Pages, require_all};
 use super::selection::Page;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
@@ -13,11 +14,14 @@ use crate::query::planner::key_ranges::key_ranges;
 use crate::query::select::Outputs;
 use crate::view::Record;
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{buggify_setting, mutant};
 use vivarium_storage::{DocumentId, KeyRange, key};
 
 /// Entries of a parent that the shared batch reads for a count. The rest is counted separately.
 const COUNT_BATCH: usize = 1_000;
+/// A long list takes batches of its own, so the more parents there are, the longer are the lists that are read whole.
+const WHOLE_FOR_EACH_PARENT: usize = 16;
+const WHOLE_MAX: usize = 256;
 
 impl Reader<'_> {
     /// The pages of a nested connection, one for each of `parents`, which may repeat.
@@ -41,12 +45,13 @@ impl Reader<'_> {
         };
         let (access_path, window) = (&list.access_path, &list.window);
         let is_unfiltered = access_path.residual.is_none() || access_path.leaves_only_read_rule() && !outputs.total;
-        let is_plain = access_path.ordered && is_unfiltered && window.after.is_none() && window.before.is_none();
+        let has_cursor = window.after.is_some() || window.before.is_some();
+        let is_plain = access_path.ordered && access_path.is_one_stream(&elements) && is_unfiltered && !has_cursor;
         let mut pages =
             if is_plain && let Some(pages) = self.index_order_pages(list, outputs, &elements, &distinct).await? {
                 pages
             } else {
-                self.top_k_pages(list, &elements, &distinct).await?
+                self.filtered_pages(list, outputs, &elements, &distinct).await?
             };
         self.record_step(&list.access_path, 0, began);
         if outputs.cursors {
@@ -123,20 +128,66 @@ impl Reader<'_> {
         Ok(Some(Pages { records: require_all(found)?, keys: Vec::new(), pages }))
     }
 
-    /// Pages that need a filter, a sort or a cursor: all related records are read.
-    async fn top_k_pages(
+    /// Pages that need a filter, a sort or a cursor. Short lists are read whole and together, and a long one in order.
+    async fn filtered_pages(
         &mut self,
         list: &SelectPlan,
+        outputs: Outputs,
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Pages, TransactionError> {
-        let access_path = &list.access_path;
-        let pairs = self.related_pairs(access_path, elements, parents).await?;
-        let most = TopK::new(list).most().saturating_mul(parents.len());
+        let (path, request) = (&list.access_path, PageRequest { order: &list.order, window: &list.window, outputs });
+        let long = if !path.streams_for(outputs) || mutant("nested-lists-are-read-whole") {
+            usize::MAX
+        } else if buggify_setting("buggify: every nested list counts as long") {
+            1
+        } else {
+            let whole = parents.len().saturating_mul(WHOLE_FOR_EACH_PARENT).min(WHOLE_MAX);
+            whole.max(TopK::new(&list.window).wanted().saturating_mul(2))
+        };
+        let mut related = self.related_ids(path, elements, parents, long).await?;
+        let (mut streamed, mut bytes) = (Vec::new(), 0);
+        for (at, ids) in related.iter_mut().enumerate() {
+            if ids.len() < long {
+                continue;
+            }
+            self.check_deadline()?;
+            let parent = Some(parents[at]);
+            let found = if path.is_one_stream(elements) {
+                Some(Box::pin(self.ordered_page(request, path, elements, parent, None)).await?)
+            } else {
+                Box::pin(self.merged_page(request, path, elements, parent, usize::MAX)).await?
+            };
+            let Some((records, page)) = found else {
+                *ids = self.related_ids(path, elements, &parents[at..=at], usize::MAX).await?.concat();
+                continue;
+            };
+            bytes += bytes_of(&records);
+            self.memory.check(bytes)?;
+            ids.clear();
+            streamed.push((at, records, page));
+        }
+        let mut pages = self.top_k_pages(list, related).await?;
+        for (at, records, page) in streamed {
+            pages.pages[at] = Page { start: pages.records.len(), count: records.len(), ..page };
+            pages.records.extend(records);
+        }
+        Ok(pages)
+    }
+
+    /// The page of each parent among these of its related records, which are all read.
+    async fn top_k_pages(
+        &mut self,
+        list: &SelectPlan,
+        related: Vec<Vec<DocumentId>>,
+    ) -> Result<Pages, TransactionError> {
+        let (access_path, parents) = (&list.access_path, related.len());
+        let pairs = self.pairs(access_path, related)?;
+        let most = TopK::new(&list.window).most().saturating_mul(parents);
         self.memory.check(pairs.len().min(most) * size_of::<(Vec<u8>, Record)>())?;
-        let mut counts = vec![0; parents.len()];
+        let mut counts = vec![0; parents];
         pairs.iter().for_each(|(_, parent)| counts[*parent] += 1);
-        let mut top_k = Vec::from_iter(counts.into_iter().map(|count| TopK::for_offers(list, count)));
+        let mut top_k = Vec::from_iter(counts.into_iter().map(|count| TopK::for_offers(&list.window, count)));
         for pairs in pairs.chunks(BATCH) {
             self.check_deadline()?;
             let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
@@ -164,6 +215,18 @@ impl Reader<'_> {
         elements: &[Element],
         parents: &[DocumentId],
     ) -> Result<Vec<(DocumentId, usize)>, TransactionError> {
+        let related = self.related_ids(access_path, elements, parents, usize::MAX).await?;
+        self.pairs(access_path, related)
+    }
+
+    /// For each parent, the ids of the first `each` entries of each of its ranges.
+    async fn related_ids(
+        &mut self,
+        access_path: &AccessPath,
+        elements: &[Element],
+        parents: &[DocumentId],
+        each: usize,
+    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
         let mut under = Vec::with_capacity(parents.len());
         let mut all = Vec::with_capacity(parents.len());
         for parent in parents {
@@ -179,11 +242,23 @@ impl Reader<'_> {
             under.push(ranges.len());
             all.extend(ranges);
         }
-        let mut found = self.view.ids_in_ranges(access_path.index(), all, usize::MAX).await?.into_iter();
-        // Each record with its parents, sorted by record.
-        let mut pairs: Vec<(DocumentId, usize)> = Vec::with_capacity(found.as_slice().iter().map(Vec::len).sum());
-        for (parent, ranges) in under.into_iter().enumerate() {
-            pairs.extend(found.by_ref().take(ranges).flatten().map(|id| (id, parent)));
+        let found = self.view.ids_in_ranges(access_path.index(), all, each).await?;
+        if under.iter().all(|ranges| *ranges == 1) {
+            return Ok(found);
+        }
+        let mut found = found.into_iter();
+        Ok(under.into_iter().map(|ranges| found.by_ref().take(ranges).flatten().collect()).collect())
+    }
+
+    /// Each record with its parents, sorted by record.
+    fn pairs(
+        &self,
+        access_path: &AccessPath,
+        related: Vec<Vec<DocumentId>>,
+    ) -> Result<Vec<(DocumentId, usize)>, TransactionError> {
+        let mut pairs: Vec<(DocumentId, usize)> = Vec::with_capacity(related.iter().map(Vec::len).sum());
+        for (parent, ids) in related.into_iter().enumerate() {
+            pairs.extend(ids.into_iter().map(|id| (id, parent)));
         }
         self.memory.check(size_of_val(pairs.as_slice()))?;
         // The stable sort merges runs, and the ids under each parent usually ascend.

@@ -2,7 +2,7 @@
 
 use super::selection::Page;
 use super::sort::SortKeys;
-use crate::query::planner::SelectPlan;
+use crate::query::window::Window;
 use crate::view::Record;
 use vivarium_storage::runtime::mutant;
 
@@ -13,7 +13,7 @@ const WHOLE_MAX: usize = 10_000;
 
 /// The first k records by sort key, and counts of the others.
 pub(super) struct TopK<'a> {
-    list: &'a SelectPlan,
+    window: &'a Window,
     kept: Vec<(Vec<u8>, Record)>,
     /// The size of `kept`.
     bytes: usize,
@@ -21,24 +21,25 @@ pub(super) struct TopK<'a> {
     threshold: Option<Vec<u8>>,
     /// The number of records between the cursors.
     pub(super) within: usize,
-    earlier: usize,
-    later: usize,
+    /// The numbers of records before and behind those.
+    pub(super) earlier: usize,
+    pub(super) later: usize,
 }
 
 impl<'a> TopK<'a> {
-    pub(super) fn new(list: &'a SelectPlan) -> TopK<'a> {
-        TopK { list, kept: Vec::new(), bytes: 0, threshold: None, within: 0, earlier: 0, later: 0 }
+    pub(super) fn new(window: &'a Window) -> TopK<'a> {
+        TopK { window, kept: Vec::new(), bytes: 0, threshold: None, within: 0, earlier: 0, later: 0 }
     }
 
     /// With room for the records that are kept of `count` offers.
-    pub(super) fn for_offers(list: &'a SelectPlan, count: usize) -> TopK<'a> {
-        let mut top_k = TopK::new(list);
+    pub(super) fn for_offers(window: &'a Window, count: usize) -> TopK<'a> {
+        let mut top_k = TopK::new(window);
         top_k.kept.reserve_exact(count.min(top_k.most()));
         top_k
     }
 
     pub(super) fn wanted(&self) -> usize {
-        self.list.window.offset + self.list.window.count
+        self.window.offset + self.window.count
     }
 
     /// The maximum number of buffered records.
@@ -56,7 +57,7 @@ impl<'a> TopK<'a> {
 
     /// Counts a record, and keeps it if it may be on the page.
     pub(super) fn offer(&mut self, key: Vec<u8>, record: impl FnOnce() -> Record) {
-        let window = &self.list.window;
+        let window = self.window;
         if window.after.as_ref().is_some_and(|after| key <= after.position) {
             self.earlier += 1;
             return;
@@ -85,7 +86,7 @@ impl<'a> TopK<'a> {
 
     /// Whether all records whose sort key begins with `prefix` lie between the cursors, and cannot be on the page.
     pub(super) fn excludes(&self, prefix: &[u8]) -> bool {
-        let (Some(threshold), window) = (&self.threshold, &self.list.window) else { return false };
+        let (Some(threshold), window) = (&self.threshold, self.window) else { return false };
         let threshold = &threshold[..prefix.len().min(threshold.len())];
         match window.backward {
             _ if prefix == threshold => mutant("column-sort-drops-ties"),
@@ -99,7 +100,7 @@ impl<'a> TopK<'a> {
         if self.kept.len() <= wanted || wanted == 0 {
             return;
         }
-        let backward = self.list.window.backward;
+        let backward = self.window.backward;
         let compare = |(one, _): &(Vec<u8>, Record), (other, _): &(Vec<u8>, Record)| {
             if backward { other.cmp(one) } else { one.cmp(other) }
         };
@@ -111,7 +112,7 @@ impl<'a> TopK<'a> {
 
     /// Appends the records of the page to `records`.
     pub(super) fn page(mut self, records: &mut Vec<Record>) -> Page {
-        let window = &self.list.window;
+        let window = self.window;
         self.select(self.wanted());
         self.kept.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         let passed = window.offset.min(self.kept.len());

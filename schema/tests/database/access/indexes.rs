@@ -35,10 +35,9 @@ fn a_rule_over_relations_is_a_semi_join() {
     assert_snapshot!(plan(tasks().user("ann"), "{ boards { totalCount } }"), @r"
     query
       boards: Board first 20
-        index team on Board [= selected]
+        index team on Board [= selected] in order merged from a stream for each
           Team linked to selected records
             User by 1 id in order
-        sort by id asc
     ");
 }
 

@@ -36,9 +36,17 @@ async fn music() -> (TestNode, Vec<DocumentId>) {
 async fn read(fixture: &TestNode, select: Select, parents: &[DocumentId]) -> (SelectPlan, Selection) {
     let (node, catalog, database) = (&fixture.node, &fixture.catalog, fixture.database);
     let statistics = &Statistics::of(node);
-    let plan =
-        Planner { catalog, database, statistics, gather_max: 100, lists_are_keys: false, is_past: false, policy: None }
-            .plan(select);
+    let plan = Planner {
+        catalog,
+        database,
+        statistics,
+        gather_max: 100,
+        lists_are_keys: false,
+        refuses_scans: false,
+        is_past: false,
+        policy: None,
+    }
+    .plan(select);
     let mut transaction = node.begin(Consistency::Strong, deadline()).await.unwrap();
     let mut reader = Reader::new(View::new(node, database, catalog, &mut transaction), deadline(), 1 << 20);
     let selection =
