@@ -14,13 +14,13 @@ const PROBES_MAX: usize = 16;
 /// A dictionary-encoded column. Equal values usually have the same code.
 #[derive(Debug)]
 pub struct Column {
-    codes: Vec<u32>,
-    values: Values,
+    pub(super) codes: Vec<u32>,
+    pub(super) values: Values,
 }
 
 /// The values of the codes from 1 on.
 #[derive(Debug)]
-enum Values {
+pub(super) enum Values {
     /// `count` consecutive integers.
     Span {
         unit: Unit,
@@ -34,7 +34,7 @@ enum Values {
 
 /// The type of the values that integers stand for, in their order.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Unit {
+pub(super) enum Unit {
     Int,
     Float,
     Decimal { scale: u32 },
@@ -44,10 +44,10 @@ enum Unit {
 }
 
 /// Values as documents encode them. Null has no bytes.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct EncodedValues {
-    bytes: Vec<u8>,
-    ends: Vec<u32>,
+    pub(super) bytes: Vec<u8>,
+    pub(super) ends: Vec<u32>,
 }
 
 impl Column {
@@ -116,9 +116,9 @@ impl Column {
         size_of::<Column>() + size_of_val(&self.codes[..]) + values
     }
 
-    /// Appends the value of a row to `out`.
-    pub(super) fn copy(&self, row: usize, out: &mut EncodedValues) {
-        match (self.codes[row], &self.values) {
+    /// Appends the value of a code to `out`.
+    pub(super) fn copy(&self, code: u32, out: &mut EncodedValues) {
+        match (code, &self.values) {
             (0, _) => out.push(&[]),
             (code, Values::Encoded(values)) => out.push(values.get(code as usize - 1)),
             (code, _) => {
@@ -185,7 +185,7 @@ impl Column {
 
 impl Unit {
     #[inline]
-    fn of(value: ValueRef<'_>) -> Option<(Unit, i64)> {
+    pub(super) fn of(value: ValueRef<'_>) -> Option<(Unit, i64)> {
         Some(match value {
             ValueRef::Int(int) => (Unit::Int, int),
             ValueRef::Float(float) => (Unit::Float, in_float_order(float.to_bits().cast_signed())),
@@ -235,12 +235,12 @@ impl EncodedValues {
     }
 
     #[inline]
-    fn get(&self, nth: usize) -> &[u8] {
+    pub(super) fn get(&self, nth: usize) -> &[u8] {
         let start = if nth == 0 { 0 } else { self.ends[nth - 1] };
         &self.bytes[start as usize..self.ends[nth] as usize]
     }
 
-    fn iter(&self) -> impl Iterator<Item = &[u8]> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &[u8]> {
         (0..self.ends.len()).map(|nth| self.get(nth))
     }
 }

@@ -6,6 +6,7 @@
 mod check;
 mod column;
 mod encode;
+mod patch;
 mod segment;
 #[cfg(test)]
 mod tests;
@@ -16,7 +17,8 @@ use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
 
 pub use column::Column;
-pub use segment::{IdRange, Segment, SegmentBuilder, SegmentPatch};
+pub use patch::SegmentPatch;
+pub use segment::{IdRange, Segment, SegmentBuilder};
 pub use view::{EncodedValue, FieldTable, ListRef, MapRef, RecordRef};
 
 /// The maximum document size. Offsets have 24 bits.

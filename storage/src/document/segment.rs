@@ -7,16 +7,19 @@ use super::column::{Column, EncodedValues};
 use crate::engine::{Bytes, ScanRows};
 use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Result, key};
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 /// Long values end a segment early, at this size.
-const BYTES_MAX: usize = 2 << 20;
+pub(super) const BYTES_MAX: usize = 2 << 20;
 
 /// Consecutive documents of a collection.
 #[derive(Debug)]
 pub struct Segment {
-    range: IdRange,
-    ids: Vec<DocumentId>,
-    columns: Vec<(FieldId, Column)>,
+    pub(super) range: IdRange,
+    pub(super) rows: usize,
+    /// `None` if its reader did not ask for them.
+    pub(super) ids: Option<Arc<[DocumentId]>>,
+    pub(super) columns: Vec<(FieldId, Arc<Column>)>,
 }
 
 /// Ids from `start` (included) to `end` (excluded).
@@ -36,23 +39,25 @@ pub struct SegmentBuilder {
     columns: Vec<(FieldId, EncodedValues)>,
 }
 
-/// Makes a changed copy of a segment. It keeps only the columns' values of the documents that it is given.
-pub struct SegmentPatch<'a> {
-    original: &'a Segment,
-    /// The first row that is neither copied nor replaced.
-    row: usize,
-    builder: SegmentBuilder,
-}
-
 impl Segment {
     /// The ids that it covers.
     pub fn range(&self) -> IdRange {
         self.range
     }
 
+    /// The number of its rows.
+    pub fn rows(&self) -> usize {
+        self.rows
+    }
+
+    /// The number of its rows with a lesser id.
+    pub fn rows_before(&self, id: DocumentId) -> usize {
+        if id <= self.range.start { 0 } else { self.ids().partition_point(|own| *own < id) }
+    }
+
     /// The id of each row.
     pub fn ids(&self) -> &[DocumentId] {
-        &self.ids
+        self.ids.as_ref().expect("a segment has ids if it was read for them")
     }
 
     /// The fields that have a column.
@@ -68,44 +73,12 @@ impl Segment {
     /// Its size in memory.
     pub fn bytes(&self) -> usize {
         let columns: usize = self.columns.iter().map(|(_, column)| column.bytes()).sum();
-        size_of::<Segment>() + size_of_val(&self.ids[..]) + columns
+        size_of::<Segment>() + self.ids.as_deref().map_or(0, size_of_val) + columns
     }
 
-    /// Begins a copy in which some ids have another document or none.
-    pub fn patch(&self) -> SegmentPatch<'_> {
-        let builder = SegmentBuilder::new(self.range, &Vec::from_iter(self.fields()), usize::MAX);
-        SegmentPatch { original: self, row: 0, builder }
-    }
-
-    /// As [`Segment::patch`], with all changes at once.
-    pub fn patched<'d>(&self, changes: impl Iterator<Item = (DocumentId, Option<Document<'d>>)>) -> Segment {
-        let mut patch = self.patch();
-        changes.for_each(|(id, document)| patch.change(id, document));
-        patch.finish()
-    }
-}
-
-impl SegmentPatch<'_> {
-    /// Gives an id another document or none. The ids must ascend.
-    pub fn change(&mut self, id: DocumentId, document: Option<Document<'_>>) {
-        self.copy_until(self.original.ids.partition_point(|own| *own < id));
-        self.row += usize::from(self.original.ids.get(self.row) == Some(&id));
-        if let Some(document) = document {
-            self.builder.push(id, document);
-        }
-    }
-
-    /// The copy. Long values may have shortened its range.
-    pub fn finish(mut self) -> Segment {
-        self.copy_until(self.original.ids.len());
-        self.builder.finish()
-    }
-
-    fn copy_until(&mut self, end: usize) {
-        while self.row < end {
-            self.builder.copy(self.original, self.row);
-            self.row += 1;
-        }
+    /// Whether patches have made it twice as large as a new one of at most `rows_max` rows.
+    pub(crate) fn is_overgrown(&self, rows_max: usize) -> bool {
+        self.rows >= 2 * rows_max || self.bytes() >= 2 * BYTES_MAX
     }
 }
 
@@ -168,17 +141,10 @@ impl SegmentBuilder {
     }
 
     /// Encodes the columns.
-    pub fn finish(mut self) -> Segment {
+    pub fn finish(self) -> Segment {
         debug_assert!(self.ids.is_sorted_by(|one, next| one < next), "the ids of a segment ascend");
-        self.ids.shrink_to_fit();
-        let columns = self.columns.iter().map(|(field, values)| (*field, Column::of(values))).collect();
-        Segment { range: self.range, ids: self.ids, columns }
-    }
-
-    fn copy(&mut self, from: &Segment, row: usize) {
-        if self.add_row(from.ids[row]) {
-            self.columns.iter_mut().zip(&from.columns).for_each(|((_, values), (_, column))| column.copy(row, values));
-        }
+        let columns = self.columns.iter().map(|(field, values)| (*field, Arc::new(Column::of(values)))).collect();
+        Segment { range: self.range, rows: self.ids.len(), ids: Some(self.ids.into()), columns }
     }
 
     #[inline]

@@ -1,6 +1,7 @@
 //! Documents round-trip, corruption is detected, and no validated document causes a panic.
 
 use super::*;
+use crate::runtime::mutation_testing::assert_killed;
 use crate::value::sample;
 use crate::{DocumentId, value::Decimal};
 use insta::assert_snapshot;
@@ -290,9 +291,15 @@ fn segment_of(values: &[Value]) -> Segment {
     builder.finish()
 }
 
-fn column_values() -> impl Strategy<Value = Vec<Value>> {
-    fn of(value: impl Strategy<Value = Value> + 'static) -> BoxedStrategy<Vec<Value>> {
-        prop::collection::vec(prop_oneof![1 => Just(Value::Null), 5 => value], 0..20).boxed()
+/// The values of a column by their ids, and changes to them.
+type ChangedColumn = (Vec<Value>, BTreeMap<u8, Option<Value>>);
+
+/// Most changes have the column's type.
+fn changed_column() -> impl Strategy<Value = ChangedColumn> {
+    fn of(value: impl Strategy<Value = Value> + 'static) -> BoxedStrategy<ChangedColumn> {
+        let value = prop_oneof![1 => Just(Value::Null), 5 => value].boxed();
+        let change = prop::option::weighted(0.8, prop_oneof![1 => sample::number(), 20 => value.clone()]);
+        (prop::collection::vec(value, 0..20), prop::collection::btree_map(0..22_u8, change, 0..5)).boxed()
     }
     prop_oneof![
         of(sample::value()),
@@ -302,22 +309,83 @@ fn column_values() -> impl Strategy<Value = Vec<Value>> {
         of(any::<i32>().prop_map(Value::Date)),
         of(sample::float().prop_map(Value::Float)),
         of((-999..999_i64).prop_map(|cents| Value::Decimal(Decimal::new(cents, 2)))),
+        of("[a-c]".prop_map(Value::String)),
     ]
 }
 
-proptest! {
-    #[test]
-    fn a_column_and_its_copy_give_back_the_stored_values_in_their_order(values in column_values()) {
-        let segment = segment_of(&values).patched(std::iter::empty());
-        let column = segment.column(FieldId(1));
-        prop_assert_eq!(column.codes().len(), values.len());
-        for (code, value) in column.codes().iter().zip(&values) {
-            let stored = sample::view(&sample::stored(value)).to_value();
-            prop_assert_eq!(sample::stored(&column.value(*code).to_value()), sample::stored(&stored));
-            for other in column.codes().iter().filter(|other| column.is_sorted() && *other < code) {
-                prop_assert!(column.value(*other).compare(&column.value(*code)).is_le());
-            }
+/// Checks that a segment has these rows and their order, and no further value.
+fn check_segment(segment: &Segment, rows: &BTreeMap<u8, Value>) {
+    let column = segment.column(FieldId(1));
+    assert_eq!(segment.ids(), Vec::from_iter(rows.keys().map(|nth| DocumentId([*nth; 16]))));
+    assert_eq!([column.codes().len(), segment.rows()], [rows.len(); 2]);
+    for (code, value) in column.codes().iter().zip(rows.values()) {
+        let stored = sample::view(&sample::stored(value)).to_value();
+        assert_eq!(sample::stored(&column.value(*code).to_value()), sample::stored(&stored));
+        for other in column.codes().iter().filter(|other| column.is_sorted() && *other < code) {
+            assert!(column.value(*other).compare(&column.value(*code)).is_le());
         }
+    }
+    let is_span = matches!(column.values, column::Values::Span { .. });
+    let mut values = if is_span { vec![1, column.code_count() - 1] } else { Vec::from_iter(1..column.code_count()) };
+    values.retain(|code| !column.codes().contains(code));
+    assert_eq!(values, [0; 0], "no row has these codes");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_column_and_its_copies_have_exactly_the_stored_values((values, changes) in changed_column()) {
+        let (segment, mut rows) = (segment_of(&values), BTreeMap::from_iter((0..).zip(values)));
+        check_segment(&segment, &rows);
+        let mut patch = segment.patch();
+        for (nth, value) in changes {
+            let document = value.clone().map(|value| written(&[(1, value)].into()));
+            patch.change(DocumentId([nth; 16]), document.as_deref().map(Document::trusted));
+            rows.remove(&nth);
+            rows.extend(value.map(|value| (nth, value)));
+        }
+        check_segment(&patch.finish(), &rows);
+    }
+}
+
+#[test]
+fn a_column_whose_last_value_is_patched_away_is_not_sorted() {
+    let segment = segment_of(&[Value::Float(1.5), Value::Null]);
+    assert!(segment.column(FieldId(1)).is_sorted());
+    let mut patch = segment.patch();
+    patch.change(DocumentId([0; 16]), None);
+    assert!(!patch.finish().column(FieldId(1)).is_sorted());
+}
+
+#[test]
+fn a_patch_shares_the_ids_and_the_columns_that_it_does_not_change() {
+    let document = |number| written(&[(1, Value::Int(number)), (2, Value::String("same".into()))].into());
+    let mut builder = SegmentBuilder::new(IdRange { start: DocumentId::MIN, end: None }, &[FieldId(1), FieldId(2)], 9);
+    (0..9).for_each(|nth| assert!(builder.push(DocumentId([nth; 16]), Document::trusted(&document(1)))));
+    let segment = builder.finish();
+    let mut patch = segment.patch();
+    patch.change(DocumentId([4; 16]), Some(Document::trusted(&document(2))));
+    let copy = patch.finish();
+    assert_eq!([1, 2].map(|id| std::ptr::eq(segment.column(FieldId(id)), copy.column(FieldId(id)))), [false, true]);
+    assert!(std::ptr::eq(segment.ids(), copy.ids()));
+}
+
+#[test]
+fn long_new_values_end_a_patched_segment() {
+    let (segment, long) = (segment_of(&vec![Value::Int(1); 9]), Value::String("x".repeat(1 << 20)));
+    let (mut patch, document) = (segment.patch(), written(&[(1, long.clone())].into()));
+    [1, 2, 4, 6].into_iter().for_each(|nth| patch.change(DocumentId([nth; 16]), Some(Document::trusted(&document))));
+    let copy = patch.finish();
+    assert_eq!(copy.range().end, Some(DocumentId([4; 16])));
+    check_segment(&copy, &(0..).zip([Value::Int(1), long.clone(), long, Value::Int(1)]).collect());
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn planted_bugs_of_patches_are_detected() {
+    for bug in ["patch-shares-changed-column", "patch-keeps-replaced-values"] {
+        assert_killed(bug, "document::tests::a_column_and_its_copies_have_exactly_the_stored_values");
     }
 }
 

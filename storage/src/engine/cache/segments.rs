@@ -116,7 +116,7 @@ impl SegmentCache {
             let stale_max = self.segment_rows() / STALE_SHARE;
             let written = tracked.written.range(segment.range()).filter(|(_, written)| **written > after);
             let stale = Vec::from_iter(written.map(|(id, _)| *id).take(stale_max + 1));
-            if stale.is_empty() || stale.len() <= stale_max && segment.ids().len() < 2 * self.segment_rows() {
+            if stale.is_empty() || stale.len() <= stale_max && !segment.is_overgrown(self.segment_rows()) {
                 return SegmentLookup::Cached(segment.clone(), stale);
             }
         }

@@ -53,7 +53,9 @@ fn check_segment(snapshot: &Snapshot, of: Collection, id: DocumentId) -> bool {
             let keys = Vec::from_iter(stale.iter().map(|id| key::document(of.0, of.1, *id)));
             let cells = snapshot.get_many(Space::Document, &keys, at).unwrap();
             let documents = cells.iter().map(|cell| cell.as_ref().map(|cell| Document::trusted(&cell.value)));
-            segment.patched(stale.iter().copied().zip(documents))
+            let mut patch = segment.patch();
+            stale.iter().zip(documents).for_each(|(id, document)| patch.change(*id, document));
+            patch.finish()
         }
     };
     assert_eq!(rows(&segment), rows(&built(snapshot, of, segment.range(), usize::MAX)));
