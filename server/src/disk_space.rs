@@ -59,8 +59,9 @@ impl SpaceMonitor {
     /// Returns the time until the next poll.
     async fn poll(&mut self) -> Duration {
         let Some(space) = measure(&self.folder).await else { return POLL_INTERVAL };
+        let reserve = self.reserve_bytes.unwrap_or(RESERVE_BYTES_DEFAULT.min(space.total / 2));
+        let space = self.shrink_column_files(space.free.saturating_sub(reserve)).await.unwrap_or(space);
         let (Space { free, total }, folder) = (space, self.folder.display());
-        let reserve = self.reserve_bytes.unwrap_or(RESERVE_BYTES_DEFAULT.min(total / 2));
         self.metrics.disk.free_bytes.set(i64::try_from(free).unwrap_or(i64::MAX));
         self.metrics.disk.reserve_bytes.set(i64::try_from(reserve).unwrap_or(i64::MAX));
         if space.wants_warning(&mut self.warned) {
@@ -80,6 +81,13 @@ impl SpaceMonitor {
             }
         }
         if free < reserve.saturating_add(NEAR_BYTES) { NEAR_POLL_INTERVAL } else { POLL_INTERVAL }
+    }
+
+    /// Makes cached columns give way before a write is refused. Returns the space afterwards, if files were deleted.
+    async fn shrink_column_files(&self, spare_bytes: u64) -> Option<Space> {
+        let store = self.node.store().ok().filter(|it| it.snapshot().segments().set_spare_disk_bytes(spare_bytes))?;
+        tokio::task::spawn_blocking(move || store.snapshot().segments().delete_unused_files()).await.ok()?;
+        measure(&self.folder).await
     }
 }
 

@@ -5,7 +5,7 @@ use crate::{Consistency, Error, Result};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_storage::engine::Compaction;
+use vivarium_storage::engine::{Compaction, SegmentCache};
 use vivarium_storage::runtime::{BoxFuture, now, sleep, sometimes};
 use vivarium_storage::wal::GROUP;
 use vivarium_storage::{DataFolder, Version};
@@ -98,7 +98,8 @@ impl Node {
                 remnants.extend(self.cut_log().await?);
                 remnants.dedup();
                 let copies = DataFolder::other_copies(&self.handle.lifecycle.options.dir)?;
-                remnants.extend(copies.into_iter().map(Remnant::Copy));
+                let columns = SegmentCache::dir(self.running()?.store.dir());
+                remnants.extend(copies.into_iter().chain(store.has_old_columns.then_some(columns)).map(Remnant::Copy));
             }
             let wal = &self.handle.lifecycle.options.wal;
             let kept_bytes = u64::from(wal.segments_kept.max(1)) * wal.segment_bytes;

@@ -7,7 +7,7 @@ use super::cluster_snapshot::ReadPurpose;
 use super::read_budget::{KEYS_AT_ONCE, PIECE_BYTES, ROWS_AT_ONCE};
 use crate::Result;
 use std::sync::Arc;
-use vivarium_storage::document::{IdRange, Segment, SegmentBuilder};
+use vivarium_storage::document::{IdRange, Projection, Segment, SegmentBuilder};
 use vivarium_storage::engine::{ReadAhead, Scan, SegmentLookup};
 use vivarium_storage::runtime::{BoxFuture, buggify_setting, mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, Space, key};
@@ -42,7 +42,7 @@ impl Transaction {
             && usage.disk_bytes - usage.journal_bytes <= STORED_FACTOR * bytes_max
     }
 
-    /// The segment that covers the id `from`, with a column for each of `fields`. Requires [`Transaction::segment_rows`],
+    /// The segment that covers the id `from`, with at least the wanted parts. Requires [`Transaction::segment_rows`],
     /// and a collection without sealed documents.
     ///
     /// # Errors
@@ -51,21 +51,21 @@ impl Transaction {
         &'f mut self,
         of: Collection,
         from: DocumentId,
-        fields: &'f [FieldId],
+        wanted: Projection<'f>,
         ahead: &'f mut ReadAhead,
     ) -> BoxFuture<'f, Result<Arc<Segment>>> {
         Box::pin(async move {
             self.node.progress.check_reads()?;
             self.batches += 1;
-            let mut segment = self.current_segment(of, from, fields, ahead).await?;
+            let mut segment = self.current_segment(of, from, wanted, ahead).await?;
             // One that has grown may end before `from`.
             if !segment.range().covers(from) {
-                segment = Arc::new(self.build_segment(of, IdRange { start: from, end: None }, fields).await?);
+                segment = Arc::new(self.build_segment(of, IdRange { start: from, end: None }, wanted.fields).await?);
             }
             if self.recording && !mutant("read-ranges-not-checked") && !mutant("segment-not-in-read-set") {
                 self.read_set.range(Space::Document, IdRange { start: from, ..segment.range() }.keys(of));
             }
-            self.budget.charge(segment.ids().len() - segment.ids().partition_point(|id| *id < from)).await?;
+            self.budget.charge(segment.rows() - segment.rows_before(from)).await?;
             Ok(segment)
         })
     }
@@ -74,10 +74,10 @@ impl Transaction {
         &mut self,
         of: Collection,
         id: DocumentId,
-        fields: &[FieldId],
+        wanted: Projection<'_>,
         ahead: &mut ReadAhead,
     ) -> Result<Arc<Segment>> {
-        let segment = Arc::new(match self.snapshot.segments().find(of, id, fields, self.version) {
+        let segment = Arc::new(match self.snapshot.segments().find(of, id, wanted, self.version) {
             SegmentLookup::Cached(segment, stale) if stale.is_empty() => return Ok(segment),
             SegmentLookup::Cached(segment, stale) => {
                 sometimes("cached columns are patched");

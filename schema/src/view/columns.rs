@@ -9,7 +9,7 @@ use crate::catalog::Field;
 use crate::compute;
 use crate::filter::{Filter, Predicate};
 use std::sync::Arc;
-use vivarium_storage::document::{Column, Segment};
+use vivarium_storage::document::{Column, Projection, Segment};
 use vivarium_storage::engine::ReadAhead;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
@@ -20,6 +20,7 @@ pub(crate) struct ColumnScan<'p> {
     /// The rule, and then the filter.
     predicates: Vec<&'p Predicate>,
     fields: Vec<FieldId>,
+    has_ids: bool,
     /// The first id that has not been read; `None` at the end.
     next: Option<DocumentId>,
     ahead: ReadAhead,
@@ -68,6 +69,7 @@ impl<'a> View<'a> {
         let has_columns = fields.iter().all(|id| self.collection(collection).field(*id).is_some_and(is_as_stored));
         Ok(has_columns.then_some(ColumnScan {
             collection,
+            has_ids: predicates.iter().any(|predicate| predicate.reads_id()),
             predicates,
             fields,
             next: Some(DocumentId::MIN),
@@ -88,6 +90,12 @@ impl<'a> View<'a> {
 }
 
 impl ColumnScan<'_> {
+    /// Lets its batches tell their ids. In a file, those are larger than most columns.
+    pub(crate) fn with_ids(mut self) -> Self {
+        self.has_ids = true;
+        self
+    }
+
     /// Skips the records up to and including `id`.
     pub(crate) fn after(mut self, id: DocumentId) -> Self {
         self.next = u128::from_be_bytes(id.0).checked_add(1).map(|next| DocumentId(next.to_be_bytes()));
@@ -97,14 +105,14 @@ impl ColumnScan<'_> {
     /// The next batch, which may have no rows; `None` at the end.
     pub(crate) async fn next(&mut self, view: &mut View<'_>) -> Result<Option<ColumnBatch>, TransactionError> {
         let Some(from) = self.next else { return Ok(None) };
-        let segment =
-            view.transaction.segment((view.database, self.collection), from, &self.fields, &mut self.ahead).await?;
+        let wanted = Projection { fields: &self.fields, has_ids: self.has_ids };
+        let segment = view.transaction.segment((view.database, self.collection), from, wanted, &mut self.ahead).await?;
         self.next = segment.range().end;
-        let first = segment.ids().partition_point(|id| *id < from);
+        let first = segment.rows_before(from);
         let mut rows = view.compute(|| Predicate::matching_rows(&self.predicates, &segment))?;
         view.pause().await?;
         rows.drain(..rows.partition_point(|row| (*row as usize) < first));
-        Ok(Some(ColumnBatch { scanned: segment.ids().len() - first, segment, rows }))
+        Ok(Some(ColumnBatch { scanned: segment.rows() - first, segment, rows }))
     }
 }
 
@@ -114,6 +122,7 @@ impl ColumnBatch {
         self.segment.column(field)
     }
 
+    /// Requires [`ColumnScan::with_ids`].
     pub(crate) fn id(&self, row: u32) -> DocumentId {
         self.segment.ids()[row as usize]
     }

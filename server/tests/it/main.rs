@@ -11,6 +11,7 @@ mod auth;
 mod backup;
 mod cli;
 mod cluster;
+mod column_files;
 mod compaction;
 mod crash;
 mod dev;

@@ -1,4 +1,4 @@
-//! One field of many documents: a code for each, and the value of each code. It exists only in memory.
+//! One field of many documents: a code for each, and the value of each code.
 //!
 //! Invariant: code 0 is null, and a code gives back exactly the stored value. The codes of numbers and times ascend with
 //! their values, so a comparison is a range of codes.
@@ -6,6 +6,7 @@
 use super::{encode, view};
 use crate::ValueRef;
 use rust_decimal::Decimal;
+use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// After so many collisions a value gets a code of its own, so that chosen values cannot make building slow.
@@ -33,7 +34,7 @@ pub(super) enum Values {
 }
 
 /// The type of the values that integers stand for, in their order.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum Unit {
     Int,
     Float,

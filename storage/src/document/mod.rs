@@ -6,6 +6,7 @@
 mod check;
 mod column;
 mod encode;
+mod packed;
 mod patch;
 mod segment;
 #[cfg(test)]
@@ -17,8 +18,9 @@ use crate::value::DEPTH_MAX;
 use crate::{Error, FieldId, Result, Value, ValueRef, Version};
 
 pub use column::Column;
+pub(crate) use packed::Layout;
 pub use patch::SegmentPatch;
-pub use segment::{IdRange, Segment, SegmentBuilder};
+pub use segment::{IdRange, Projection, Segment, SegmentBuilder};
 pub use view::{EncodedValue, FieldTable, ListRef, MapRef, RecordRef};
 
 /// The maximum document size. Offsets have 24 bits.

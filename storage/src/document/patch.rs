@@ -3,7 +3,7 @@
 //! Invariant: a patched column keeps nothing of the values that its rows no longer have, not even as a bound.
 
 use super::column::{Column, EncodedValues, Unit, Values};
-use super::segment::{BYTES_MAX, IdRange, Segment};
+use super::segment::{IdRange, Segment};
 use super::{Document, view};
 use crate::DocumentId;
 use crate::runtime::mutant;
@@ -55,7 +55,7 @@ impl SegmentPatch<'_> {
         if !self.range.covers(id) {
             return;
         }
-        if self.new_values.iter().map(EncodedValues::size).sum::<usize>() >= BYTES_MAX {
+        if self.new_values.iter().map(EncodedValues::size).sum::<usize>() >= Segment::BYTES_MAX {
             self.range.end = Some(id);
             return;
         }

@@ -9,9 +9,6 @@ use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Result, key
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
-/// Long values end a segment early, at this size.
-pub(super) const BYTES_MAX: usize = 2 << 20;
-
 /// Consecutive documents of a collection.
 #[derive(Debug)]
 pub struct Segment {
@@ -31,6 +28,15 @@ pub struct IdRange {
     pub end: Option<DocumentId>,
 }
 
+/// The parts of a segment that a reader uses. One from a file has no others.
+#[derive(Clone, Copy, Debug)]
+pub struct Projection<'a> {
+    /// The fields with a column.
+    pub fields: &'a [FieldId],
+    /// Whether it has [`Segment::ids`].
+    pub has_ids: bool,
+}
+
 /// Makes a segment from the documents of a range, in the order of their ids.
 pub struct SegmentBuilder {
     range: IdRange,
@@ -40,6 +46,9 @@ pub struct SegmentBuilder {
 }
 
 impl Segment {
+    /// Long values end a segment early, at this size.
+    pub(crate) const BYTES_MAX: usize = 2 << 20;
+
     /// The ids that it covers.
     pub fn range(&self) -> IdRange {
         self.range
@@ -75,10 +84,12 @@ impl Segment {
         let columns: usize = self.columns.iter().map(|(_, column)| column.bytes()).sum();
         size_of::<Segment>() + self.ids.as_deref().map_or(0, size_of_val) + columns
     }
+}
 
-    /// Whether patches have made it twice as large as a new one of at most `rows_max` rows.
-    pub(crate) fn is_overgrown(&self, rows_max: usize) -> bool {
-        self.rows >= 2 * rows_max || self.bytes() >= 2 * BYTES_MAX
+impl<'a> Projection<'a> {
+    /// The ids and these fields.
+    pub fn with_ids(fields: &'a [FieldId]) -> Projection<'a> {
+        Projection { fields, has_ids: true }
     }
 }
 
@@ -150,7 +161,7 @@ impl SegmentBuilder {
     #[inline]
     fn add_row(&mut self, id: DocumentId) -> bool {
         let bytes: usize = self.columns.iter().map(|(_, values)| values.size()).sum();
-        let fits = self.ids.len() < self.rows_max && bytes < BYTES_MAX;
+        let fits = self.ids.len() < self.rows_max && bytes < Segment::BYTES_MAX;
         if fits {
             self.ids.push(id);
         } else if self.range.covers(id) {

@@ -331,6 +331,23 @@ fn check_segment(segment: &Segment, rows: &BTreeMap<u8, Value>) {
     assert_eq!(values, [0; 0], "no row has these codes");
 }
 
+fn unpacked(segment: &Segment) -> Segment {
+    let (layout, bytes) = segment.pack();
+    let read_at = |part: &mut [u8], offset| std::io::Read::read_exact(&mut &bytes[offset as usize..], part);
+    layout.unpack(Projection::with_ids(&[FieldId(1)]), read_at).unwrap()
+}
+
+#[test]
+fn packed_codes_take_as_few_bytes_as_their_greatest() {
+    let sizes = [254, 255, 65_534, 65_535].map(|last| {
+        let values = Vec::from_iter((0..99).chain([last]).map(Value::Int));
+        let segment = segment_of(&values);
+        check_segment(&unpacked(&segment), &(0..).zip(values).collect());
+        segment.pack().1.len() / 100 - size_of::<DocumentId>()
+    });
+    assert_eq!(sizes, [1, 2, 2, 4]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -345,7 +362,9 @@ proptest! {
             rows.remove(&nth);
             rows.extend(value.map(|value| (nth, value)));
         }
-        check_segment(&patch.finish(), &rows);
+        let patched = patch.finish();
+        check_segment(&patched, &rows);
+        check_segment(&unpacked(&patched), &rows);
     }
 }
 

@@ -39,7 +39,7 @@ use fjall::Table;
 use serde::{Deserialize, Serialize};
 
 pub use ambiguous_times::AmbiguousTimes;
-pub use cache::{CachedScans, ReadAhead, SegmentCache, SegmentLookup};
+pub use cache::{CachedScans, ColumnFileUsage, ReadAhead, SegmentCache, SegmentLookup};
 pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};
@@ -143,6 +143,8 @@ pub struct StoreOptions {
     pub workers: usize,
     /// Bytes of documents, index entries, columns and blocks kept in memory.
     pub cache_bytes: u64,
+    /// Bytes of files for the columns that do not fit in memory.
+    pub column_file_bytes_max: u64,
     /// Bytes a memtable may hold before it is flushed.
     pub memtable_bytes: u64,
     /// The maximum number of table files kept open between reads.
@@ -151,7 +153,13 @@ pub struct StoreOptions {
 
 impl Default for StoreOptions {
     fn default() -> StoreOptions {
-        StoreOptions { workers: 2, cache_bytes: 64 << 20, memtable_bytes: 16 << 20, files_max: 256 }
+        StoreOptions {
+            workers: 2,
+            cache_bytes: 64 << 20,
+            column_file_bytes_max: 16 << 30,
+            memtable_bytes: 16 << 20,
+            files_max: 256,
+        }
     }
 }
 

@@ -36,6 +36,8 @@ const IDENTITY_FILE: &str = "identity";
 const SECRET_FILE: &str = "secret";
 const PEERS_FILE: &str = "peers";
 const JOIN_ID_FILE: &str = "card";
+/// The cached columns of the store: [`crate::engine::SegmentCache::dir`].
+const COLUMNS_FOLDER: &str = "store.columns";
 /// Entries that are ignored when checking whether a folder is empty, besides those of file managers.
 const IGNORED: [&str; 3] = [LOCK_FILE, "FORMAT.new", "RESTORING.new"];
 /// The permissions of the group and of all others.
@@ -136,7 +138,7 @@ impl DataFolder {
             let name = entry.map_err(io("list", dir))?.file_name();
             let is_copy =
                 ["log.", "store.", "incoming", "removed"].iter().any(|it| name.to_string_lossy().starts_with(it));
-            copies.extend(Some(dir.join(name)).filter(|path| is_copy && path.is_dir()));
+            copies.extend(Some(dir.join(&name)).filter(|path| is_copy && name != COLUMNS_FOLDER && path.is_dir()));
         }
         copies.sort();
         Ok(copies)

@@ -2,7 +2,7 @@
 //!
 //! Tables and full log segments are immutable, so they are linked; everything else is copied.
 
-use super::{DataFolder, LOCK_FILE};
+use super::{COLUMNS_FOLDER, DataFolder, LOCK_FILE};
 use crate::Result;
 use crate::disk::io;
 use std::os::unix::fs::symlink;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 const WRITTEN_ONCE: [&str; 2] = ["tables", "blobs"];
 
 impl DataFolder {
-    /// Creates the shadow copy in the empty folder `to`. Quarantined logs and stores are skipped.
+    /// Creates the shadow copy in the empty folder `to`. Quarantined logs and stores are skipped, as are cached columns.
     ///
     /// # Errors
     /// [`crate::Error::Io`].
@@ -21,7 +21,7 @@ impl DataFolder {
         super::make_private(to);
         for path in list(&dir)? {
             let name = name(&path);
-            if name == LOCK_FILE || name == "removed" || name.contains(".damaged") {
+            if name == LOCK_FILE || name == "removed" || name == COLUMNS_FOLDER || name.contains(".damaged") {
                 continue;
             }
             let target = to.join(&name);

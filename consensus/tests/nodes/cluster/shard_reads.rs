@@ -4,6 +4,7 @@ use super::fixture::soon;
 use super::shards::spread;
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
+use vivarium_storage::document::Projection;
 use vivarium_storage::engine::{ReadAhead, Scan, Shard};
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{
@@ -108,7 +109,8 @@ async fn scans_and_columns_are_complete_however_the_rows_are_spread() {
                 assert_eq!(found, expected[..limit.min(ids.len())]);
             }
         }
-        let segment = transaction.segment(OF, DocumentId::MIN, &[NUMBER], &mut ReadAhead::default()).await.unwrap();
+        let wanted = Projection::with_ids(&[NUMBER]);
+        let segment = transaction.segment(OF, DocumentId::MIN, wanted, &mut ReadAhead::default()).await.unwrap();
         let column = segment.column(NUMBER);
         assert!(column.codes().iter().map(|code| column.value(*code).to_value()).eq((0..120).map(Value::Int)));
         let keys = Vec::from_iter(ids.iter().copied().map(document_key));

@@ -26,12 +26,21 @@ impl Predicate {
         }
     }
 
-    /// The rows that satisfy all of `predicates`, ascending. The segment has the fields of [`Predicate::add_fields`].
+    /// Whether it reads the record's id.
+    pub fn reads_id(&self) -> bool {
+        match self {
+            Predicate::All(parts) | Predicate::Any(parts) => parts.iter().any(Predicate::reads_id),
+            Predicate::Not(part) => part.reads_id(),
+            leaf => matches!(leaf, Predicate::Id { .. }),
+        }
+    }
+
+    /// The rows that satisfy all of `predicates`, ascending. The segment has the fields and the ids that they read.
     pub fn matching_rows(predicates: &[&Predicate], segment: &Segment) -> Vec<u32> {
         if predicates.is_empty() {
-            return (0..segment.ids().len() as u32).collect();
+            return (0..segment.rows() as u32).collect();
         }
-        let mut matches = vec![true; segment.ids().len()];
+        let mut matches = vec![true; segment.rows()];
         for predicate in predicates {
             let truths = predicate.truths(segment, &matches);
             matches.iter_mut().zip(truths).for_each(|(matches, truth)| *matches &= truth == TRUE);

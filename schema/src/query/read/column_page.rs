@@ -27,12 +27,13 @@ impl Reader<'_> {
     /// Completes a slice of which `found` is the beginning.
     pub(super) async fn finish_slice(
         &mut self,
-        mut scan: ColumnScan<'_>,
+        scan: ColumnScan<'_>,
         access_path: &AccessPath,
         slice: Slice,
         mut found: SliceRecords,
     ) -> Result<SliceRecords, TransactionError> {
         sometimes("a filtered scan goes on with columns");
+        let mut scan = scan.with_ids();
         let (mut ids, missing) = (Vec::new(), slice.count - found.records.len());
         while (found.skipped < slice.offset || ids.len() < missing + usize::from(slice.more))
             && let Some(batch) = scan.next(&mut self.view).await?
@@ -56,9 +57,8 @@ impl Reader<'_> {
         top_k: &mut TopK<'_>,
     ) -> Result<bool, TransactionError> {
         let Some(fields) = list.order.keys.iter().map(own_field).collect::<Option<Vec<_>>>() else { return Ok(false) };
-        let Some(mut scan) = self.view.column_scan(path.collection, path.residual.as_ref(), &fields).await? else {
-            return Ok(false);
-        };
+        let scan = self.view.column_scan(path.collection, path.residual.as_ref(), &fields).await?;
+        let Some(mut scan) = scan.map(ColumnScan::with_ids) else { return Ok(false) };
         while let Some(batch) = scan.next(&mut self.view).await? {
             self.record_step(path, batch.scanned, None);
             let columns = Vec::from_iter(fields.iter().map(|field| batch.column(*field)));

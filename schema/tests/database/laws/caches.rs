@@ -20,10 +20,11 @@ type Shelf @collection @access(to: [READ], role: "public", where: { number: { gt
 type Item @collection @index(fields: ["kind", "price"]) @access(to: [READ], role: "public", where: { name: { ne: "b" } }) {
   id: ID! number: Int! @unique kind: Int size: Int name: String price: Decimal weight: Float tags: [String!]
   shelf: Shelf @relation(inverse: "items") }"#;
-const FILTERS: [&str; 8] = [
+const FILTERS: [&str; 9] = [
     "{}",
     "{}",
     "{ size: { eq: 7 } }",
+    r#"{ not: { id: { in: ["00000000-0000-7000-8000-000000000000"] } } }"#,
     "{ not: { size: { gt: 1, lte: 38 } } }",
     "{ or: [{ weight: { lt: -9 } }, { size: { in: [1, 2] } }] }",
     r#"{ name: { startsWith: "a" }, price: { gte: "8.5" } }"#,
@@ -68,8 +69,8 @@ fn selection(rng: &mut Rng) -> String {
     }
 }
 
-/// The two databases, each with the versions of its answers.
-struct Twins([(Server, Vec<u64>); 2]);
+/// The databases with columns in memory, with most of them in files, and without any. Each has the versions of its answers.
+struct Twins([(Server, Vec<u64>); 3]);
 
 impl Twins {
     /// `VERSION` stands for that of the answer with the number `earlier`.
@@ -82,14 +83,14 @@ impl Twins {
             versions.push(response.version.unwrap().0);
             answers.push(json(&response)["data"].take());
         }
-        assert_eq!(answers[0], answers[1], "{operation}");
+        assert_eq!([&answers[0], &answers[1]], [&answers[2]; 2], "{operation}");
     }
 }
 
 async fn check(seed: u64) {
     let (mut rng, admin, public) = (Rng::new(seed), Session::admin(), Session::assume(Principal::default()));
     let open = async |cache_bytes| (Server::with_cache(SCHEMA, Limits::default(), cache_bytes).await, Vec::new());
-    let mut twins = Twins([open(512 << 10).await, open(0).await]);
+    let mut twins = Twins([open(512 << 10).await, open(128 << 10).await, open(0).await]);
     let shelves =
         String::from_iter((0..3).map(|n| format!("s{n}: createShelf(data: {{ number: {n} }}) {{ __typename }} ")));
     let items = String::from_iter((0..ITEMS).map(|number| format!("{{ number: {number} {} }}", item(&mut rng))));
@@ -114,9 +115,9 @@ async fn check(seed: u64) {
         };
         twins.agree(&operation, session, rng.below(step + 1)).await;
     }
-    let cached =
-        twins.0.each_ref().map(|(server, _)| server.database.node().store().unwrap().snapshot().segments().bytes());
-    assert!(cached[0] > 0 && cached[1] == 0, "{cached:?}");
+    let stores = twins.0.each_ref().map(|(server, _)| server.database.node().store().unwrap().snapshot());
+    let (cached, files) = (stores.each_ref().map(|store| store.segments().bytes()), stores[1].segments().files());
+    assert!(cached[0] > 0 && cached[2] == 0 && files.reads > STEPS && files.failures == 0, "{cached:?}, {files:?}");
 }
 
 #[test]

@@ -136,6 +136,8 @@ impl Default for HttpSettings {
 pub struct StorageSettings {
     /// Bytes of documents and blocks kept in memory.
     pub cache_bytes: u64,
+    /// Bytes of files for the cached columns that do not fit in memory; 0 writes none.
+    pub column_file_bytes_max: u64,
     /// Bytes that a memtable may hold before it is flushed.
     pub memtable_bytes: u64,
     /// Threads for flush and compaction.
@@ -159,6 +161,7 @@ impl Default for StorageSettings {
     fn default() -> StorageSettings {
         StorageSettings {
             cache_bytes: 256 * 1024 * 1024,
+            column_file_bytes_max: StoreOptions::default().column_file_bytes_max,
             memtable_bytes: 32 * 1024 * 1024,
             workers: 2,
             log_cache_bytes: 16 * 1024 * 1024,
@@ -176,6 +179,7 @@ impl StorageSettings {
         StoreOptions {
             workers: self.workers,
             cache_bytes: self.cache_bytes,
+            column_file_bytes_max: self.column_file_bytes_max,
             memtable_bytes: self.memtable_bytes,
             files_max: self.files_max,
         }

@@ -142,6 +142,9 @@ struct NodeGauges {
     cache_hits: Gauge,
     cache_misses: Gauge,
     column_cache_bytes: Gauge,
+    column_file_bytes: Gauge,
+    column_file_reads: Counter,
+    column_file_failures: Counter,
     cache_reads: Family<CacheLabels, Counter>,
     stopped: Gauge,
 }
@@ -361,6 +364,16 @@ impl NodeGauges {
     fn register(&self, registry: &mut Registry) {
         registry.register("log_fsyncs", "Fsyncs of the log; concurrent commits share one", self.log_fsyncs.clone());
         registry.register("cache_reads", "Lookups in the document cache, by result", self.cache_reads.clone());
+        registry.register(
+            "column_file_reads",
+            "Files of cached columns that scans read",
+            self.column_file_reads.clone(),
+        );
+        registry.register(
+            "column_file_failures",
+            "Files of cached columns that could not be written, read or deleted",
+            self.column_file_failures.clone(),
+        );
         let gauges = [
             ("leader", "1 when this node orders commits", &self.leader),
             ("term", "The Raft term", &self.term),
@@ -382,6 +395,7 @@ impl NodeGauges {
             ("cache_hits", "Reads served from memory since startup", &self.cache_hits),
             ("cache_misses", "Reads served from tables since startup", &self.cache_misses),
             ("column_cache_bytes", "Bytes of cached columns", &self.column_cache_bytes),
+            ("column_file_bytes", "Bytes of cached columns on disk", &self.column_file_bytes),
             ("stopped", "1 when the node stopped by itself", &self.stopped),
         ];
         for (name, help, gauge) in gauges {
@@ -411,6 +425,10 @@ impl NodeGauges {
         self.cache_hits.set(number(usage.cache_hits));
         self.cache_misses.set(number(usage.cache_misses));
         self.column_cache_bytes.set(node.store().map_or(0, |store| number(store.snapshot().segments().bytes() as u64)));
+        let files = node.store().map(|store| store.snapshot().segments().files()).unwrap_or_default();
+        self.column_file_bytes.set(number(files.bytes));
+        self.column_file_reads.inner().store(files.reads, Ordering::Relaxed);
+        self.column_file_failures.inner().store(files.failures, Ordering::Relaxed);
         self.journal_bytes.set(number(usage.journal_bytes));
         for (result, count) in [("hit", usage.cache_hits), ("miss", usage.cache_misses)] {
             self.cache_reads.get_or_create(&CacheLabels { result }).inner().store(count, Ordering::Relaxed);

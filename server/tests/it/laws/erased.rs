@@ -14,12 +14,13 @@ const SCHEMA: &str = r#"
 type Mutation { misuse(how: String!, ssn: String!): Boolean @function(role: "public") }
 enum Diagnosis { NONE HEPATITIS }
 type Place { city: String street: String }
-type Patient @collection @history { id: ID! text: String @index }
-type Visit @collection @history { id: ID! text: String owner: Patient! @relation(onDelete: CASCADE) faith: String }
-type Note @collection { id: ID! text: String owner: Visit! @relation(onDelete: CASCADE) place: Place }
-type Card @collection @history { id: ID! text: String @unique owner: Patient! @relation(onDelete: CASCADE) }
+type Patient @collection @history { id: ID! text: String @index pad: String }
+type Visit @collection @history { id: ID! text: String pad: String owner: Patient! @relation(onDelete: CASCADE) faith: String }
+type Note @collection { id: ID! text: String pad: String owner: Visit! @relation(onDelete: CASCADE) place: Place }
+type Card @collection @history { id: ID! text: String @unique owner: Patient! @relation(onDelete: CASCADE)
+  pad: String }
 type Chart @collection @history { id: ID! text: String @unique @encrypted owner: Patient @relation(onDelete: CASCADE)
-  diagnosis: Diagnosis @encrypted }"#;
+  diagnosis: Diagnosis @encrypted pad: String }"#;
 const MODULE: &str = r#"
 export async function misuse({ how, ssn }, tx) {
   const create = 'mutation ($ssn: String) { createChart(data: { text: $ssn }) { __typename } }';
@@ -49,6 +50,9 @@ const STEPS: [(Step, usize); 10] = [
     (Step::Crash, 1),
 ];
 const PATIENTS: usize = 4;
+/// A column with a text of `PAD_BYTES` does not fit this cache, so it goes to a file with the columns beside it.
+const CACHE_BYTES: usize = 32 << 10;
+const PAD_BYTES: usize = 6 << 10;
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -110,7 +114,12 @@ fn what_must_be_gone_is_in_no_file_no_new_backup_and_no_log() {
         steps.sort_by_cached_key(|_| history.rng.next());
         // Shown only if the test fails.
         println!("seed {seed}: {steps:?}");
-        steps.into_iter().for_each(|step| history.take(step));
+        let mut has_met_files = false;
+        for step in steps {
+            history.take(step);
+            has_met_files |= history.check_column_files();
+        }
+        assert!(has_met_files);
         history.check();
     }
 }
@@ -131,8 +140,8 @@ impl History {
     fn begin(rng: Rng) -> History {
         let (dir, lab) = (TestDir::new(), Provider::new());
         let config = format!(
-            "[http]\nslow_ms = 1\n[storage]\nsegment_bytes = 1048576\n[encryption]\nkey_file = {:?}\n\
-             [functions.destinations.lab]\nurl = {:?}",
+            "[http]\nslow_ms = 1\n[storage]\nsegment_bytes = 1048576\ncache_bytes = {CACHE_BYTES}\n\
+             [encryption]\nkey_file = {:?}\n[functions.destinations.lab]\nurl = {:?}",
             dir.write("keys", &"a".repeat(64)),
             lab.url()
         );
@@ -204,7 +213,7 @@ impl History {
 
     fn create(&mut self, collection: &'static str, owner: Option<usize>) -> usize {
         let record = self.records.len();
-        let mut data = format!("text: {:?} ", self.text_of(record, collection));
+        let mut data = format!("text: {:?} pad: {:?} ", self.text_of(record, collection), "-".repeat(PAD_BYTES));
         data.extend(owner.map(|owner| self.connection(owner)));
         let removable = match collection {
             "Visit" => Some("faith: TEXT"),
@@ -245,6 +254,30 @@ impl History {
         until("the job and the request are given up", || (failed() == 2).then_some(()));
         let charts = "{ diagnosis: HEPATITIS } ".repeat(50);
         self.data(&format!("mutation {{ createCharts(data: [{charts}]) {{ affectedCount }} }}"));
+    }
+
+    /// Scans all texts. No file of columns then has an erased or an encrypted one. Returns whether one has another text.
+    fn check_column_files(&self) -> bool {
+        let filter = r#"{ or: [{ text: { contains: "!" } }, { pad: { endsWith: "!" } }] }"#;
+        let scan = |list: &str| format!("{list}(where: {filter}) {{ totalCount }} ");
+        self.data(&format!("{{ {} }}", String::from_iter(["patients", "visits", "notes"].map(scan))));
+        let is_card_plain = self.schema.contains("@unique owner");
+        if is_card_plain {
+            self.data(&format!("{{ {} }}", scan("cards")));
+        }
+        self.data(r#"{ charts(where: { pad: { endsWith: "!" } }) { totalCount } }"#);
+        let must_be_gone = |canary: &&Canary| {
+            let record = canary.record.map(|record| &self.records[record]);
+            canary.kind == Kind::Encrypted
+                || record.is_some_and(|it| it.is_erased || it.collection == "Card" && !is_card_plain)
+        };
+        until("no file of columns has an erased or encrypted text", || {
+            let listed = std::fs::read_dir(self.dir.path("data/store.columns")).into_iter().flatten().flatten();
+            let bytes = Vec::from_iter(listed.flat_map(|file| std::fs::read(file.path()).unwrap_or_default()));
+            let text = String::from_utf8_lossy(&bytes);
+            let found = Vec::from_iter(self.canaries.iter().filter(|canary| text.contains(&canary.text)));
+            (!found.iter().any(must_be_gone)).then_some(!found.is_empty())
+        })
     }
 
     fn check(mut self) {

@@ -11,14 +11,15 @@ mod segments;
 
 pub use read_ahead::ReadAhead;
 pub use scans::CachedScans;
-pub use segments::{SegmentCache, SegmentLookup};
+pub use segments::{ColumnFileUsage, SegmentCache, SegmentLookup};
 
-use super::{Cell, Space};
+use super::{Cell, Space, StoreOptions};
 use crate::Version;
 use cells::CellCache;
 use scans::ScanCache;
+use std::path::Path;
 
-/// The shares of [`super::StoreOptions::cache_bytes`], in sixteenths. The block cache has the rest.
+/// The shares of [`StoreOptions::cache_bytes`], in sixteenths. The block cache has the rest.
 const DOCUMENTS: u64 = 5;
 const UNIQUE_ENTRIES: u64 = 1;
 const SCANS: u64 = 1;
@@ -29,18 +30,18 @@ pub(super) struct Caches {
     /// Index entries whose value is a document id.
     pub unique_entries: CellCache,
     scans: ScanCache,
-    segments: SegmentCache,
+    pub segments: SegmentCache,
 }
 
 impl Caches {
-    /// Empty caches of a store that is at `version`.
-    pub fn new(cache_bytes: u64, version: Version) -> Caches {
-        let share = |sixteenths| cache_bytes / 16 * sixteenths;
+    /// Empty caches of the store in `dir`, which is at `version`.
+    pub fn new(dir: &Path, options: &StoreOptions, version: Version) -> Caches {
+        let share = |sixteenths| options.cache_bytes / 16 * sixteenths;
         Caches {
             documents: CellCache::new(share(DOCUMENTS), version),
             unique_entries: CellCache::new(share(UNIQUE_ENTRIES), version),
             scans: ScanCache::new(share(SCANS), version),
-            segments: SegmentCache::new(share(SEGMENTS) as usize, version),
+            segments: SegmentCache::new(dir, options, share(SEGMENTS) as usize, version),
         }
     }
 
@@ -66,7 +67,8 @@ impl Caches {
                     self.unique_entries.replace(key, version, None);
                     self.scans.evict(key, previous.replace(key), version);
                 }
-                Space::Meta | Space::KeyValue => {}
+                Space::Meta => self.segments.metadata_written(key, version),
+                Space::KeyValue => {}
             }
         }
         self.segments.written(&documents, version);

@@ -3,7 +3,7 @@
 //! Invariant: a worker only fills the cache. The scan never waits for it, and reads whatever it has left undone.
 
 use super::SegmentLookup;
-use crate::document::{IdRange, Segment, SegmentBuilder};
+use crate::document::{IdRange, Projection, Segment, SegmentBuilder};
 use crate::engine::{Scan, Snapshot, Space};
 use crate::runtime::{self, Task, mutant, sometimes};
 use crate::{CollectionId, DatabaseId, DocumentId, FieldId, Result, key};
@@ -48,8 +48,9 @@ fn last_id(snapshot: &Snapshot, of: Collection, start: DocumentId) -> Option<Doc
 /// Caches the segments from `start` to the next cached one. The scan meets any error again, and reports it.
 async fn fill(snapshot: Arc<Snapshot>, of: Collection, start: DocumentId, fields: Vec<FieldId>) {
     let (cache, mut next) = (snapshot.segments(), Some(start));
+    let wanted = Projection { fields: &fields, has_ids: false };
     while let Some(id) = next.filter(|_| cache.has_room())
-        && let SegmentLookup::Missing(range, fields) = cache.find(of, id, &fields, snapshot.version())
+        && let SegmentLookup::Missing(range, fields) = cache.find(of, id, wanted, snapshot.version())
         && let Ok(segment) = build(&snapshot, of, range, &fields)
     {
         sometimes("columns are read ahead");

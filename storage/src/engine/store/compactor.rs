@@ -6,9 +6,9 @@
 use super::Store;
 use super::upkeep::{Compaction, JOURNAL_BYTES_MIN};
 use crate::disk::allocated_bytes;
-use crate::engine::LOADED_MARKERS_MAX;
 use crate::engine::fjall::{Table, Tables};
 use crate::engine::live_rows::Sample;
+use crate::engine::{LOADED_MARKERS_MAX, SegmentCache};
 use crate::runtime::{buggify, mutant, sometimes};
 use crate::{Result, Version};
 use std::collections::VecDeque;
@@ -103,6 +103,7 @@ impl Compactor {
         }
         self.ticks += 1;
         store.refresh_view();
+        columns(store).tick();
         for table in Table::ALL.into_iter().filter(|table| !table.holds_history()) {
             self.remove_waste(store, table)?;
         }
@@ -146,6 +147,7 @@ impl Compactor {
             (snapshot.erasures.clone(), !snapshot.erasures.is_empty() && !snapshot.may_gain_erased_rows())
         };
         erasures.release();
+        let has_old_columns = !mutant("column-file-outlives-compaction") && !columns(store).delete_files();
         store.sync()?;
         // A merge keeps the versions that an older snapshot reads: of an erased record, or of a keyring.
         let begun = tables.newest_view();
@@ -169,7 +171,14 @@ impl Compactor {
             store.exclusively(|| erasures.unload(tables))?;
         }
         let bytes_after = allocated_bytes(store.dir());
-        Ok(Compaction { bytes_before, bytes_after, is_complete, last_erasure: erasures.through, is_held })
+        Ok(Compaction {
+            bytes_before,
+            bytes_after,
+            is_complete,
+            last_erasure: erasures.through,
+            is_held,
+            has_old_columns,
+        })
     }
 
     /// Compacts everything if `markers_max` markers are in memory, and that can remove them. True if it did.
@@ -296,6 +305,9 @@ impl Compactor {
         let (traffic, extent, watermark) = (tables.traffic(table), tables.extent(table), tables.durable_watermark());
         release(store)?;
         let is_held = tables.oldest_view() < self.recent_view;
+        if columns(store).files().bytes > 0 && store.room() < extent.bytes + extent.memtable_bytes + FLUSH_BYTES {
+            columns(store).delete_files();
+        }
         // Versions that an old view holds are copied too, so the live rows are no bound then.
         let fits = match store.room().checked_sub(extent.memtable_bytes + FLUSH_BYTES) {
             Some(room) if extent.bytes <= room => true,
@@ -354,6 +366,10 @@ impl Store {
 
 fn tables(store: &Store) -> &Tables {
     &store.inner.engine.tables
+}
+
+fn columns(store: &Store) -> &SegmentCache {
+    &store.inner.engine.caches.segments
 }
 
 /// The dead rows that a scan like this one passes: in the memtable, and in all. None if they are less than half as many

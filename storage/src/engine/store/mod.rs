@@ -94,7 +94,7 @@ impl Store {
         let engine = Arc::new(Engine {
             tombstones_seen: TombstonesSeen::load(&tables, &view),
             tables,
-            caches: Caches::new(options.cache_bytes, header.position.version),
+            caches: Caches::new(dir, &options, header.position.version),
             base_counts: BaseCounts::default(),
             pair_history: PairHistory::new(header.position.version),
             scan_samples: ScanSamples::default(),

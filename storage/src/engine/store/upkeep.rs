@@ -27,6 +27,8 @@ pub struct Compaction {
     pub last_erasure: Version,
     /// Whether old snapshots have kept rows or files that it would have removed.
     pub is_held: bool,
+    /// Whether it could not delete the earlier files of cached columns.
+    pub has_old_columns: bool,
 }
 
 /// Why the store has become smaller.
@@ -95,6 +97,7 @@ impl Store {
     pub fn close(&self) -> Result<()> {
         let tables = &self.inner.engine.tables;
         tables.is_closing.store(true, Ordering::Relaxed);
+        self.inner.engine.caches.segments.delete_files();
         self.sync()?;
         let is_long = tables.journal_bytes() >= JOURNAL_BYTES_MIN || buggify("buggify: a short journal is emptied");
         if is_long && self.has_room_to_flush() && !mutant("clean-stop-leaves-journal") {

@@ -1,22 +1,22 @@
 //! The caches against the tables, for readers at old and new snapshots.
 
 use super::*;
-use crate::document::{IdRange, Segment, SegmentBuilder};
+use crate::document::{IdRange, Projection, Segment, SegmentBuilder};
 use crate::key::Direction;
 use crate::runtime::Runtime;
 use crate::runtime::mutation_testing::{assert_killed, law_seeds};
 use crate::{Document, DocumentId, IndexId, ValueRef, key};
 use std::sync::Arc;
 
-const DATABASE: DatabaseId = DatabaseId(1);
-const FIELD: FieldId = FieldId(1);
+pub(super) const DATABASE: DatabaseId = DatabaseId(1);
+pub(super) const FIELD: FieldId = FieldId(1);
 const STEPS: u64 = 1_500;
 const IDS: u64 = 120;
 
-type Collection = (DatabaseId, CollectionId);
+pub(super) type Collection = (DatabaseId, CollectionId);
 type Rows = Vec<(DocumentId, Value)>;
 
-fn id(number: u64) -> DocumentId {
+pub(super) fn id(number: u64) -> DocumentId {
     DocumentId(u128::from(number).to_be_bytes())
 }
 
@@ -46,7 +46,7 @@ fn rows(segment: &Segment) -> Rows {
 /// Gets a segment as a transaction does, and compares it with the tables. Returns whether it was cached.
 fn check_segment(snapshot: &Snapshot, of: Collection, id: DocumentId) -> bool {
     let (cache, at) = (snapshot.segments(), snapshot.version());
-    let lookup = cache.find(of, id, &[FIELD], at);
+    let lookup = cache.find(of, id, Projection::with_ids(&[FIELD]), at);
     let segment = match &lookup {
         SegmentLookup::Missing(range, _) => built(snapshot, of, *range, cache.segment_rows()),
         SegmentLookup::Cached(segment, stale) => {
@@ -63,7 +63,7 @@ fn check_segment(snapshot: &Snapshot, of: Collection, id: DocumentId) -> bool {
     matches!(lookup, SegmentLookup::Cached(..))
 }
 
-fn write(store: &Store, mutations: &[Mutation]) {
+pub(super) fn write(store: &Store, mutations: &[Mutation]) {
     let index = store.position().index + 1;
     store.apply(&[Apply { position: Position { index, term: 1, version: Version(index) }, mutations }]).unwrap();
 }

@@ -1,6 +1,7 @@
 //! The store against a model of all versions, and under damage.
 
 mod caches;
+mod column_files;
 mod compatibility;
 mod history;
 mod upkeep;
@@ -106,7 +107,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 pub(super) fn options() -> StoreOptions {
     // Small enough that tables are flushed and merged within a test.
-    StoreOptions { workers: 0, cache_bytes: 1 << 20, memtable_bytes: 600, files_max: 100 }
+    StoreOptions { workers: 0, cache_bytes: 1 << 20, column_file_bytes_max: 0, memtable_bytes: 600, files_max: 100 }
 }
 
 pub(super) fn open(dir: &Path) -> Store {
