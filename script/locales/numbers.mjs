@@ -14,6 +14,18 @@ export function currencyDigits() {
   return Object.fromEntries(CURRENCIES.map((currency) => [currency, digits(currency)]).filter(([, count]) => count !== 2));
 }
 
+/** The layout of plain numbers in each locale where it is not that of the next shorter tag. `digits` are its usual ones. */
+export function decimalEntries(locales) {
+  const decimal = (locale) => {
+    const format = new Intl.NumberFormat(locale, { numberingSystem: "latn" });
+    const digits = new Intl.NumberFormat(locale).resolvedOptions().numberingSystem;
+    const nan = format.format(NaN);
+    return { ...layout(locale, { numberingSystem: "latn" }), ...(digits !== "latn" && { digits }), ...(nan !== "NaN" && { nan }) };
+  };
+  const isOwn = (locale) => !locale.includes("-") || JSON.stringify(decimal(locale)) !== JSON.stringify(decimal(locale.replace(/-\w+$/, "")));
+  return Object.fromEntries(locales.filter(isOwn).map((locale) => [`decimal/${locale}`, decimal(locale)]));
+}
+
 export function numberEntries(locale) {
   const compact = new Intl.NumberFormat(locale, { notation: "compact", useGrouping: false });
   const scale = (_, magnitude) => {

@@ -43,7 +43,8 @@ export function install(operate, askHost) {
   defineMethods(Date.prototype, "date-time-format.js", ["toLocaleString", "toLocaleDateString", "toLocaleTimeString"]);
   defineMethods(Number.prototype, "number-format.js", ["toLocaleString"]);
   defineMethods(BigInt.prototype, "number-format.js", ["toLocaleString"]);
-  defineMethods(String.prototype, "collator.js", ["localeCompare", "toLocaleLowerCase", "toLocaleUpperCase"]);
+  defineMethods(String.prototype, "collator.js", ["localeCompare"]);
+  defineMethods(String.prototype, "case.js", ["toLocaleLowerCase", "toLocaleUpperCase"]);
   defineMethods(Array.prototype, "locale.js", ["toLocaleString"]);
   defineMethods(Object.getPrototypeOf(Uint8Array.prototype), "locale.js", ["toLocaleString"]);
 }
@@ -63,6 +64,12 @@ export function tag(classes, prefix = "") {
 /** A value as the web's functions read a text. @param {unknown} value */
 export function toText(value) {
   return `${value}`.toWellFormed();
+}
+
+/** `this` of a method of strings, as a text. @param {unknown} value */
+export function receiver(value) {
+  if (value === undefined || value === null) throw new TypeError(`a method of strings was called on ${value}`);
+  return `${value}`;
 }
 
 /** @param {string} file */

@@ -47,6 +47,26 @@ export function resolveLocale(locales) {
   return resolveLocale(defaultOrRefuse(requested, commonData("locales")));
 }
 
+/** For data that every locale has: that of the first locale that ICU knows, or of its next shorter tag. @param {string} kind @param {unknown} locales */
+export function lookUp(kind, locales) {
+  const requested = requestedTags(locales);
+  for (const [at, tag] of [...requested, parseTag(DEFAULT_LOCALE)].map(withoutAlias).entries()) {
+    const { language, script, region } = tag;
+    const names = [[language, script, region], [language, script], [language]].map((parts) => parts.filter(Boolean).join("-"));
+    const data = names.map((name) => commonData(`${kind}/${name}`)).find(Boolean);
+    if (data) return { tag, data, isDefault: at === requested.length };
+  }
+  throw new Error(`the default locale has no ${kind}`);
+}
+
+/** Replaces a code such as "iw" or "deu". @param {Tag} tag */
+export function withoutAlias(tag) {
+  const alias = commonData(`alias/${tag.language}`);
+  if (!alias) return tag;
+  const { language, script, region } = parseTag(alias);
+  return parseTag(withSubtags(tag, [language, tag.script ?? script, tag.region ?? region].filter(Boolean)));
+}
+
 /** For tags of which none is served. @param {Tag[]} requested @param {string[]} served */
 export function defaultOrRefuse(requested, served) {
   // Tags such as "default" and "fullwide" name no language. Code uses them to ask for the default.
@@ -67,7 +87,7 @@ export function supportedLocalesOf(locales) {
 }
 
 /** Whether all of a tag's keywords are honoured. @param {Tag} tag */
-export function hasKnownKeywords({ keywords }) {
+function hasKnownKeywords({ keywords }) {
   return Object.entries(keywords).every(([key, value]) => KEYWORDS[key]?.includes(value));
 }
 

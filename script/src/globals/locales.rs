@@ -12,8 +12,10 @@ const SECONDS_MAX: i64 = 20 * CYCLE_SECONDS;
 
 /// The JSON of a key such as `de-CH/decimal`. The scripts in `script/locales/` describe the entries.
 pub(super) fn entry(key: &str) -> Option<&'static str> {
-    static ENTRIES: LazyLock<BTreeMap<&str, &str>> =
-        LazyLock::new(|| include_str!("locales.txt").lines().skip(1).filter_map(|line| line.split_once(' ')).collect());
+    static ENTRIES: LazyLock<BTreeMap<&str, &str>> = LazyLock::new(|| {
+        let files = [include_str!("locales.txt"), include_str!("collation/collators.txt")];
+        files.into_iter().flat_map(|file| file.lines().skip(1)).filter_map(|line| line.split_once(' ')).collect()
+    });
     ENTRIES.get(key).copied()
 }
 

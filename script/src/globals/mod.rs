@@ -113,6 +113,7 @@ fn native<'js>(context: Ctx<'js>, operation: String, Rest(values): Rest<Value<'j
         "zoneOffset" => arguments.with_text(0, |name| locales::zone_offset(name, arguments.get(1)?).into_js(context)),
         "compare" => {
             let collator = collation::Collator::new(&arguments.get::<String>(2)?, arguments.get(3)?);
+            let collator = collator.ok_or_else(|| Exception::throw_type(context, "unknown order"))?;
             let order = arguments.with_text(0, |one| arguments.with_text(1, |other| Ok(collator.compare(one, other))));
             (order? as i32).into_js(context)
         }

@@ -1,7 +1,7 @@
 // @ts-check
 // `Intl.NumberFormat`, and `toLocaleString` of numbers. script/locales/numbers.mjs describes the templates.
 import { tag } from "./index.js";
-import { callable, choice, commonData, defined, fields, joinParts, localeData, refuse } from "./locale.js";
+import { callable, choice, commonData, defined, fields, joinParts, localeData, lookUp, refuse } from "./locale.js";
 import { resolveLocale, resolvedTag, reusing, supportedLocalesOf, toOptions } from "./locale.js";
 import { pluralCategory } from "./plural-rules.js";
 import { readDigits, round, toDecimal } from "./rounding.js";
@@ -33,7 +33,7 @@ export class Formatter {
   parts(given) {
     const value = toDecimal(given);
     if (typeof value === "number") {
-      const part = Number.isNaN(value) ? { type: "nan", value: "NaN" } : { type: "infinity", value: "∞" };
+      const part = Number.isNaN(value) ? { type: "nan", value: this.layout.nan ?? "NaN" } : { type: "infinity", value: "∞" };
       return this.withUnit(this.withSign([part], value), "other");
     }
     const scaled = this.style.style === "percent" && value.digits ? { ...value, point: value.point + 2 } : value;
@@ -128,7 +128,15 @@ export const NumberFormat = callable(
 
 tag({ NumberFormat }, "Intl.");
 
-const formatter = reusing((locales, options) => new Formatter(locales, options));
+/** A plain number needs only a layout, which every locale has. */
+const formatter = reusing((locales, options) => {
+  const { style = "decimal", notation = "standard", numberingSystem } = toOptions(options);
+  if (locales === undefined || style !== "decimal" || notation !== "standard") return new Formatter(locales, options);
+  const { tag: found, data: layout } = lookUp("decimal", locales);
+  const digits = numberingSystem ?? found.keywords.nu ?? layout.digits ?? "latn";
+  if (digits !== "latn") refuse(`the digits "${digits}" of the locale "${found.text}". Give the option numberingSystem: "latn"`);
+  return Object.assign(new Formatter(undefined, options), { layout });
+});
 
 /** @param {number | bigint} value @param {unknown} locales @param {unknown} options */
 export function toLocaleString(value, locales, options) {

@@ -12,7 +12,8 @@ macro_rules! files {
     ($($name:literal),*) => { [$(($name, include_str!($name))),*] };
 }
 
-const FILES: [(&str, &str); 14] = files![
+const FILES: [(&str, &str); 15] = files![
+    "case.js",
     "clone.js",
     "collator.js",
     "crypto.js",

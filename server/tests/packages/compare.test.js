@@ -44,7 +44,7 @@ function sharedScope(context) {
   const [header, locales] = readFileSync(new URL("../../../script/src/globals/locales.txt", import.meta.url), "utf8").split("\n");
   if (header.includes(`CLDR ${process.versions.cldr}.`)) {
     const all = [...JSON.parse(locales.split(" ")[1]), "en", "de", "pt"];
-    return { locales: all, zones: ZONES, zoneStyles: ["short", "long", "shortOffset", "longOffset"] };
+    return { locales: all, zones: ZONES, zoneStyles: ["short", "long", "shortOffset", "longOffset"], hasSameData: true };
   }
   context.diagnostic(`this Node has CLDR ${process.versions.cldr}, so only en-US is compared`);
   return { locales: ["en-US"], zones: ZONES, zoneStyles: [] };
