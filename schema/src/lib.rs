@@ -15,6 +15,7 @@ mod databases;
 mod erasure;
 pub mod execute;
 mod feature_level;
+mod hex;
 pub mod interactive;
 pub mod kv;
 mod login;
@@ -36,6 +37,7 @@ pub use database::{
     SubscriptionEnd, Timing,
 };
 pub use databases::Databases;
+pub use hex::hex;
 pub use resume_token::ResumeToken;
 pub use transaction_error::TransactionError;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};

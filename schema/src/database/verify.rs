@@ -9,7 +9,7 @@ use crate::field_path::collect;
 use crate::write::conformance::fits;
 use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
-use crate::{GlobalId, blind_keys, commit, kv};
+use crate::{GlobalId, blind_keys, commit, hex, kv};
 use serde::Serialize;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
@@ -445,8 +445,4 @@ fn ends(mut bytes: &[u8]) -> Option<(DocumentId, DocumentId)> {
 
 fn name(collection: &Collection, id: DocumentId) -> String {
     format!("{} {}", collection.name, GlobalId { collection: collection.id, document: id })
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

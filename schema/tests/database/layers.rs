@@ -16,7 +16,7 @@ const SCHEMA: &[&str] = &[
     "erasure sequence record_key",
     "auth",
     "commit",
-    "blind_keys cache feature_level login meta resume_token surrogate",
+    "blind_keys cache feature_level hex login meta resume_token surrogate",
     "transaction_error",
 ];
 

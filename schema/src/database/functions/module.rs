@@ -7,7 +7,7 @@ use crate::database::request::fingerprint::hash;
 use crate::javascript::{LazySourceMap, SourceMap, split_map_url};
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
-use crate::{ApiError, Code, Database, TransactionError};
+use crate::{ApiError, Code, Database, TransactionError, hex};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_script::Thrown;
@@ -44,7 +44,7 @@ impl ModuleSource {
         check_size(&text).map_err(|message| error(message, (1, 1)))?;
         let deadline = runtime::now() + Duration::from_millis(limits.timeout_ms);
         let source = (name.clone(), text.clone());
-        let digest = hash([name.as_bytes(), text.as_bytes()].into_iter()).map(|byte| format!("{byte:02x}")).concat();
+        let digest = hex(&hash([name.as_bytes(), text.as_bytes()].into_iter()));
         let claim = Claim::for_check(&digest);
         let exports = async move {
             let mut engine = Engine::admit(claim, Arc::new(Meter::new(limits, false)), deadline).await?;

@@ -3,6 +3,7 @@
 //! Invariant: its text reaches code only if the configuration calls it readable, and comparisons take constant time.
 
 use super::Endpoints;
+use crate::hex;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use ring::hmac;
@@ -105,7 +106,7 @@ impl SignQuestion {
         let key = endpoints.secret(&self.name)?.hmac_keys(algorithm).next().expect("a secret has a value");
         let tag = hmac::sign(&key, self.text.as_bytes());
         Ok(match self.options.encoding {
-            Encoding::Hex => tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect(),
+            Encoding::Hex => hex(tag.as_ref()),
             Encoding::Base64 => STANDARD.encode(tag),
             Encoding::Base64Url => URL_SAFE_NO_PAD.encode(tag),
         })

@@ -109,7 +109,7 @@ impl SharedLiveQuery {
             return Ok((source, answer));
         }
         // Field errors name a request, which must not be another subscriber's.
-        let request_id = key.request[..8].iter().fold("live-".to_owned(), |id, byte| format!("{id}{byte:02x}"));
+        let request_id = format!("live-{}", crate::hex(&key.request[..8]));
         let request = Request { request_id, ..request.clone() };
         let query = Query { database: database.clone(), caller: ready.caller.clone(), request };
         let (answer, reads) = query.evaluate(ready, transaction).await?;

@@ -161,7 +161,7 @@ impl<'c> Effects<'c> {
         parts.extend(self.jobs.iter().map(|(kind, name)| hash([kind.as_bytes(), name.as_bytes()].into_iter())));
         let buckets = [u8::from(self.writes_buckets)];
         let digest = hash(parts.iter().map(|part| &part[..]).chain([&buckets[..]]));
-        let mut token = String::from_iter(digest[..16].iter().map(|byte| format!("{byte:02x}")));
+        let mut token = crate::hex(&digest[..16]);
         token.extend(provisional.0.iter().map(|field| format!("{SEPARATOR}{field}")));
         token
     }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tokio::time::timeout;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
 use vivarium_schema::database::{DestinationLimits, Outgoing, Reply};
+use vivarium_schema::hex;
 use vivarium_storage::meter::RequestMemory;
 
 const SIGNATURE: HeaderName = HeaderName::from_static("vivarium-signature");
@@ -141,8 +142,7 @@ fn below(base: &Uri, path: &str) -> Result<Uri, ureq::http::Error> {
 
 fn signature(key: &hmac::Key, seconds: u64, body: &str) -> String {
     let tag = hmac::sign(key, format!("{seconds}.{body}").as_bytes());
-    let tag: String = tag.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("t={seconds},v1={tag}")
+    format!("t={seconds},v1={}", hex(tag.as_ref()))
 }
 
 #[cfg(test)]
