@@ -102,26 +102,28 @@ impl Schema {
 
     /// Changes the text that is shown for a check that is known to exist, and not what it tests.
     pub(super) fn set_condition(&mut self, table: &str, name: &str, condition: String) {
-        let check = self.entry(table).checks.iter_mut().find(|it| it.name == name).expect("the check was looked up");
-        check.condition.clone_from(&condition);
-        let check = check.clone();
-        let directives = self.check_directives(table, &check);
-        let at = check.position(directives);
-        directives[at].set("condition", Some(Input::String(condition)));
+        let directive = self.change_check(table, name, |check| check.condition.clone_from(&condition));
+        directive.set("condition", Some(Input::String(condition)));
     }
 
     /// Renames a check that is known to exist.
     pub(super) fn name_check(&mut self, table: &str, old: &str, new: &str) {
-        let check = self.entry(table).checks.iter_mut().find(|it| it.name == old).expect("the check was looked up");
-        new.clone_into(&mut check.name);
+        let directive = self.change_check(table, old, |check| new.clone_into(&mut check.name));
+        let is_in_message = texts(directive.argument("message")) == [names::check_message(old)];
+        if is_in_message {
+            directive.set("message", Some(Input::String(names::check_message(new))));
+        }
+        directive.set("sql", (!is_in_message).then(|| Input::String(new.to_owned())));
+    }
+
+    /// Changes the entry of a check, and returns its directive.
+    fn change_check(&mut self, table: &str, name: &str, change: impl FnOnce(&mut CheckEntry)) -> &mut Directive {
+        let check = self.entry(table).checks.iter_mut().find(|it| it.name == name).expect("the check was looked up");
+        change(check);
         let check = check.clone();
         let directives = self.check_directives(table, &check);
         let at = check.position(directives);
-        let is_in_message = texts(directives[at].argument("message")) == [names::check_message(old)];
-        if is_in_message {
-            directives[at].set("message", Some(Input::String(names::check_message(new))));
-        }
-        directives[at].set("sql", (!is_in_message).then(|| Input::String(new.to_owned())));
+        &mut directives[at]
     }
 
     fn check_directives(&mut self, table: &str, check: &CheckEntry) -> &mut Vec<Directive> {
