@@ -47,6 +47,8 @@ struct Flow<'t, 's> {
     known: BTreeMap<(usize, Wanted), Certainty>,
     /// By function and index. All names of a pattern share one parameter.
     parameters: BTreeMap<(Option<usize>, usize, Wanted), Certainty>,
+    /// What the calls of a function give, by its binding and the index of the parameter.
+    arguments: BTreeMap<(usize, usize), Vec<Span>>,
     depth: usize,
 }
 
@@ -54,9 +56,7 @@ struct Flow<'t, 's> {
 pub(crate) fn literals(source: &str) -> Vec<Literal<'_>> {
     let tokens = Tokens::of(source);
     let bindings = Bindings::of(&tokens);
-    let flow =
-        Flow { tokens: &tokens, bindings: &bindings, known: BTreeMap::new(), parameters: BTreeMap::new(), depth: 0 };
-    let passed = flow.passed_literals();
+    let passed = Flow::new(&tokens, &bindings).passed_literals();
     let mut scanned = 0;
     let mut start = (1, 1);
     let literal = |at: usize| {
@@ -91,7 +91,17 @@ fn place_after(start: (u32, u32), text: &str) -> (u32, u32) {
     text.chars().fold(start, |(line, column), letter| if letter == '\n' { (line + 1, 1) } else { (line, column + 1) })
 }
 
-impl Flow<'_, '_> {
+impl<'t, 's> Flow<'t, 's> {
+    fn new(tokens: &'t Tokens<'s>, bindings: &'t Bindings<'s>) -> Flow<'t, 's> {
+        let mut arguments = BTreeMap::<_, Vec<Span>>::new();
+        for (function, binding) in bindings.all.iter().enumerate() {
+            for (index, start) in binding.calls.iter().flat_map(|call| tokens.elements(*call).enumerate()) {
+                arguments.entry((function, index)).or_default().push(start..tokens.expression_end(start));
+            }
+        }
+        Flow { tokens, bindings, known: BTreeMap::new(), parameters: BTreeMap::new(), arguments, depth: 0 }
+    }
+
     /// The tokens of the literals that are the first argument of an operation, each with how sure that is.
     fn passed_literals(mut self) -> BTreeMap<usize, Certainty> {
         let tokens = self.tokens;
@@ -143,9 +153,8 @@ impl Flow<'_, '_> {
 
     /// What the calls of its function give for a parameter.
     fn arguments(&self, parameter: Parameter) -> Vec<Span> {
-        let calls = self.function_of(parameter).into_iter().flat_map(|function| &function.calls);
-        let starts = calls.filter_map(|call| self.tokens.elements(*call).nth(parameter.index));
-        starts.map(|start| start..self.tokens.expression_end(start)).collect()
+        let function = parameter.function.and_then(|at| self.bindings.meant(at));
+        function.and_then(|function| self.arguments.get(&(function, parameter.index))).cloned().unwrap_or_default()
     }
 
     fn function_of(&self, parameter: Parameter) -> Option<&Binding<'_>> {
