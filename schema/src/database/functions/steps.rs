@@ -141,14 +141,16 @@ impl Suspended {
             return Ok(call);
         }
         let mut lease = call.load().await?.map_err(|thrown| not_replayed(&Step::Threw(thrown)))?;
-        let inputs = call.inputs.clone().unwrap_or_default();
+        let inputs = call.inputs.take().unwrap_or_default();
         let replayed = call.engine.replay(Meter::new(call.database.limits(), false), move |host| {
             lease.instance().attach(host);
             let ended =
                 inputs.iter().map(|input| input.enter(lease.instance())).find(|step| !matches!(step, Step::Ask(_)));
-            ended.map_or(Ok(lease), Err)
+            ended.map_or(Ok((lease, inputs)), Err)
         });
-        call.lease = Some(replayed.await?.map_err(|step| not_replayed(&step))?);
+        let (lease, inputs) = replayed.await?.map_err(|step| not_replayed(&step))?;
+        call.lease = Some(lease);
+        call.inputs = Some(inputs);
         Ok(call)
     }
 }
