@@ -164,7 +164,7 @@ impl From<database::Pause> for JobPause {
 
 impl From<JobInfo> for Job {
     fn from(info: JobInfo) -> Job {
-        let JobInfo { id, kind, name, key, detail, attempts, created_micros, due_micros, error } = info;
+        let JobInfo { id, kind, name, key, detail, attempts, created_micros, due_micros, error, .. } = info;
         let kind = match kind {
             database::JobKind::Call => JobKind::Call,
             database::JobKind::Schedule => JobKind::Schedule,

@@ -50,6 +50,8 @@ pub struct JobInfo {
     pub detail: String,
     /// Its attempts so far.
     pub attempts: u32,
+    /// Whether it is a request with the option `attempts`.
+    pub has_attempts_max: bool,
     /// When it was added, in microseconds since 1970.
     pub created_micros: i64,
     /// When it is due, or was given up.
@@ -294,13 +296,16 @@ impl JobInfo {
             key: None,
             detail: String::new(),
             attempts: 0,
+            has_attempts_max: false,
             created_micros: place.time_micros,
             due_micros: place.time_micros,
             error: Some(error),
         }
     }
 
-    pub(super) fn of(place: &Place, Job { work, created_micros, attempts, error, key, .. }: Job) -> JobInfo {
+    pub(super) fn of(place: &Place, job: Job) -> JobInfo {
+        let has_attempts_max = job.has_attempts_max();
+        let Job { work, created_micros, attempts, error, key, .. } = job;
         let (kind, name, detail) = match work {
             Work::Call { run, argument } => (JobKind::Call, run, argument),
             Work::Schedule(Schedule { run, times: Times::Cron { cron, time_zone } }) => {
@@ -323,6 +328,7 @@ impl JobInfo {
             key,
             detail,
             attempts,
+            has_attempts_max,
             created_micros,
             due_micros: place.time_micros,
             error,

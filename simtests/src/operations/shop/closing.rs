@@ -114,8 +114,8 @@ async fn hurry(database: Database) -> Option<(Vec<String>, bool)> {
     database.node().begin(Consistency::Strong, now() + SETTLE_TIME_MAX).await.ok()?;
     let mut jobs = database.jobs(&admin, JobState::Waiting, JOBS_MAX).await.ok()?;
     jobs.retain(|job| job.kind != JobKind::Schedule);
-    // A text has one attempt. If it were given up before the retry, that would send it again, as an admin may ask.
-    let ids = Vec::from_iter(jobs.iter().filter(|job| job.name != "texts").map(|job| job.id.clone()));
+    // A request may use up its `attempts` before the retry, which would then give it new ones, as an admin may ask.
+    let ids = Vec::from_iter(jobs.iter().filter(|job| !job.has_attempts_max).map(|job| job.id.clone()));
     if !ids.is_empty() {
         database.retry_jobs(&admin, Some(&ids)).await.ok()?;
     }
