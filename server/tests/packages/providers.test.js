@@ -1,6 +1,6 @@
-// Hooks that the providers' own packages or schemes sign, and forms beside those of Stripe's client.
+// Hooks that the providers' own packages or schemes sign, webhooks that they verify, and forms beside those of Stripe's client.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createHmac, generateKeyPairSync, sign } from "node:crypto";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -10,7 +10,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { build } from "esbuild";
 import { Webhook } from "standardwebhooks";
 import Stripe from "stripe";
@@ -20,6 +22,7 @@ const SECRETS = {
   stripe: ["whsec_abcdefghijklmnopqrstuvwxyz012345", "whsec_the0previous0secret0of0the0hook0"],
   // Its key begins and ends with white space.
   standard: [`whsec_${Buffer.from("\n0123456789abcdefghijkl ").toString("base64")}`],
+  partner: ["current", "previous"].map((word) => `whsec_${Buffer.from(word.repeat(4)).toString("base64")}`),
   shared: ["It's a Secret to Everybody"],
   "meta-handshake": ["a token of our own choosing"],
   discord: [Buffer.from(discordKeys.publicKey.export({ format: "jwk" }).x, "base64url").toString("hex")],
@@ -35,6 +38,7 @@ const now = () => Math.floor(Date.now() / 1000);
 
 const provider = createServer(async (request, response) => {
   const body = await text(request);
+  if (request.url === "/partner") return provider.emit("webhook", request.headers, body, response);
   response.end("{}");
   provider.emit("form", body);
 }).listen(0, "127.0.0.1");
@@ -57,7 +61,7 @@ const url = line.split(" ").at(-1);
 async function serve() {
   const hook = ([name, secret]) => `@hook(name: "${name}", run: "${name}", secret: "${secret}"${name === "meta" ? ", methods: [GET, POST]" : ""})`;
   await writeFile(join(folder, "schema.graphql"), `type Note @collection { id: ID! }
-    type Mutation { send(form: JSON!): Boolean @function(role: "public") }
+    type Mutation { send(form: JSON!): Boolean @function(role: "public")  notify(id: String): Boolean @function(role: "public") }
     extend schema ${Object.entries(HOOKS).map(hook).join(" ")}`);
   // A debug build is slow.
   let config = `limits = { function_time_ms = 120000, timeout_ms = 120000 }
@@ -65,6 +69,7 @@ async function serve() {
     [functions]
     readable_secrets = ["stripe", "standard"]
     env.PUBLIC_URL = "https://api.example.com"
+    destinations.partner = { url = "http://127.0.0.1:${port}/partner", webhook_secret = "partner" }
     destinations.stripe.url = "http://127.0.0.1:${port}"\n`;
   for (const [name, values] of Object.entries(SECRETS)) {
     const files = values.map((_, nth) => `${name}-${nth}.secret`);
@@ -109,6 +114,36 @@ for (const hook of ["standard", "standardPackage"]) {
     assert.equal(await post(hook, headers(now() - 3600)), 401);
   });
 }
+
+async function notify(id) {
+  const body = JSON.stringify({ query: "mutation ($id: String) { notify(id: $id) }", variables: { id } });
+  const response = await fetch(`${url}/graphql`, { method: "POST", headers: { "content-type": "application/json" }, body });
+  assert.deepEqual((await response.json()).data, { notify: null });
+}
+
+/** The next webhook, which the package accepts under both secrets of a rotation. It is answered with this status. */
+async function receive(status) {
+  const [headers, body, response] = await once(provider, "webhook");
+  response.writeHead(status).end();
+  for (const secret of SECRETS.partner) assert.deepEqual(new Webhook(secret).verify(body, headers), { type: "paid ä😀" });
+  assert.throws(() => new Webhook(SECRETS.standard[0]).verify(body, headers), /No matching signature/);
+  return { id: headers["webhook-id"], time: Number(headers["webhook-timestamp"]), key: headers["idempotency-key"] };
+}
+
+test("each attempt at a Standard Webhook is signed at its own time, with the same id", async () => {
+  const [first] = await Promise.all([receive(503), notify()]);
+  assert.equal(first.id, first.key);
+  while (now() <= first.time) await setTimeout(100);
+  let second;
+  const received = receive(200).then((webhook) => (second = webhook));
+  // A request whose failure is not recorded yet is left alone.
+  const retry = () => promisify(execFile)(process.env.VIVARIUM_BINARY, ["jobs", "retry", "--waiting"], { env: { ...process.env, VIVARIUM_URL: url } });
+  while (!second) await Promise.race([received, retry().then(() => setTimeout(500))]);
+  assert.equal(second.id, first.id);
+  assert.ok(second.time > first.time);
+  const [own] = await Promise.all([receive(200), notify("msg_1")]);
+  assert.equal(own.id, "msg_1");
+});
 
 test("GitHub's own example and a large event are accepted", async () => {
   const example = "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17";

@@ -153,13 +153,19 @@ impl VerifyOptions {
 }
 
 impl NamedSecret {
+    /// The header `webhook-signature` of Standard Webhooks, with a signature for each value. `None` unless all are such
+    /// secrets.
+    pub fn webhook_signature(&self, text: &str) -> Option<String> {
+        let signature = |value: &Vec<u8>| {
+            let key = hmac::Key::new(hmac::HMAC_SHA256, &webhook_key(value)?);
+            Some(format!("v1,{}", STANDARD.encode(hmac::sign(&key, text.as_bytes()))))
+        };
+        Some(self.values.iter().map(signature).collect::<Option<Vec<_>>>()?.join(" "))
+    }
+
     /// Stripe's key is the whole text of a `whsec_` secret. That of Standard Webhooks is the base64 after the prefix.
     fn hmac_keys(&self, algorithm: hmac::Algorithm) -> impl Iterator<Item = hmac::Key> {
-        let keys = self.values.iter().flat_map(|value| {
-            let encoded = value.strip_prefix(b"whsec_").and_then(|rest| str::from_utf8(rest).ok());
-            let decoded = encoded.and_then(decode_base64).filter(|key| key.len() >= DECODED_KEY_BYTES_MIN);
-            decoded.into_iter().chain([value.clone()])
-        });
+        let keys = self.values.iter().flat_map(|value| webhook_key(value).into_iter().chain([value.clone()]));
         keys.map(move |key| hmac::Key::new(algorithm, &key))
     }
 
@@ -207,6 +213,11 @@ impl Algorithm {
             Algorithm::Ed25519 => None,
         }
     }
+}
+
+fn webhook_key(value: &[u8]) -> Option<Vec<u8>> {
+    let encoded = str::from_utf8(value.strip_prefix(b"whsec_")?).ok()?;
+    decode_base64(encoded).filter(|key| key.len() >= DECODED_KEY_BYTES_MIN)
 }
 
 fn public_key(value: &[u8]) -> Option<UnparsedPublicKey<Vec<u8>>> {

@@ -10,12 +10,15 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::time::timeout;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
-use vivarium_schema::database::{DestinationLimits, Outgoing, Reply};
+use vivarium_schema::database::{DestinationLimits, NamedSecret, Outgoing, Reply};
 use vivarium_schema::hex;
 use vivarium_storage::meter::RequestMemory;
 
 const SIGNATURE: HeaderName = HeaderName::from_static("vivarium-signature");
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const WEBHOOK_ID: HeaderName = HeaderName::from_static("webhook-id");
+const WEBHOOK_TIMESTAMP: HeaderName = HeaderName::from_static("webhook-timestamp");
+const WEBHOOK_SIGNATURE: HeaderName = HeaderName::from_static("webhook-signature");
 
 /// A base URL with its credentials.
 pub(crate) struct Destination {
@@ -31,6 +34,8 @@ pub(crate) struct Credentials {
     pub headers: HeaderMap,
     /// That of `Vivarium-Signature`.
     pub key: Option<hmac::Key>,
+    /// It signs each attempt as a Standard Webhook.
+    pub webhook_secret: Option<NamedSecret>,
     /// The values of the secrets that they may carry.
     pub secrets: BTreeMap<String, String>,
 }
@@ -113,9 +118,18 @@ impl Destination {
         headers.extend(self.credentials.headers.clone());
         let idempotency_key = call.request.idempotency_key().unwrap_or(&call.idempotency_key);
         headers.insert(IDEMPOTENCY_KEY, HeaderValue::try_from(idempotency_key)?);
+        let seconds = call.now_micros / 1_000_000;
+        let body = body.as_deref().unwrap_or_default();
         if let Some(key) = &self.credentials.key {
-            let signed = signature(key, call.now_micros / 1_000_000, body.as_deref().unwrap_or_default());
-            headers.insert(SIGNATURE, HeaderValue::try_from(signed)?);
+            headers.insert(SIGNATURE, HeaderValue::try_from(signature(key, seconds, body))?);
+        }
+        if let Some(secret) = &self.credentials.webhook_secret {
+            let id = headers.get(WEBHOOK_ID).unwrap_or(&headers[IDEMPOTENCY_KEY]).clone();
+            let text = format!("{}.{seconds}.{body}", String::from_utf8_lossy(id.as_bytes()));
+            let signed = secret.webhook_signature(&text).expect("the secret was checked with the settings");
+            headers.insert(WEBHOOK_ID, id);
+            headers.insert(WEBHOOK_TIMESTAMP, HeaderValue::from(seconds));
+            headers.insert(WEBHOOK_SIGNATURE, HeaderValue::try_from(signed)?);
         }
         Ok(request)
     }

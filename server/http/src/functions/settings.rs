@@ -66,6 +66,8 @@ pub struct DestinationSettings {
     pub header_files: BTreeMap<String, PathBuf>,
     /// The file with the key of `Vivarium-Signature`.
     pub signing_key_file: Option<PathBuf>,
+    /// The secret that signs each attempt as a Standard Webhook.
+    pub webhook_secret: Option<String>,
     /// The certificate authorities to trust instead of the system's.
     pub ca_file: Option<PathBuf>,
     /// Whether `url` may be plain http, to a private address.
@@ -105,7 +107,9 @@ impl DestinationSettings {
         }
         let key = self.signing_key_file.as_deref().map(read_signing_key).transpose()?;
         let secrets = self.secrets.iter().map(|name| Ok((name.clone(), secret_text(all_secrets, name)?)));
-        let credentials = Credentials { headers, key, secrets: secrets.collect::<Result<_, String>>()? };
+        let secrets = secrets.collect::<Result<_, String>>()?;
+        let webhook_secret = self.webhook_secret.as_ref().map(|name| webhook_secret(all_secrets, name)).transpose()?;
+        let credentials = Credentials { headers, key, webhook_secret, secrets };
         let ca_file = self.ca_file.as_deref().map(expanded).transpose()?;
         Destination::new(url, credentials, self.limits()?, ca_file.as_deref())
     }
@@ -146,6 +150,19 @@ pub(super) fn secret_text(secrets: &BTreeMap<String, NamedSecret>, name: &str) -
     let secret = secrets.get(name).ok_or("it lists a secret that is no key of secret_files")?;
     let texts: Result<Vec<_>, _> = secret.values.iter().cloned().map(String::from_utf8).collect();
     Ok(texts.map_err(|_| format!("the secret {name} is not UTF-8"))?.swap_remove(0))
+}
+
+/// The error is a message fragment.
+fn webhook_secret(secrets: &BTreeMap<String, NamedSecret>, name: &str) -> Result<NamedSecret, String> {
+    // What is no name may be the secret itself.
+    let secret = secrets.get(name).ok_or("webhook_secret is no key of secret_files")?;
+    if secret.webhook_signature("").is_none() {
+        return Err(format!(
+            "the secret {name} is not whsec_ and at least 16 bytes in base64; `echo whsec_$(openssl rand -base64 32)` \
+             generates one"
+        ));
+    }
+    Ok(secret.clone())
 }
 
 /// Reads the key with which this node signs its requests.
@@ -241,6 +258,18 @@ mod tests {
             assert!(message.contains(reason) && !message.contains("hush"), "{message}");
         }
         assert!(!read_hook_secret(Path::new("whsec_hush")).unwrap_err().contains("hush"));
+    }
+
+    #[test]
+    fn a_webhook_secret_must_have_the_standard_form() {
+        let secret = |value: &str| NamedSecret { values: vec![value.into()], is_readable: false };
+        let secrets = [("a", "whsec_hushhushhushhushhushhush"), ("b", "hushhushhushhushhushhush"), ("c", "whsec_hush")];
+        let secrets = BTreeMap::from(secrets.map(|(name, value)| (name.to_owned(), secret(value))));
+        assert!(webhook_secret(&secrets, "a").is_ok());
+        for (name, reason) in [("b", "is not whsec_"), ("c", "at least 16 bytes"), ("whsec_hush", "no key of")] {
+            let message = webhook_secret(&secrets, name).err().unwrap();
+            assert!(message.contains(reason) && !message.contains("hush"), "{message}");
+        }
     }
 
     #[test]

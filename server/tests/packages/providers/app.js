@@ -70,3 +70,5 @@ export function twilio({ url, headers, body }, tx) {
 export const bearer = (_, tx) => tx.verifyAuthorization();
 
 export const send = ({ form }, tx) => tx.send("stripe", { path: "/v1/checkout/sessions", form });
+
+export const notify = ({ id }, tx) => tx.send("partner", { json: { type: "paid ä😀" }, headers: id ? { "Webhook-Id": id, "webhook-timestamp": "1" } : {} });
