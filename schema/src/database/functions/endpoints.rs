@@ -25,8 +25,10 @@ pub struct DestinationLimits {
     pub timeout: Duration,
     /// The largest body that a function gets.
     pub answer_bytes_max: usize,
-    /// How many requests of the queue are in flight.
+    /// How many requests a node has in flight.
     pub concurrency: usize,
+    /// Whether those of actions count, beside those of the queue. The default number would hold up waiting clients.
+    pub counts_actions: bool,
     /// The secrets that its requests may carry.
     pub secrets: BTreeSet<String>,
 }
@@ -38,6 +40,7 @@ impl Default for DestinationLimits {
             timeout: Duration::from_secs(120),
             answer_bytes_max: 4 << 20,
             concurrency: 32,
+            counts_actions: false,
             secrets: BTreeSet::new(),
         }
     }

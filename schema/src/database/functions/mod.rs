@@ -35,6 +35,7 @@ use crate::memory::{Limit, MemoryBudget};
 use crate::plan::Limits;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use tokio::sync::Semaphore;
 
 pub use action::PendingAction;
 #[cfg(madsim)]
@@ -79,6 +80,8 @@ pub(super) struct Functions {
     compiled: Mutex<Option<(String, vivarium_script::Module)>>,
     log: Arc<log::Log>,
     current: Mutex<Option<pool::Current>>,
+    /// By destination.
+    slots: Mutex<BTreeMap<String, Arc<Semaphore>>>,
 }
 
 impl Engines {
@@ -113,6 +116,16 @@ impl Database {
     /// `None` before [`Database::start_jobs`].
     pub(super) fn endpoints(&self) -> Option<Arc<Endpoints>> {
         Some(self.inner.shared.engines.endpoints.get()?.get(&self.inner.name).cloned().unwrap_or_default())
+    }
+
+    /// A permit for each request that this node may have in flight to a destination.
+    pub(super) fn destination_slots(&self, destination: &str) -> Arc<Semaphore> {
+        let new = || Arc::new(Semaphore::new(self.destination_limits(destination).concurrency));
+        lock(&self.inner.functions.slots).entry(destination.to_owned()).or_insert_with(new).clone()
+    }
+
+    pub(super) fn destination_limits(&self, destination: &str) -> DestinationLimits {
+        self.endpoints().unwrap_or_default().limits(destination)
     }
 }
 

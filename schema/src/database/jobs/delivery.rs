@@ -12,7 +12,7 @@ use crate::{ApiError, Code, Database, TransactionError};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, mpsc, oneshot};
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{self, BoxFuture, mutant, sometimes};
 
@@ -34,6 +34,8 @@ pub struct Delivery {
     /// Those of its destination.
     pub limits: DestinationLimits,
     outcome: oneshot::Sender<Result<Reply, String>>,
+    /// Of an action's request, which may outlast its action. A lane holds those of the queue.
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
 /// The deliveries of all databases of a node that wait for the sender. The lanes and the places of actions bound
@@ -149,9 +151,10 @@ impl Database {
         &self,
         id: DocumentId,
         request: Outgoing,
+        slot: Option<OwnedSemaphorePermit>,
     ) -> oneshot::Receiver<Result<Reply, String>> {
         let (delivery, receiver) = self.delivery_of(id, request);
-        self.inner.shared.outbox.add(delivery);
+        self.inner.shared.outbox.add(Delivery { _slot: slot, ..delivery });
         receiver
     }
 
@@ -159,11 +162,7 @@ impl Database {
         let (outcome, receiver) = oneshot::channel();
         let limits = self.destination_limits(&request.destination);
         let (database, id) = (self.inner.name.clone(), row::id_text(id));
-        (Delivery { database, id, request, wants_body: true, limits, outcome }, receiver)
-    }
-
-    fn destination_limits(&self, destination: &str) -> DestinationLimits {
-        self.endpoints().unwrap_or_default().limits(destination)
+        (Delivery { database, id, request, wants_body: true, limits, outcome, _slot: None }, receiver)
     }
 
     /// Runs `then` in the commit that deletes the row. If it fails, it becomes a job, so the request is not sent again.

@@ -7,7 +7,7 @@ use super::stranded;
 use crate::database::Database;
 use crate::database::background::{BackgroundTask, Next, Schedule, TaskKind, Watch};
 use crate::database::expiry::Clock;
-use crate::database::functions::{Endpoints, lock};
+use crate::database::functions::lock;
 use crate::database::request::operation::catch_panic;
 use crate::{TransactionError, commit};
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,9 +79,9 @@ impl BackgroundTask for Lane {
 }
 
 impl Lane {
-    pub(super) fn new(name: String, endpoints: &Endpoints) -> Lane {
-        let at_once = if name.is_empty() { CALLS_AT_ONCE } else { endpoints.limits(&name).concurrency };
-        let slots = Arc::new(Semaphore::new(at_once));
+    pub(super) fn new(name: String, database: &Database) -> Lane {
+        let slots =
+            if name.is_empty() { Arc::new(Semaphore::new(CALLS_AT_ONCE)) } else { database.destination_slots(&name) };
         Lane {
             name,
             slots,

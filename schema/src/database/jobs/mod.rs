@@ -76,7 +76,7 @@ impl BackgroundTask for Lanes {
                 }
                 if !names.is_empty() {
                     self.0.extend(
-                        names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name, &endpoints)))),
+                        names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name, database)))),
                     );
                     return Ok(Next::After(POLL_INTERVAL));
                 }

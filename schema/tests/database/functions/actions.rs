@@ -12,7 +12,7 @@ use std::task::Poll;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use vivarium_schema::Request;
-use vivarium_schema::database::{Delivery, JobState, Reply};
+use vivarium_schema::database::{Delivery, DestinationLimits, Endpoints, JobState, Reply};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime;
 
@@ -385,5 +385,60 @@ fn a_misused_request_or_response_names_the_cause() {
                 answering(&host.main, || Ok(Reply::new(502, "<html>")), answer(&host.main, acting(code))).await;
             assert_error(&response, "FUNCTION_FAILED", words);
         }
+    });
+}
+
+/// The destination `out` takes one request at a time.
+async fn open_with_one_slot() -> Host {
+    let host = Host::in_folder(tempfile::tempdir().unwrap(), 7).await;
+    apply(&host.main, &format!("{SCHEMA}{ACTIONS}"), Some(&format!("{MODULE}{EXPORTS}"))).await.unwrap();
+    let mut endpoints = Endpoints::new(["slow"], [("in", SECRET)]);
+    let limits = DestinationLimits { concurrency: 1, counts_actions: true, ..DestinationLimits::default() };
+    endpoints.destinations.insert("out".to_owned(), limits);
+    host.main.start_jobs([("main".to_owned(), endpoints)].into());
+    host
+}
+
+#[test]
+fn actions_and_the_queue_share_the_concurrency_of_a_destination() {
+    run(async {
+        let host = open_with_one_slot().await;
+        let db = &host.main;
+        result(db, "tx.send('out', { body: 'queued' })").await;
+        let queued = next(db).await;
+        let code = "const out = (body) => ctx.fetch('out', { body });
+            return (await Promise.race([out('first'), out('second'), ctx.fetch('slow', { body: 'free' })])).status";
+        let action = begin(db, acting(code));
+        let free = next(db).await;
+        assert_eq!(free.request.body.as_deref(), Some("free"), "a request has passed the limit");
+        free.finish(Ok(Reply::new(201, "")));
+        queued.finish(Ok(Reply::new(200, "")));
+        let first = next(db).await;
+        assert_eq!((first.request.body.as_deref(), action.is_finished()), (Some("first"), false));
+        first.finish(Ok(Reply::new(200, "")));
+        assert_eq!(next(db).await.request.body.as_deref(), Some("second"));
+        assert_eq!(values(&action.await.unwrap()), "201");
+    });
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_of_an_action_without_a_slot_is_detected() {
+    let test = "functions::actions::actions_and_the_queue_share_the_concurrency_of_a_destination";
+    runtime::mutation_testing::assert_killed("action-takes-no-slot", test);
+}
+
+#[test]
+fn a_request_that_has_waited_for_a_slot_obeys_a_pause() {
+    run(async {
+        let host = open_with_one_slot().await;
+        let db = &host.main;
+        let action = begin(db, acting("await Promise.all([ctx.fetch('out'), ctx.fetch('out')])"));
+        let first = next(db).await;
+        db.pause_jobs(&Session::admin()).await.unwrap();
+        first.finish(Ok(Reply::new(200, "")));
+        let (response, sent) = answering(db, || Ok(Reply::new(200, "")), action).await;
+        assert_error(&response.unwrap(), "UNAVAILABLE", "paused");
+        assert_eq!(sent, 0);
     });
 }

@@ -77,7 +77,7 @@ pub struct DestinationSettings {
     pub timeout_ms: Option<usize>,
     /// The largest body that a function gets.
     pub answer_bytes_max: Option<usize>,
-    /// How many requests of the queue are in flight.
+    /// How many requests a node has in flight. The default bounds only the queue.
     pub concurrency: Option<usize>,
     /// The secrets that its requests may carry.
     #[serde(default)]
@@ -139,6 +139,7 @@ impl DestinationSettings {
             timeout: timeout_ms.map_or(usual.timeout, |ms| Duration::from_millis(ms as u64)),
             answer_bytes_max: answer_bytes_max.unwrap_or(usual.answer_bytes_max),
             concurrency: within("concurrency", self.concurrency, CONCURRENCY_MAX)?.unwrap_or(usual.concurrency),
+            counts_actions: self.concurrency.is_some(),
             secrets: self.secrets.clone(),
         })
     }

@@ -68,7 +68,7 @@ impl Action {
         match step {
             Step::Done(result) if result.len() <= JSON_BYTES_MAX => {
                 pending.start(started).await?;
-                pending.finish_calls().await?;
+                pending.finish().await?;
                 Ok(result)
             }
             Step::Threw(thrown) => {

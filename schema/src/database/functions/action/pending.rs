@@ -1,4 +1,5 @@
-//! The requests and calls that an action waits for. Requests leave at once; calls run one at a time, in their order.
+//! The requests and calls that an action waits for. Requests leave as soon as their destination has a slot; calls
+//! run one at a time, in their order.
 //!
 //! Invariant: each is handed on once. A call never runs while its action has an engine, so they cannot wait for each other.
 
@@ -14,18 +15,32 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use vivarium_consensus::Error;
-use vivarium_storage::runtime::{self, Instant, mutant, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant, sometimes};
 
 pub(super) struct Pending<'a> {
     action: &'a Action,
     meter: Arc<Meter>,
+    unsent: Vec<Unsent>,
     fetches: Vec<Fetch>,
     /// Each with its number, its export and its argument.
     calls: VecDeque<(usize, String, String)>,
     /// For the texts of its request, and of all that it has started.
     memory: Reservation,
+}
+
+/// A request that waits for a slot of its destination.
+struct Unsent {
+    number: usize,
+    request: Outgoing,
+    slot: BoxFuture<'static, OwnedSemaphorePermit>,
+}
+
+enum Event {
+    Reply(Fetch, Result<Reply, String>),
+    Slot(Unsent, OwnedSemaphorePermit),
+    Call,
 }
 
 struct Fetch {
@@ -46,7 +61,7 @@ impl<'a> Pending<'a> {
     pub(super) fn new(action: &'a Action, meter: Arc<Meter>) -> Pending<'a> {
         let mut memory = action.asked.database.inner.shared.engines.pool.running.reserve();
         memory.set(action.asked.request.text_bytes());
-        Pending { action, meter, fetches: Vec::new(), calls: VecDeque::new(), memory }
+        Pending { action, meter, unsent: Vec::new(), fetches: Vec::new(), calls: VecDeque::new(), memory }
     }
 
     /// Sends the requests, and queues the calls.
@@ -61,7 +76,7 @@ impl<'a> Pending<'a> {
         }
         for (number, effect) in effects {
             match effect {
-                Effect::Fetch(request) => self.send(number, request),
+                Effect::Fetch(request) => self.send_or_hold(number, request),
                 Effect::Call(export, argument) => self.calls.push_back((number, export, argument)),
             }
         }
@@ -71,55 +86,83 @@ impl<'a> Pending<'a> {
     /// An answer that has come, or else that of the next call, or else the next that comes.
     pub(super) async fn next(&mut self) -> Result<Answer, TransactionError> {
         loop {
-            let left = self.action.deadline.saturating_duration_since(runtime::now());
-            let has_call = !self.calls.is_empty();
-            let replied = std::future::poll_fn(|context| match self.poll_fetches(context) {
-                Poll::Pending if has_call => Poll::Ready(None),
-                polled => polled.map(Some),
-            });
-            match runtime::timeout(left, replied).await.map_err(|_| Error::DeadlineExceeded)? {
-                Some((fetch, Err(_))) if mutant("action-sends-request-again") => self.send(fetch.number, fetch.request),
-                Some((fetch, outcome)) => return Ok(self.answer_of(&fetch, outcome)),
-                None => return self.run_call().await,
+            if let Some(answer) = self.advance().await? {
+                return Ok(answer);
             }
         }
     }
 
-    /// Runs the calls that are left when the action has returned.
-    pub(super) async fn finish_calls(&mut self) -> Result<(), TransactionError> {
-        while !self.calls.is_empty() {
-            self.run_call().await?;
+    /// Runs the calls and sends the requests that are left when the action has returned.
+    pub(super) async fn finish(&mut self) -> Result<(), TransactionError> {
+        while !self.calls.is_empty() || !self.unsent.is_empty() {
+            self.advance().await?;
         }
         Ok(())
     }
 
     /// The destination of the oldest request without an answer.
     pub(super) fn awaited_destination(&self) -> Option<&str> {
-        self.fetches.first().map(|fetch| fetch.request.destination.as_str())
+        let sent = self.fetches.first().map(|fetch| &fetch.request);
+        sent.or(self.unsent.first().map(|unsent| &unsent.request)).map(|request| request.destination.as_str())
     }
 
-    fn send(&mut self, number: usize, request: Outgoing) {
+    async fn advance(&mut self) -> Result<Option<Answer>, TransactionError> {
+        let left = self.action.deadline.saturating_duration_since(runtime::now());
+        let event = runtime::timeout(left, std::future::poll_fn(|context| self.poll_event(context))).await;
+        match event.map_err(|_| Error::DeadlineExceeded)? {
+            Event::Reply(fetch, Err(_)) if mutant("action-sends-request-again") => {
+                self.send_or_hold(fetch.number, fetch.request);
+            }
+            Event::Reply(fetch, outcome) => return Ok(Some(self.answer_of(&fetch, outcome))),
+            Event::Slot(unsent, slot) => {
+                self.action.asked.bounded(self.next_deadline(), Asked::check_may_send).await?;
+                self.send(unsent.number, unsent.request, Some(slot));
+            }
+            Event::Call => return self.run_call().await.map(Some),
+        }
+        Ok(None)
+    }
+
+    fn send_or_hold(&mut self, number: usize, request: Outgoing) {
+        let database = &self.action.asked.database;
+        if !database.destination_limits(&request.destination).counts_actions || mutant("action-takes-no-slot") {
+            return self.send(number, request, None);
+        }
+        let slots = database.destination_slots(&request.destination);
+        if let Ok(slot) = slots.clone().try_acquire_owned() {
+            return self.send(number, request, Some(slot));
+        }
+        let slot = Box::pin(async move { slots.acquire_owned().await.expect("the semaphore is never closed") });
+        self.unsent.push(Unsent { number, request, slot });
+    }
+
+    fn send(&mut self, number: usize, request: Outgoing, slot: Option<OwnedSemaphorePermit>) {
         let Asked { database, .. } = &self.action.asked;
         let id = database.node().runtime().document_id();
         #[cfg(madsim)]
         self.action.asked.witness_request(id);
         sometimes("an action sends a request");
-        self.fetches.push(Fetch { number, outcome: database.hand_over_fetch(id, request.clone()), request });
+        self.fetches.push(Fetch { number, outcome: database.hand_over_fetch(id, request.clone(), slot), request });
     }
 
-    fn poll_fetches(&mut self, context: &mut Context<'_>) -> Poll<(Fetch, Result<Reply, String>)> {
+    fn poll_event(&mut self, context: &mut Context<'_>) -> Poll<Event> {
+        for at in 0..self.unsent.len() {
+            if let Poll::Ready(slot) = self.unsent[at].slot.as_mut().poll(context) {
+                return Poll::Ready(Event::Slot(self.unsent.remove(at), slot));
+            }
+        }
         for at in 0..self.fetches.len() {
             if let Poll::Ready(outcome) = Pin::new(&mut self.fetches[at].outcome).poll(context) {
                 let outcome = outcome.unwrap_or_else(|_| Err("the server is stopping".to_owned()));
-                return Poll::Ready((self.fetches.remove(at), outcome));
+                return Poll::Ready(Event::Reply(self.fetches.remove(at), outcome));
             }
         }
-        Poll::Pending
+        if self.calls.is_empty() { Poll::Pending } else { Poll::Ready(Event::Call) }
     }
 
     fn answer_of(&self, Fetch { number, request, .. }: &Fetch, outcome: Result<Reply, String>) -> Answer {
         let name = &request.destination;
-        let limits = self.action.asked.database.endpoints().unwrap_or_default().limits(name);
+        let limits = self.action.asked.database.destination_limits(name);
         let outcome = outcome.map_err(|reason| format!("No answer: {reason}."));
         let json = match outcome.and_then(|reply| reply.members_with_bytes(&limits)) {
             Ok(members) => format!(r#"{{"number":{number},"data":{{{members}}}}}"#),
