@@ -3,6 +3,7 @@
 use super::fixture::*;
 use super::limits::limited;
 use crate::fixtures::server::json as body_of;
+use crate::schema_change::cluster::{Cluster, soon};
 use serde_json::json;
 use std::future::poll_fn;
 use std::ops::ControlFlow::{Break, Continue};
@@ -11,9 +12,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::task::JoinHandle;
+use vivarium_consensus::shards::Replicas;
 use vivarium_schema::Request;
 use vivarium_schema::database::{Delivery, DestinationLimits, Endpoints, JobState, Reply};
 use vivarium_schema::plan::Limits;
+use vivarium_storage::engine::Shard;
 use vivarium_storage::runtime;
 
 const ACTIONS: &str = r#"
@@ -441,4 +444,31 @@ fn a_request_that_has_waited_for_a_slot_obeys_a_pause() {
         assert_error(&response.unwrap(), "UNAVAILABLE", "paused");
         assert_eq!(sent, 0);
     });
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "make long"]
+async fn long_an_action_writes_to_all_shards_and_runs_once_in_its_cluster() {
+    let cluster = Cluster::of(3).await;
+    let db = &cluster.nodes[&1];
+    apply(db, &format!("{SCHEMA}{ACTIONS}"), Some(&format!("{MODULE}{EXPORTS}"))).await.unwrap();
+    cluster.nodes.values().for_each(start_jobs);
+    db.node().set_replicas(Replicas::One, soon()).await.unwrap();
+    let is_spread = || db.node().shard_report().unwrap().served.len() < Shard::COUNT / 2;
+    let is_settled = async || is_spread() && db.node().shard_status().await.is_ok_and(|it| it.is_settled);
+    until("the shards are at rest", is_settled).await;
+
+    let code = r#"const name = await (await ctx.fetch('out')).text();
+        for (let line = 0; line < 12; line++) await ctx.call('record', `${line}`);
+        const create = `mutation { createNote(data: { name: "${name}" }) { note { id } } }`;
+        return ctx.call('write', { code: `return (await tx.admin('${create}')).createNote.note` })"#;
+    let request = Request { query: format!("mutation {{ {} {{ name }} }}", field("make", code)), ..keyed("") };
+    let action = begin(db, request.clone());
+    let delivery = next(db).await;
+    let repeat = begin(&cluster.nodes[&2], request.clone());
+    delivery.finish(Ok(Reply::new(200, "paid")));
+    assert_eq!(values(&action.await.unwrap()), "paid");
+    assert_eq!(values(&repeat.await.unwrap()), "paid");
+    assert_eq!(values(&answer(&cluster.nodes[&3], request).await), "paid");
+    assert_eq!(logged(&cluster.nodes[&3]).await.len(), 12);
 }
