@@ -6,6 +6,7 @@
 mod aggregate;
 mod deferred;
 mod earlier;
+mod find;
 mod locks;
 mod pause;
 mod scan;

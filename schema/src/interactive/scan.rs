@@ -70,6 +70,11 @@ impl Scan {
         self.is_ordered
     }
 
+    /// Makes a scan without an order return its first records before it has found all: its caller may stop early.
+    pub fn read_in_pieces(&mut self) {
+        self.parts.iter_mut().for_each(Batches::read_in_pieces);
+    }
+
     /// Whether it is known without a read that no records follow.
     pub fn has_ended(&self) -> bool {
         self.left == 0 || self.parts.iter().all(Batches::has_ended)

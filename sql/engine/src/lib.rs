@@ -28,7 +28,7 @@ pub use parse::{
     sequence_name,
 };
 pub use source::{
-    Column, Comparison, DataSource, Explained, Filter, MemoryAccount, Nearest, Order, Returns, Scan, Scanned, Session,
+    Column, Comparison, DataSource, Explained, Filter, Index, MemoryAccount, Nearest, Order, Returns, Scan, Scanned, Session,
     Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;

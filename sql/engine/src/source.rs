@@ -1,6 +1,8 @@
 //! The interface between the engine and its host: tables, their rows, the session, and functions that need either.
 //! The engine calls all of it on the statement's thread, and may have several scans open at once.
 
+use std::sync::Arc;
+
 use jiff::tz::TimeZone;
 
 use crate::{EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle, Type, Value};
@@ -175,10 +177,21 @@ pub struct Table {
     pub key: Vec<usize>,
     /// The columns that the source can search without a full scan. Index joins look up their keys in these.
     pub indexed: Vec<usize>,
+    /// Its unique indexes, and those on several columns.
+    pub indexes: Vec<Index>,
     /// The columns that `@@` takes, each with the language that the host's function gets as a third argument.
     pub searched: Vec<(usize, String)>,
     /// About how many rows it has, if known.
     pub rows: Option<u64>,
+}
+
+/// An index, in which the source finds rows by the values of any number of its first columns.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Index {
+    /// Its columns, in their order.
+    pub columns: Vec<usize>,
+    /// Whether at most one row has given values in all of them.
+    pub is_unique: bool,
 }
 
 /// A scan request. The source must honour `columns`; the other fields are hints.
@@ -217,6 +230,9 @@ pub enum Filter {
     Compare(usize, Comparison, Value),
     /// The column equals one of the values. The list is non-empty, distinct and ascending.
     In(usize, Vec<Value>),
+    /// The columns equal one of the rows, which are distinct and ascending. There is at least one. The engine may stop
+    /// early if they match many rows, so the source should not find all of them first.
+    Among(Vec<usize>, Arc<[Row]>),
     /// The column is null.
     IsNull(usize),
     /// The column is not null.
@@ -303,6 +319,9 @@ impl Filter {
         match self {
             Filter::Compare(at, comparison, value) => !column(*at).is_null() && comparison.holds(column(*at), value),
             Filter::In(at, values) => values.binary_search(column(*at)).is_ok(),
+            Filter::Among(columns, rows) => {
+                rows.binary_search_by(|row| row.iter().cmp(columns.iter().map(|at| column(*at)))).is_ok()
+            }
             Filter::IsNull(at) => column(*at).is_null(),
             Filter::IsNotNull(at) | Filter::Near(at, ..) | Filter::Words(at, _) => !column(*at).is_null(),
             Filter::Prefix(at, prefix) => matches!(column(*at), Value::Text(text) if text.starts_with(prefix)),

@@ -3,6 +3,7 @@
 //! Invariant: every record comes from the transaction, so the caller's rules have been applied to it.
 
 mod distance;
+mod keys;
 mod pushdown;
 mod rows;
 mod sequence;

@@ -2,8 +2,10 @@
 //!
 //! Invariant: the queries return every row that matches the filter. They get a limit only if they return no other row.
 
+use super::keys::Keys;
 use super::{distance, text};
 use crate::tables::{Column, Content, IndexKind, Start, Table};
+use std::collections::BTreeSet;
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::filter::{Criterion, Operator, TextOperator};
 use vivarium_schema::interactive::{Nearest, Query, SortKey};
@@ -37,10 +39,10 @@ struct Translator<'a> {
 pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQueries {
     // A link table's query finds the records at one end, and each of them has any number of rows.
     let mut translator = Translator { catalog, table, is_exact: table.links.is_none() };
-    let conjuncts = match &scan.filter {
-        Some(Filter::And(filters)) => filters.as_slice(),
-        filter => filter.as_slice(),
-    };
+    let conjuncts = conjuncts(scan);
+    if let Some(queries) = Keys::of(table, conjuncts).and_then(|keys| queries_of_keys(catalog, table, &keys)) {
+        return ScanQueries { queries, has_order: scan.order.is_empty(), nearest: None };
+    }
     let many_keys = conjuncts.iter().enumerate().find_map(|(at, filter)| match filter {
         Filter::In(column, values) if values.len() > KEYS_MAX && is_key(table, *column) => {
             let parts =
@@ -50,7 +52,7 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
         _ => None,
     });
     let others = conjuncts.iter().enumerate().filter(|(at, _)| many_keys.as_ref().is_none_or(|(split, _)| split != at));
-    let criteria = others.filter_map(|(_, filter)| translator.criterion(filter)).collect();
+    let criteria = joined(others.filter_map(|(_, filter)| translator.criterion(filter)));
     let query = Query { collection: table.collection, criteria, order: Vec::new(), limit: None };
     if let Some((_, parts)) = many_keys {
         let with = |part| Query { criteria: [&[part], &query.criteria[..]].concat(), ..query.clone() };
@@ -80,6 +82,49 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
         nearest,
         queries: halves.into_iter().map(|half| Query { criteria: vec![half], ..query.clone() }).collect(),
     }
+}
+
+/// The parts of a scan's filter that must all hold.
+pub(super) fn conjuncts(scan: &Scan) -> &[Filter] {
+    match &scan.filter {
+        Some(Filter::And(filters)) => filters.as_slice(),
+        filter => filter.as_slice(),
+    }
+}
+
+/// The queries for keys of several columns. `None` if a key has no criterion, since they would then share records.
+fn queries_of_keys(catalog: &Catalog, table: &Table, keys: &Keys<'_>) -> Option<Vec<Query>> {
+    let query = |filter: Filter| {
+        let Filter::And(parts) = filter else { return None };
+        let mut translator = Translator { catalog, table, is_exact: true };
+        let (key, others) = parts.split_at(keys.rows[0].len());
+        let mut criteria: Vec<Criterion> = key.iter().map(|part| translator.criterion(part)).collect::<Option<_>>()?;
+        criteria.extend(others.iter().filter_map(|other| translator.criterion(other)));
+        Some(Query { collection: table.collection, criteria: joined(criteria), order: Vec::new(), limit: None })
+    };
+    keys.filters()?.map(query).collect()
+}
+
+/// Joins the criteria on the record at the end of one relation, so that an index on several of its fields can find it.
+fn joined(criteria: impl IntoIterator<Item = Criterion>) -> Vec<Criterion> {
+    let mut all: Vec<Criterion> = Vec::new();
+    for criterion in criteria {
+        let Criterion::Related(path, inner) = criterion else {
+            all.push(criterion);
+            continue;
+        };
+        match all.iter_mut().find(|other| matches!(other, Criterion::Related(at, _) if *at == path)) {
+            Some(Criterion::Related(_, earlier)) => {
+                let parts = match std::mem::replace(&mut **earlier, Criterion::All(Vec::new())) {
+                    Criterion::All(parts) => parts,
+                    only => vec![only],
+                };
+                **earlier = Criterion::All(joined(parts.into_iter().chain([*inner]).collect::<Vec<_>>()));
+            }
+            _ => all.push(Criterion::Related(path, inner)),
+        }
+    }
+    all
 }
 
 /// The criteria that match exactly the rows of a filter, if one query should have them.
@@ -131,7 +176,14 @@ impl Translator<'_> {
     fn criterion(&mut self, filter: &Filter) -> Option<Criterion> {
         let criterion = match filter {
             Filter::And(filters) => {
-                Some(Criterion::All(filters.iter().filter_map(|each| self.criterion(each)).collect()))
+                Some(Criterion::All(joined(filters.iter().filter_map(|each| self.criterion(each)))))
+            }
+            Filter::Among(columns, rows) => {
+                self.is_exact &= columns.len() == 1;
+                let list = |(at, column): (usize, &usize)| {
+                    Filter::In(*column, Vec::from_iter(BTreeSet::from_iter(rows.iter().map(|row| row[at].clone()))))
+                };
+                self.criterion(&Filter::And(columns.iter().enumerate().map(list).collect()))
             }
             Filter::Or(filters) => {
                 filters.iter().map(|each| self.criterion(each)).collect::<Option<_>>().map(Criterion::Any)
@@ -190,10 +242,10 @@ impl Translator<'_> {
             Filter::IsNull(_) => Operator::IsNull(true),
             Filter::IsNotNull(_) => Operator::IsNull(false),
             Filter::In(_, values) => {
-                Operator::In(values.iter().map(|value| self.stored(column, value)).collect::<Option<_>>()?)
+                Operator::In(values.iter().map(|value| stored(self.catalog, column, value)).collect::<Option<_>>()?)
             }
-            Filter::Compare(_, Comparison::Equal, value) => Operator::Equal(self.stored(column, value)?),
-            Filter::Compare(_, Comparison::NotEqual, value) => Operator::NotEqual(self.stored(column, value)?),
+            Filter::Compare(_, Comparison::Equal, value) => Operator::Equal(stored(self.catalog, column, value)?),
+            Filter::Compare(_, Comparison::NotEqual, value) => Operator::NotEqual(stored(self.catalog, column, value)?),
             Filter::Near(_, centre, meters) if *meters >= 0.0 => {
                 Operator::Within(Region::Circle(distance::point(centre).ok()?, *meters))
             }
@@ -206,38 +258,38 @@ impl Translator<'_> {
                 Operator::In(numbers.filter(holds).map(Stored::Int).collect())
             }
             _ if !column.is_ordered => return None,
-            Filter::Compare(_, Comparison::Less, value) => Operator::Less(self.stored(column, value)?),
-            Filter::Compare(_, Comparison::LessOrEqual, value) => Operator::LessOrEqual(self.stored(column, value)?),
-            Filter::Compare(_, Comparison::Greater, value) => Operator::Greater(self.stored(column, value)?),
+            Filter::Compare(_, Comparison::Less, value) => Operator::Less(stored(self.catalog, column, value)?),
+            Filter::Compare(_, Comparison::LessOrEqual, value) => Operator::LessOrEqual(stored(self.catalog, column, value)?),
+            Filter::Compare(_, Comparison::Greater, value) => Operator::Greater(stored(self.catalog, column, value)?),
             Filter::Compare(_, Comparison::GreaterOrEqual, value) => {
-                Operator::GreaterOrEqual(self.stored(column, value)?)
+                Operator::GreaterOrEqual(stored(self.catalog, column, value)?)
             }
             Filter::Prefix(_, prefix) => Operator::Text(TextOperator::StartsWith(prefix.clone())),
             Filter::Contains(_, part) => Operator::Text(TextOperator::Contains(part.clone())),
-            Filter::Near(..) | Filter::LowerContains(..) | Filter::Words(..) | Filter::And(_) | Filter::Or(_) => {
+            Filter::Among(..) | Filter::Near(..) | Filter::LowerContains(..) | Filter::Words(..) | Filter::And(_) | Filter::Or(_) => {
                 return None;
             }
         })
     }
+}
 
-    /// The stored value that reads as exactly this one, if there is any.
-    fn stored(&self, column: &Column, value: &Value) -> Option<Stored> {
-        let Content::Value(field) = &column.content else { return None };
-        let scalar = match (field.kind, value) {
-            (FieldKind::Scalar(scalar), Value::Text(text)) if scalar.representation() == Representation::String => {
-                let text = if column.sql.ty == Type::Bpchar { text.trim_end_matches(' ') } else { text };
-                return Some(Stored::String(text.to_owned()));
-            }
-            (FieldKind::Scalar(_), Value::Int(number)) => return Some(Stored::Int(*number)),
-            (FieldKind::Scalar(scalar), _) => scalar,
-            (_, value) => {
-                let Ok(Input::Enum(name)) = column.to_input(self.catalog, value) else { return None };
-                return Some(Stored::Int(self.catalog.enum_type(column.enum_type()?)?.value_named(&name)?.number));
-            }
-        };
-        let stored = scalar::coerce(scalar.filtered_as(), None, &column.to_input(self.catalog, value).ok()?).ok()?;
-        (column.to_sql(self.catalog, stored.scalar()?).ok()? == *value).then_some(stored)
-    }
+/// The stored value that reads as exactly this one, if there is any.
+pub(super) fn stored(catalog: &Catalog, column: &Column, value: &Value) -> Option<Stored> {
+    let Content::Value(field) = &column.content else { return None };
+    let scalar = match (field.kind, value) {
+        (FieldKind::Scalar(scalar), Value::Text(text)) if scalar.representation() == Representation::String => {
+            let text = if column.sql.ty == Type::Bpchar { text.trim_end_matches(' ') } else { text };
+            return Some(Stored::String(text.to_owned()));
+        }
+        (FieldKind::Scalar(_), Value::Int(number)) => return Some(Stored::Int(*number)),
+        (FieldKind::Scalar(scalar), _) => scalar,
+        (_, value) => {
+            let Ok(Input::Enum(name)) = column.to_input(catalog, value) else { return None };
+            return Some(Stored::Int(catalog.enum_type(column.enum_type()?)?.value_named(&name)?.number));
+        }
+    };
+    let stored = scalar::coerce(scalar.filtered_as(), None, &column.to_input(catalog, value).ok()?).ok()?;
+    (column.to_sql(catalog, stored.scalar()?).ok()? == *value).then_some(stored)
 }
 
 /// A text that is not an id of the collection matches no record.

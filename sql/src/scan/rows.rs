@@ -1,7 +1,8 @@
 //! Reads the rows of a table in batches. The values of foreign keys are looked up once for each batch and column.
 
 use super::TableSource;
-use super::pushdown::push_down;
+use super::keys::Keys;
+use super::pushdown::{conjuncts, push_down};
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table, spelling};
@@ -10,11 +11,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_schema::catalog::{Expression, Field, FieldKind, Function};
 use vivarium_schema::interactive;
 use vivarium_schema::view::Record;
-use vivarium_sql_engine::{Explained, Result, Row, Scan, Type, Value};
-use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
+use vivarium_sql_engine::{Explained, Filter, Result, Row, Scan, Type, Value};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value as Stored, ValueRef};
 
 /// The records that are held in memory at once to tell whether references to them are visible.
 const TARGETS_AT_ONCE: usize = 1_000;
+/// The keys of a unique index that are looked up in one batch.
+const KEYS_AT_ONCE: usize = 1_000;
 
 /// A scan that has been planned, as an iterator of batches.
 pub(crate) struct TableScan {
@@ -22,7 +25,13 @@ pub(crate) struct TableScan {
     source: TableSource,
     table: [String; 2],
     columns: Vec<usize>,
-    parts: VecDeque<interactive::Scan>,
+    parts: VecDeque<Part>,
+}
+
+enum Part {
+    Planned(interactive::Scan),
+    /// The values of whole keys of a unique index, one after the other.
+    Keys(IndexId, Vec<Stored>),
 }
 
 /// The origin of a row: a record and, in a link table, the id at the other end.
@@ -30,23 +39,14 @@ type Origin<'r> = (&'r Record, Option<DocumentId>);
 
 impl TableScan {
     pub fn new(source: &TableSource, table: &Table, scan: &Scan) -> Result<TableScan> {
-        let pushdown = push_down(&source.schema.catalog, &*source.searchable(table)?, scan);
-        let plan = |query| match &pushdown.nearest {
-            Some(nearest) => source.with(|transaction| transaction.scan_nearest(query, nearest).map_err(of_failure)),
-            None => source.with(|transaction| transaction.scan(query).map_err(of_failure)),
-        };
-        let parts: VecDeque<_> = pushdown.queries.iter().map(plan).collect::<Result<_>>()?;
-        Ok(TableScan {
-            is_ordered: pushdown.has_order && parts.iter().all(interactive::Scan::is_ordered),
-            source: source.clone(),
-            table: table.path(),
-            columns: scan.columns.clone(),
-            parts,
-        })
+        let (parts, is_ordered) = source.plan(&*source.searchable(table)?, scan)?;
+        Ok(TableScan { is_ordered, source: source.clone(), table: table.path(), columns: scan.columns.clone(), parts })
     }
 
     pub(super) fn explain(&self) -> Result<Explained> {
-        let first = self.parts.front().expect("a scan has a query");
+        let Some(Part::Planned(first)) = self.parts.front() else {
+            return Ok(Explained { ordered: self.is_ordered, description: "keys of a unique index".to_owned() });
+        };
         let lines = self.source.with(|transaction| transaction.explain(first).map_err(of_failure))?;
         let description = Vec::from_iter(lines.iter().map(|line| line.trim())).join("; ").replace(":;", ":");
         Ok(Explained { ordered: self.is_ordered, description })
@@ -54,14 +54,19 @@ impl TableScan {
 
     fn read(&mut self) -> Result<Option<Vec<Row>>> {
         let (source, Some(part)) = (&self.source, self.parts.front_mut()) else { return Ok(None) };
-        let records = source.wait(async |transaction| transaction.next(part).await)?;
-        if part.has_ended() {
+        let table = source.schema.table(&self.table)?;
+        let (records, has_ended) = match part {
+            Part::Planned(scan) => (source.wait(async |open| open.next(scan).await)?, scan.has_ended()),
+            Part::Keys(index, values) => {
+                (source.wait(async |open| open.find(table.collection, *index, values).await)?, true)
+            }
+        };
+        if has_ended {
             self.parts.pop_front();
         }
         if records.is_empty() {
             return Ok((!self.parts.is_empty()).then(Vec::new));
         }
-        let table = source.schema.table(&self.table)?;
         let Some(links) = table.links else { return source.rows(table, &self.columns, &records).map(Some) };
         let linked =
             source.wait(async |transaction| transaction.links((table.collection, links.field), &records).await)?;
@@ -79,6 +84,33 @@ impl Iterator for TableScan {
 }
 
 impl TableSource {
+    /// The parts of a scan, and whether their records come in its order.
+    fn plan(&self, table: &Table, scan: &Scan) -> Result<(VecDeque<Part>, bool)> {
+        let catalog = &self.schema.catalog;
+        if let Some(keys) = Keys::of(table, conjuncts(scan))
+            && let Some(values) = keys.unique(catalog, table)
+        {
+            let batches = values.chunks(KEYS_AT_ONCE * keys.index.columns.len());
+            return Ok((batches.map(|batch| Part::Keys(keys.index.id, batch.to_vec())).collect(), scan.order.is_empty()));
+        }
+        let pushdown = push_down(catalog, table, scan);
+        let is_of_keys = conjuncts(scan).iter().any(|filter| matches!(filter, Filter::Among(..)));
+        let (mut parts, mut is_ordered) = (VecDeque::new(), pushdown.has_order);
+        for query in &pushdown.queries {
+            self.context.check()?;
+            let mut part = self.with(|open| match &pushdown.nearest {
+                Some(nearest) => open.scan_nearest(query, nearest).map_err(of_failure),
+                None => open.scan(query).map_err(of_failure),
+            })?;
+            if is_of_keys {
+                part.read_in_pieces();
+            }
+            is_ordered &= part.is_ordered();
+            parts.push_back(Part::Planned(part));
+        }
+        Ok((parts, is_ordered))
+    }
+
     /// These columns of records of the table.
     pub fn rows(&self, table: &Table, columns: &[usize], records: &[Record]) -> Result<Vec<Row>> {
         self.rows_from(table, columns, &Vec::from_iter(records.iter().map(|record| (record, None))))

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session, Signature,
+    DataSource, EnumId, Error, Explained, Index, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session, Signature,
     SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
 };
 use vivarium_storage::runtime::mutant;
@@ -98,12 +98,16 @@ impl TableSource {
         let mut indexed: Vec<usize> = firsts.filter(|at| table.columns[*at].is_queryable).collect();
         indexed.sort_unstable();
         indexed.dedup();
+        let stored = table.stored_indexes.iter().filter(|index| index.is_unique || index.columns.len() > 1);
+        let stored = stored.map(|index| Index { columns: index.columns.clone(), is_unique: index.is_unique });
+        let of_id = table.id_column.map(|at| Index { columns: vec![at], is_unique: true });
         Ok(Table {
             schema: table.schema.clone(),
             name: table.name.clone(),
             columns: table.columns.iter().map(|column| column.sql.clone()).collect(),
             key: table.primary_key().map(|key| key.columns.clone()).unwrap_or_default(),
             indexed,
+            indexes: stored.chain(of_id).collect(),
             searched: text::searched_columns(table),
             rows: None,
         })

@@ -70,6 +70,7 @@ fn sketch(name: WantedName, collection: &Collection, description: Option<&String
         columns: Vec::new(),
         id_column: None,
         indexes: Vec::new(),
+        stored_indexes: Vec::new(),
         foreign_keys: Vec::new(),
         checks: Vec::new(),
     };

@@ -12,6 +12,7 @@ mod indexes;
 pub(crate) mod names;
 mod search_path;
 pub(crate) mod spelling;
+mod stored_index;
 pub(crate) mod value;
 
 pub(crate) use build::can_refer;
@@ -20,6 +21,7 @@ pub use declaration::{Sequence, SequenceKind};
 pub use deparse::SqlText;
 pub use names::quote;
 pub use search_path::{BUILT_IN_SCHEMAS, INFORMATION_SCHEMA, PG_CATALOG, SearchPath};
+pub use stored_index::StoredIndex;
 pub use value::input_json;
 pub use vivarium_schema::catalog::{Deferral, ReferentialAction};
 
@@ -63,6 +65,8 @@ pub struct Table {
     pub id_column: Option<usize>,
     /// The primary key first, if there is one. Only declared indexes that are ready, and whose columns the role can filter by.
     pub indexes: Vec<Index>,
+    /// What scans can look up.
+    pub stored_indexes: Vec<StoredIndex>,
     /// One for each reference, and for each end of a link table.
     pub foreign_keys: Vec<ForeignKey>,
     /// The `@check`s that SQL can express, and that no column's type implies.
@@ -180,6 +184,9 @@ impl Tables {
     pub fn new(whole: &Catalog, visible: &Catalog) -> Tables {
         let mut tables = build::tables(whole, visible);
         declaration::complete(whole, &mut tables);
+        for table in &mut tables.tables {
+            table.stored_indexes = StoredIndex::all(visible, table);
+        }
         tables
     }
 

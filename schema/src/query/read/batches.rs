@@ -3,6 +3,7 @@
 //! Invariant: between batches only a position or the candidates' ids are held, never records.
 
 use super::index_ids::CandidateIds;
+use super::pieces::Pieces;
 use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::{Cursor, Outputs, SelectPlan};
@@ -30,6 +31,9 @@ enum State {
     Gathering,
     /// The candidates have been collected, in descending order.
     Fetching(CandidateIds),
+    /// As `Gathering`, but in pieces if the access path allows it.
+    Dividing,
+    Divided(Pieces),
     Ended,
 }
 
@@ -45,6 +49,13 @@ impl Batches {
         // Each page would sort its run of ties again.
         let state = if plan.access_path.needs_no_sort() { State::Streaming } else { State::Window };
         Batches { size: plan.window.count.clamp(1, BATCH), plan, state, is_new: true }
+    }
+
+    /// Makes it return the first candidates of an unordered access path before it has collected all.
+    pub(crate) fn read_in_pieces(&mut self) {
+        if matches!(self.state, State::Gathering) {
+            self.state = State::Dividing;
+        }
     }
 
     /// Whether nothing has been read yet.
@@ -87,6 +98,11 @@ impl Batches {
                 self.state = State::Ended;
                 reader.root_page(plan, outputs).await?.records
             }
+            State::Dividing => {
+                self.state = Box::pin(Pieces::of(reader, &plan.access_path)).await?.map_or(State::Gathering, State::Divided);
+                Vec::new()
+            }
+            State::Divided(pieces) => return Box::pin(pieces.next(reader, &plan.access_path, size)).await,
             State::Gathering => {
                 let mut candidates = reader.all_candidate_ids(&plan.access_path).await?;
                 candidates.ids.reverse();

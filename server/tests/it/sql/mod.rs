@@ -10,6 +10,7 @@ mod constraints;
 mod databases;
 mod declarations;
 pub mod fixture;
+mod keys;
 mod memory_figure;
 mod migrations;
 mod places;
@@ -62,6 +63,8 @@ fn planted_bugs_are_detected() {
         ("summary-ignores-spellings", "sql::reads::pushed_aggregates_change_no_result"),
         ("segment-not-in-read-set", "sql::reads::a_sum_from_columns_conflicts_with_a_write_to_its_table"),
         ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),
+        ("keys-share-their-first-values", "sql::keys::lookups_by_several_columns_change_no_result"),
+        ("piece-ends-its-range", "sql::keys::lookups_by_several_columns_change_no_result"),
         (
             "subquery-reads-writes-of-its-statement",
             "sql::write_statements::subqueries_read_the_tables_as_they_were_before_their_statement",

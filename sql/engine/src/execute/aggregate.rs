@@ -6,7 +6,7 @@ use super::{Env, Pushdown, Reservation, Stream, optional, sort::compare_rows};
 use crate::{
     Order, Result, Row, Value,
     function::{Accumulator, Body, Fold},
-    plan::{Aggregate, Aggregation, Expr, Node, Plan},
+    plan::{Aggregate, Aggregation, Expr, Node, Plan, equated},
 };
 
 /// The most scans with which `min` and `max` replace one.
@@ -104,10 +104,13 @@ impl Env {
 
 /// If all aggregates are `min` or `max` of columns of one table, returns the request for the first row of each.
 pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>> {
-    let mut node = input;
+    let (mut node, mut fixed) = (input, Vec::new());
     let (table, columns, places) = loop {
         node = match &**node {
-            Node::Filter(input, conditions) if !conditions.iter().any(Expr::is_volatile) => input,
+            Node::Filter(input, conditions) if !conditions.iter().any(Expr::is_volatile) => {
+                fixed.extend(conditions.iter().filter_map(equated).map(|(slot, _)| slot));
+                input
+            }
             Node::Search(search) => &search.input,
             Node::Place(input, places, _) => match &**input {
                 Node::Scan(table, columns) => break (table, columns, places),
@@ -115,6 +118,11 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
             },
             _ => return None,
         };
+    };
+    let is_fixed = |column: &&usize| places.iter().any(|(at, slot)| columns[*at] == **column && fixed.contains(slot));
+    let is_indexed = |column: usize| {
+        let mut firsts = table.indexes.iter().filter_map(|index| index.columns.iter().find(|it| !is_fixed(it)));
+        table.indexed.contains(&column) || firsts.any(|first| *first == column)
     };
     let request = |aggregate: &Aggregate| {
         let descending = match aggregate.call.callee.body {
@@ -125,7 +133,7 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
         let slot = aggregate.call.args[0].as_slot().filter(|_| aggregate.filter.is_none())?;
         let column = columns[places.iter().find(|place| place.1 == slot)?.0];
         // Without an index, each request reads the whole table.
-        (plan.aggregates.len() == 1 || table.indexed.contains(&column)).then(|| Pushdown {
+        (plan.aggregates.len() == 1 || is_indexed(column)).then(|| Pushdown {
             filters: Vec::new(),
             order: vec![Order { column: slot, descending, nulls_first: false }],
             nearest: None,

@@ -14,7 +14,7 @@ const INDENT_MAX: usize = 40;
 
 impl Env {
     pub fn explain(&self, plan: &Plan) -> Result<Vec<String>> {
-        let mut explainer = Explainer { env: self, lines: Vec::new(), shown: BTreeSet::new(), lookup: false };
+        let mut explainer = Explainer { env: self, lines: Vec::new(), shown: BTreeSet::new(), lookup: 0 };
         explainer.node(plan, Pushdown::default(), 0)?;
         Ok(explainer.lines)
     }
@@ -25,8 +25,8 @@ struct Explainer<'a> {
     lines: Vec<String>,
     /// The subqueries and `WITH` queries that have already been printed.
     shown: BTreeSet<usize>,
-    /// Whether the next scan is that of an index join. Its first filter stands for the keys, which are not known yet.
-    lookup: bool,
+    /// The keys of the index join that the next scan belongs to. Its first filters stand for them.
+    lookup: usize,
 }
 
 impl Explainer<'_> {
@@ -102,22 +102,26 @@ impl Explainer<'_> {
             JoinMethod::Lateral => "Lateral",
             JoinMethod::Hash if join.left_keys.is_empty() => "Nested Loop",
             JoinMethod::Hash => "Hash",
-            JoinMethod::Index { slot, .. } => {
-                right.filters.insert(0, Filter::IsNotNull(slot));
-                "Index"
-            }
+            JoinMethod::Index { .. } => "Index",
         };
+        let slots = join.looked_up();
+        right.filters.splice(..0, slots.iter().copied().map(Filter::IsNotNull));
         let kind = if join.kind == JoinKind::Inner { String::new() } else { format!(" {:?}", join.kind) };
         self.line(depth, &format!("{method}{kind} Join"));
         let ordered = self.node(&join.left, left, depth + 1)?;
-        self.lookup = method == "Index";
+        self.lookup = slots.len();
         self.node(&join.right, right, depth + 1)?;
         self.subqueries(&join.conditions, depth + 1).map(|()| ordered)
     }
 
     fn scan(&mut self, table: &Table, columns: &[usize], pushdown: &Pushdown, depth: usize) -> Result<bool> {
-        if let (true, Some(Filter::IsNotNull(at))) = (std::mem::take(&mut self.lookup), pushdown.filters.first()) {
-            self.line(depth, &format!("Lookup on {} by {}", table.name, table.columns[columns[*at]].name));
+        let keys = pushdown.filters.iter().take(std::mem::take(&mut self.lookup)).map_while(|filter| match filter {
+            Filter::IsNotNull(at) => Some(table.columns[columns[*at]].name.as_str()),
+            _ => None,
+        });
+        let keys: Vec<&str> = keys.collect();
+        if !keys.is_empty() {
+            self.line(depth, &format!("Lookup on {} by {}", table.name, keys.join(", ")));
             return Ok(false);
         }
         let scan = pushdown.scan(table, columns);
@@ -163,6 +167,10 @@ impl Explainer<'_> {
                     name(column),
                     excerpt(values.iter().map(|value| text(column, value)).collect::<Vec<_>>().join(", "))
                 )
+            }
+            Filter::Among(columns, rows) => {
+                let names: Vec<&str> = columns.iter().map(|column| name(column).as_str()).collect();
+                format!("({}) IN {} rows", names.join(", "), rows.len())
             }
             Filter::IsNull(column) => format!("{} IS NULL", name(column)),
             Filter::IsNotNull(column) => format!("{} IS NOT NULL", name(column)),

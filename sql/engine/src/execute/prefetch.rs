@@ -65,7 +65,7 @@ impl Env {
         if wanted.is_empty() {
             return input;
         }
-        let has_index = wanted.iter().any(|each| indexed_term(&each.searches.search).is_some());
+        let has_index = wanted.iter().any(|each| indexed_terms(&each.searches.search).is_some());
         let (ordered, batch_rows) = (input.ordered, if has_index { BATCH_ROWS_MIN } else { 0 });
         let (env, waiting, memory) = (self.clone(), VecDeque::new(), self.context.reserve());
         let mut prefetcher = Prefetcher { env, input, wanted, waiting, memory, batch_rows, looked_up: 0 };
@@ -142,25 +142,25 @@ impl Prefetcher {
     /// Looks up the keys of a batch in the index.
     fn look_up(&self, wanted: &Wanted) -> Result<()> {
         let (env, searches, search) = (&self.env, &*wanted.searches, &*wanted.searches.search);
-        let (Some((at, slot)), kept) = (indexed_term(search), lock(&searches.kept).clone()) else { return Ok(()) };
+        let (Some((terms, slots)), kept) = (indexed_terms(search), lock(&searches.kept).clone()) else { return Ok(()) };
         if kept.has_lookup_failed || kept.copy.is_some_and(|copy| copy.batch.is_none()) {
             return Ok(());
         }
         let mut keys: Vec<Row> = Vec::new();
         for (row, _) in self.waiting.iter().take(self.looked_up) {
-            keys.extend(self.key(wanted, at..at + 1, row)?);
+            keys.extend(self.key(wanted, terms.clone(), row)?);
         }
         keys.sort_unstable();
         keys.dedup();
         if keys.len() < BATCH_KEYS_MIN || env.copy_whole(searches)? {
             return Ok(());
         }
-        let (filter, key_count, mut count) = (Filter::In(slot, keys.concat()), keys.len(), 0);
+        let (filter, key_count, mut count) = (Filter::Among(slots, keys[..].into()), keys.len(), 0);
         let rows_max = key_count * ROWS_PER_KEY_MAX;
         let (copy, cost) = env.metered(|| {
             let mut rows = env.narrowed(search, vec![filter])?.take(rows_max + 1).inspect(|_| count += 1);
             let bytes_max = env.context.bytes_left() / MEMORY_SHARE;
-            env.sorted(search, &mut rows, Some(Batch { terms: at..at + 1, keys }), bytes_max)
+            env.sorted(search, &mut rows, Some(Batch { terms, keys }), bytes_max)
         });
         let copy = optional(copy)?.flatten().filter(|_| count <= rows_max).map(Arc::new);
         let mut kept = lock(&searches.kept);
@@ -242,10 +242,11 @@ fn evict(groups: &mut Vec<Option<Group>>, bytes_max: usize) -> usize {
     bytes
 }
 
-/// Returns the position and the slot of the equality that an index serves.
-fn indexed_term(search: &Search) -> Option<(usize, usize)> {
-    let at = search.probes.first()?.indexed?;
-    Some((at, search.equalities().get(at)?.key.as_column()?))
+/// Returns the positions and the slots of the equalities that an index serves.
+fn indexed_terms(search: &Search) -> Option<(Range<usize>, Vec<usize>)> {
+    let terms = search.probes.first()?.indexed.clone()?;
+    let slots = search.equalities().get(terms.clone())?.iter().map(|term| term.key.as_column());
+    Some((terms, slots.collect::<Option<_>>()?))
 }
 
 /// Returns the search with which a subquery begins, if it can be made in batches.

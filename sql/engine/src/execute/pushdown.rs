@@ -5,7 +5,7 @@ use super::Env;
 use crate::{
     Comparison, Filter, NO_MODIFIER, Nearest, Order, Row, Scan, Table, Type, Value,
     function::{is_distance, like_literals},
-    plan::{Expr, Join, JoinKind, Op, Probe, Quantified, Term},
+    plan::{Expr, Join, JoinKind, Op, Probe, Quantified, Term, equated},
     value::{
         cast::{Coercion, checked_int, fit},
         datetime::{date_of, midnight},
@@ -18,6 +18,8 @@ const VALUES_MAX: usize = 10_000;
 const DEPTH_MAX: usize = 16;
 /// The most literal runs of one pattern that become filters.
 const LITERALS_MAX: usize = 4;
+/// From this many arms on, an `OR` of equalities of the same columns is a list of keys. A source plans fewer one by one.
+const KEY_ARMS_MIN: usize = 17;
 /// A filter that matches no row. It never reaches the source.
 const NEVER: Filter = Filter::Or(Vec::new());
 
@@ -126,6 +128,12 @@ impl Translator<'_> {
             (Op::Slot(slot), _) => Some(Filter::Compare(*slot, Comparison::Equal, truth.into())),
             (Op::Not, [operand]) => self.filter(operand, !truth, depth + 1),
             (Op::And | Op::Or, operands) => {
+                if expr.op == Op::Or
+                    && truth
+                    && let Some(keys) = self.keys(operands)
+                {
+                    return Some(keys);
+                }
                 let filters: Vec<_> = operands.iter().map(|operand| self.filter(operand, truth, depth + 1)).collect();
                 if (expr.op == Op::And) != truth {
                     let filters = filters.into_iter().filter(|filter| *filter != Some(NEVER)).collect::<Option<_>>()?;
@@ -160,7 +168,14 @@ impl Translator<'_> {
                 let answer = self.env.answer(subquery, &captured.collect::<Option<Vec<_>>>()?).ok()?;
                 let firsts = answer.values.iter().step_by(subquery.tested).take(VALUES_MAX + 1);
                 self.exact &= subquery.tested == 1;
-                one_of(column, &Vec::from_iter(firsts.cloned()))
+                let firsts = one_of(column, &Vec::from_iter(firsts.cloned()))?;
+                match args[..subquery.tested].iter().map(Expr::as_column).collect::<Option<Vec<usize>>>() {
+                    Some(columns) if columns.len() > 1 && firsts != NEVER => {
+                        let rows = answer.values.chunks(columns.len()).map(<[Value]>::to_vec).collect();
+                        Some(Filter::And(vec![firsts, Filter::Among(columns, rows)]))
+                    }
+                    _ => Some(firsts),
+                }
             }
             (Op::Call(callee), [text, pattern]) if matches!(callee.name.as_str(), "~~" | "~~*") => {
                 self.like(text.as_slot()?, self.value(pattern)?.as_text().ok()?, callee.name == "~~*")
@@ -170,6 +185,27 @@ impl Translator<'_> {
             }
             _ => None,
         }
+    }
+
+    /// Translates the many arms of an `OR`, if each equates the same columns with values.
+    fn keys(&self, arms: &[Expr]) -> Option<Filter> {
+        if !(KEY_ARMS_MIN..=VALUES_MAX).contains(&arms.len()) {
+            return None;
+        }
+        let (mut columns, mut rows) = (None, Vec::with_capacity(arms.len()));
+        for arm in arms {
+            let term = |term| equated(term).and_then(|(column, value)| Some((column, self.value(value)?)));
+            let mut terms: Vec<(usize, Value)> = arm.terms().into_iter().map(term).collect::<Option<_>>()?;
+            terms.sort_by_key(|term| term.0);
+            let (own, row): (Vec<usize>, Row) = terms.into_iter().unzip();
+            if own.len() < 2 || *columns.get_or_insert_with(|| own.clone()) != own {
+                return None;
+            }
+            rows.extend((!row.iter().any(Value::is_null)).then_some(row));
+        }
+        rows.sort_unstable();
+        rows.dedup();
+        Some(if rows.is_empty() { NEVER } else { Filter::Among(columns?, rows.into()) })
     }
 
     /// Translates a pattern into its first literal runs.
@@ -292,6 +328,9 @@ fn map_columns(filter: &Filter, input: &impl Fn(usize) -> Option<usize>) -> Opti
     Some(match filter {
         Filter::Compare(column, comparison, value) => Filter::Compare(input(*column)?, *comparison, value.clone()),
         Filter::In(column, values) => Filter::In(input(*column)?, values.clone()),
+        Filter::Among(columns, rows) => {
+            Filter::Among(columns.iter().map(|column| input(*column)).collect::<Option<_>>()?, rows.clone())
+        }
         Filter::IsNull(column) => Filter::IsNull(input(*column)?),
         Filter::IsNotNull(column) => Filter::IsNotNull(input(*column)?),
         Filter::Prefix(column, prefix) => Filter::Prefix(input(*column)?, prefix.clone()),
@@ -306,12 +345,7 @@ fn map_columns(filter: &Filter, input: &impl Fn(usize) -> Option<usize>) -> Opti
 
 /// Whether the filter's values are of their columns' types: an `int4` column may have been compared with an `int8`.
 fn fits(filter: &mut Filter, table: &Table) -> bool {
-    let is_of = |column: usize, value: &Value| match (value, table.columns[column].ty) {
-        (Value::Int(int), ty) => checked_int((*int).into(), ty).is_ok_and(|fitted| fitted == *value),
-        (Value::Float(float), Type::Float4) => f64::from(*float as f32) == *float,
-        (Value::Array(_), _) => false,
-        _ => true,
-    };
+    let is_of = |column: usize, value: &Value| is_of_type(table.columns[column].ty, value);
     let is_padded = |column: usize| table.columns[column].ty == Type::Bpchar;
     match filter {
         Filter::Compare(column, comparison, value) if is_padded(*column) => {
@@ -328,7 +362,29 @@ fn fits(filter: &mut Filter, table: &Table) -> bool {
             values.retain(|value| matches!(value, Value::Array(_)) || is_of(*column, value));
             values.first().is_some_and(|value| is_of(*column, value))
         }
+        Filter::Among(columns, rows) => {
+            let mut fitting = rows.to_vec();
+            fitting.retain_mut(|row| columns.iter().zip(row).all(|(column, value)| can_equal(table, *column, value)));
+            fitting.sort_unstable();
+            *rows = fitting.into();
+            !rows.is_empty()
+        }
         Filter::And(filters) | Filter::Or(filters) => filters.iter_mut().all(|filter| fits(filter, table)),
+        _ => true,
+    }
+}
+
+/// Gives a value the form that it has in a column, and returns whether a source can look for it there.
+pub(super) fn can_equal(table: &Table, column: usize, value: &mut Value) -> bool {
+    let column = &table.columns[column];
+    if column.ty == Type::Bpchar { pad(value, column.modifier) } else { is_of_type(column.ty, value) }
+}
+
+fn is_of_type(ty: Type, value: &Value) -> bool {
+    match (value, ty) {
+        (Value::Int(int), ty) => checked_int((*int).into(), ty).is_ok_and(|fitted| fitted == *value),
+        (Value::Float(float), Type::Float4) => f64::from(*float as f32) == *float,
+        (Value::Array(_), _) => false,
         _ => true,
     }
 }

@@ -5,6 +5,7 @@ use std::{ops::Range, sync::Arc};
 
 use super::{
     Expr, JoinKind, Node, Plan, Slots,
+    composite::Composite,
     condition::{Access, access, implied, normalize},
     order::{Graph, Step, bit},
     part::Part,
@@ -97,17 +98,19 @@ impl Planner<'_> {
                 let is_correlated = self.is_volatile || input.is_correlated();
                 return Part {
                     needs,
+                    is_computed: true,
                     is_correlated,
                     ..Part::new(Node::Place(input, places.into(), present).plan(), slots)
                 };
             }
         };
         let indexed = table.indexed.iter().filter_map(|column| columns[*column]).collect();
+        let composites = table.indexes.iter().filter_map(|index| Composite::of(index, columns)).collect();
         let key = if let [column] = table.key[..] { columns[column] } else { None };
         let rows = table.rows.or_else(|| self.sizes?.estimate(&table)).unwrap_or(ROWS_UNKNOWN);
         let read = places.iter_mut().enumerate().map(|(at, place)| std::mem::replace(&mut place.0, at)).collect();
         let scan = Node::Scan(table, read).plan().estimated(rows as f64);
-        Part { indexed, key, ..Part::new(Node::Place(scan, places.into(), present).plan(), slots) }
+        Part { indexed, composites, key, ..Part::new(Node::Place(scan, places.into(), present).plan(), slots) }
     }
 
     /// The first part is streamed; each further one is looked up, hashed or searched.

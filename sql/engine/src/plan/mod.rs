@@ -2,6 +2,7 @@
 //! Within one `SELECT`, below its `Project`, all rows have the same slots: one for each column that the query mentions
 //! and for each value that an operator computes. An operator fills its own, so joins can be taken in any order.
 
+mod composite;
 mod condition;
 mod expr;
 mod joins;
@@ -15,6 +16,7 @@ use std::{
     sync::{Arc, atomic::AtomicUsize},
 };
 
+pub(crate) use composite::equated;
 pub(crate) use expr::{Constant, Expr, Op, Quantified, Subquery, SubqueryKind, Test};
 pub(crate) use joins::{From, Leaf, Planner};
 pub(crate) use order::{FETCH_COST, KEY_COST, OPEN_COST};
@@ -111,8 +113,9 @@ pub(crate) enum JoinKind {
 pub(crate) enum JoinMethod {
     /// Reads the right side once, into a hash table.
     Hash,
-    /// Looks up values of one key in the right side, in batches. Beyond `cost_max` it changes to a hash join.
-    Index { key: usize, slot: usize, cost_max: u64 },
+    /// Looks up the values of its first `keys` keys, which are columns of the right side, in batches. Beyond `cost_max`
+    /// it changes to a hash join.
+    Index { keys: usize, cost_max: u64 },
     /// Runs the right side for each left row.
     Lateral,
 }
@@ -233,6 +236,14 @@ impl Node {
             Node::Functions(calls) => calls.iter().flat_map(|call| &call.args).any(Expr::is_correlated),
             _ => true,
         }
+    }
+}
+
+impl Join {
+    /// Returns the slots in which it looks up keys.
+    pub fn looked_up(&self) -> Vec<usize> {
+        let JoinMethod::Index { keys, .. } = self.method else { return Vec::new() };
+        self.right_keys[..keys].iter().filter_map(Expr::as_column).collect()
     }
 }
 

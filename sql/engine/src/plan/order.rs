@@ -4,7 +4,7 @@
 use std::{cmp::Ordering, collections::BTreeMap};
 
 use super::{
-    Expr, Op, Slots,
+    COMPUTED_ROWS, Expr, Op, Slots,
     condition::{BOUND_SHARE, OTHER_SHARE},
     part::Part,
     search::Probe,
@@ -108,7 +108,10 @@ impl<'a> Graph<'a> {
         for class in &mut graph.classes {
             let sizes = || class.members.iter().map(|(at, slot)| (parts[*at].size, parts[*at].key == Some(*slot)));
             let of_keys = sizes().filter(|size| size.1).map(|size| size.0).reduce(f64::max);
-            class.values = of_keys.unwrap_or_else(|| sizes().map(|size| size.0).fold(f64::MAX, f64::min));
+            // A short list has only some of the values of a table's column.
+            let values = |part: &Part| if part.is_computed { part.size.max(COMPUTED_ROWS) } else { part.size };
+            let fewest = class.members.iter().map(|member| values(&parts[member.0])).fold(f64::MAX, f64::min);
+            class.values = of_keys.unwrap_or(fewest);
         }
         graph
     }
@@ -125,7 +128,11 @@ impl<'a> Graph<'a> {
         let possible = || (0..self.parts.len()).filter(|at| self.needs[*at] == 0);
         let mut starts: Vec<usize> = possible().collect();
         let best = starts.iter().map(rank).min();
-        starts.retain(|at| Some(rank(at)) == best);
+        // A short list narrows the table that it joins, as a condition does.
+        let may_list = best == Some(0) && !self.parts.iter().any(|part| part.is_correlated);
+        let is_list = |part: &Part| may_list && part.is_computed && part.plan.rows < COMPUTED_ROWS;
+        let is_linked = |at: &usize| self.classes.iter().any(|class| class.parts & bit(*at) != 0);
+        starts.retain(|at| Some(rank(at)) == best || is_list(&self.parts[*at]) && is_linked(at));
         if self.classes.is_empty() && self.links.iter().all(Vec::is_empty) {
             starts.truncate(1);
         }
@@ -185,6 +192,9 @@ impl<'a> Graph<'a> {
                 best = best.filter(|best| best.1 <= found).or(Some((*slot, found)));
             }
         }
+        for (slot, found) in self.composite_lookups(joined, next) {
+            best = best.filter(|best| best.1 <= found).or(Some((slot, found)));
+        }
         let applied: Vec<&Link> = self.links[next].iter().filter(|link| link.others & !joined == 0).collect();
         let bounds = applied.iter().filter(|link| matches!(link.reach, Reach::Lower(_) | Reach::Upper(_)));
         let bounds: Vec<&Link> = bounds.take(BOUNDS_MAX).copied().collect();
@@ -227,6 +237,21 @@ impl<'a> Graph<'a> {
             Some(Expr::slot(left.1).equals(Expr::slot(right.1)))
         };
         self.classes.iter().filter_map(equality).collect()
+    }
+
+    /// Returns the first slot of each index of a part that the joined parts have values for, and the rows for one key.
+    fn composite_lookups(&self, joined: Mask, next: usize) -> impl Iterator<Item = (usize, f64)> {
+        let part = &self.parts[next];
+        let values = move |slot: usize| {
+            let mut linked = self.classes.iter().filter(|class| class.parts & joined != 0);
+            linked.find(|class| class.members.contains(&(next, slot))).map(|class| class.values)
+        };
+        part.composites.iter().filter_map(move |index| {
+            let slots = index.leading(|slot| values(slot).is_some());
+            let keys: f64 = slots.iter().filter_map(|slot| values(*slot)).product();
+            let is_key = index.is_unique && slots.len() == index.slots.len();
+            Some((*slots.first()?, if is_key { 1.0 } else { (part.size / keys).max(1.0) }))
+        })
     }
 
     /// Returns the next steps that are best linked: estimates may be wrong, and a cross join is then quadratic.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{
     Expr, Join, JoinKind, JoinMethod, Node, Op, Plan, Slots,
+    composite::{Composite, equated, lead_with},
     condition::{listed, rows_per_value, share},
     order::{FETCH_COST, KEY_COST, Step},
     search::{Probe, Search},
@@ -20,6 +21,7 @@ pub(super) struct Part {
     pub needs: Slots,
     /// The slots that support an index lookup.
     pub indexed: Slots,
+    pub composites: Vec<Composite>,
     /// The slot that is its table's primary key.
     pub key: Option<usize>,
     /// Its rows before any condition.
@@ -28,6 +30,8 @@ pub(super) struct Part {
     pub cost: f64,
     /// Whether an index or a search finds its rows.
     pub is_narrowed: bool,
+    /// Whether it is no table, so that its size tells nothing of the values in the tables that it joins.
+    pub is_computed: bool,
     /// Whether its rows depend on a query around this one.
     pub is_correlated: bool,
     /// Whether the source would refuse to read it, unless it is looked up by an index.
@@ -43,10 +47,12 @@ impl Part {
             slots,
             needs,
             indexed,
+            composites: Vec::new(),
             key: None,
             size,
             cost: size,
             is_narrowed: false,
+            is_computed: false,
             is_correlated: false,
             is_refused: false,
         }
@@ -54,15 +60,19 @@ impl Part {
 
     /// Applies conditions on its own slots.
     pub fn restricted(mut self, conditions: Vec<Expr>) -> Self {
-        let probes = if conditions.iter().any(Expr::is_correlated) && self.is_stable() {
-            Probe::all(&conditions, &self.slots, &self.indexed)
-        } else {
-            vec![]
-        };
         let (rows, mut cost) = self.estimate(&conditions);
         // A subquery may return too many values for an index.
         self.is_narrowed |=
             conditions.iter().any(|each| self.listed(each).is_some() && !matches!(each.op, Op::Subquery(_)));
+        self.fix_columns(&conditions);
+        let mut probes = if conditions.iter().any(Expr::is_correlated) && self.is_stable() {
+            Probe::all(&conditions, &self.slots, &self.indexed)
+        } else {
+            vec![]
+        };
+        if let [probe] = &mut probes[..] {
+            probe.widen(&self.composites);
+        }
         if !probes.is_empty() {
             let narrowing = conditions.iter().filter(|each| !each.is_correlated() && !each.is_volatile());
             let narrowing: Vec<Expr> = narrowing.cloned().collect();
@@ -87,26 +97,29 @@ impl Part {
     /// Joins `right` to it, as `step` has estimated.
     pub fn join(self, mut right: Part, kind: JoinKind, mut on: Vec<Expr>, step: &Step) -> Part {
         let is_correlated = self.is_correlated || right.is_correlated || on.iter().any(Expr::is_correlated);
-        let (mut left_keys, mut right_keys) = (Vec::new(), Vec::new());
-        let mut method = JoinMethod::Lateral;
+        let (mut method, mut looked_up) = (JoinMethod::Lateral, Vec::new());
         if right.needs.is_disjoint(&self.slots) {
-            let keys = on.iter().filter_map(|condition| Some(&condition.args[1 - self.side(&right, condition)?]));
-            method = right.method(&Vec::from_iter(keys), kind, step);
+            let keys = on.iter().filter_map(|condition| condition.args[1 - self.side(&right, condition)?].as_column());
+            if kind != JoinKind::Full {
+                looked_up = right.lookup_slots(&Vec::from_iter(keys), step);
+            }
+            method = right.method(looked_up.len(), step);
             let probes = if method == JoinMethod::Hash { self.probes(&right, kind, &on) } else { Vec::new() };
             if !probes.is_empty() {
                 (right.plan, method) = (Node::Search(Arc::new(right.search(probes))).plan(), JoinMethod::Lateral);
             }
         }
+        let mut keys = Vec::new();
         if method != JoinMethod::Lateral {
             for mut condition in std::mem::take(&mut on) {
-                let Some(at) = self.side(&right, &condition) else {
-                    on.push(condition);
-                    continue;
-                };
-                left_keys.push(condition.args.remove(at));
-                right_keys.append(&mut condition.args);
+                match self.side(&right, &condition) {
+                    Some(at) => keys.push((condition.args.remove(at), condition.args.remove(0))),
+                    None => on.push(condition),
+                }
             }
         }
+        lead_with(&mut keys, &looked_up, |key| &key.1);
+        let (left_keys, right_keys) = keys.into_iter().unzip();
         let rows = if kind == JoinKind::Inner { step.rows } else { step.rows.max(self.plan.rows) };
         let (slots, filled) = (&self.slots | &right.slots, right.slots.into_iter().collect());
         // A filter makes the searches of its subqueries for many rows at once, and a join does not.
@@ -119,6 +132,7 @@ impl Part {
             needs: &(&self.needs | &right.needs) - &slots,
             slots,
             indexed: if kind == JoinKind::Full { Slots::new() } else { self.indexed },
+            composites: if kind == JoinKind::Full { Vec::new() } else { self.composites },
             cost: step.cost,
             is_correlated,
             ..self
@@ -172,19 +186,33 @@ impl Part {
         (0..2).find(|at| equates && reads(*at, self) && reads(1 - at, right) && !condition.is_volatile())
     }
 
-    /// Chooses between an index and a hash table for the right side of a join with these `keys`.
-    fn method(&self, keys: &[&Expr], kind: JoinKind, step: &Step) -> JoinMethod {
-        let indexed = keys.iter().enumerate().filter_map(|(key, expr)| {
-            Some((key, expr.as_column().filter(|slot| self.indexed.contains(slot) && kind != JoinKind::Full)?))
-        });
+    /// Returns those of the slots of a join's `keys` that an index should look up; none if there is no index.
+    fn lookup_slots(&self, keys: &[usize], step: &Step) -> Vec<usize> {
         let preferred = step.lookup.map(|lookup| lookup.0).or(self.key);
-        let share = if step.lookup.is_none_or(|lookup| lookup.1) { 1.0 } else { DOUBTFUL_LOOKUP_SHARE };
-        match indexed.min_by_key(|(_, slot)| Some(*slot) != preferred) {
-            Some((key, slot)) => {
-                JoinMethod::Index { key, slot, cost_max: ((self.cost + self.plan.rows) * share) as u64 }
-            }
-            None => JoinMethod::Hash,
+        let indexed = keys.iter().copied().filter(|slot| self.indexed.contains(slot));
+        let single = indexed.min_by_key(|slot| Some(*slot) != preferred);
+        match Composite::best(&self.composites, |slot| keys.contains(&slot)) {
+            Some(slots) if single.is_none() || single != self.key => slots.to_vec(),
+            _ => single.into_iter().collect(),
         }
+    }
+
+    /// Returns the method for the right side of a join, in which so many `keys` can be looked up.
+    fn method(&self, keys: usize, step: &Step) -> JoinMethod {
+        let share = if step.lookup.is_none_or(|lookup| lookup.1) { 1.0 } else { DOUBTFUL_LOOKUP_SHARE };
+        let cost_max = ((self.cost + self.plan.rows) * share) as u64;
+        if keys == 0 { JoinMethod::Hash } else { JoinMethod::Index { keys, cost_max } }
+    }
+
+    /// Where conditions give the first columns of an index one value, the index finds rows by its next column.
+    fn fix_columns(&mut self, conditions: &[Expr]) {
+        if self.composites.is_empty() {
+            return;
+        }
+        for (slot, _) in conditions.iter().filter_map(equated).filter(|(_, value)| !value.is_correlated()) {
+            self.composites.iter_mut().for_each(|index| index.slots.retain(|each| *each != slot));
+        }
+        self.indexed.extend(self.composites.iter().filter_map(|index| index.slots.first()));
     }
 
     /// Returns the probes of a search that is better than a hash table of `right`; none if there is none.

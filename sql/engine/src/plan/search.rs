@@ -2,9 +2,12 @@
 //! side of a correlated subquery, and of a join on a range or on alternatives. A search may return rows that do not
 //! match, so the conditions that it comes from are always applied after it.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
-use super::{Expr, Node, Op, Plan, Quantified, Slots};
+use super::{
+    Expr, Node, Op, Plan, Quantified, Slots,
+    composite::{Composite, lead_with},
+};
 use crate::Comparison;
 
 /// The most arms of an `OR` that a search serves. Each needs a sorted copy of its keys.
@@ -32,8 +35,8 @@ pub(crate) struct Search {
 #[derive(Clone, Debug)]
 pub(crate) struct Probe {
     pub terms: Vec<Term>,
-    /// The term whose key is an indexed column.
-    pub indexed: Option<usize>,
+    /// The terms whose keys are the first columns of an index.
+    pub indexed: Option<Range<usize>>,
 }
 
 /// A comparison of an expression over the searched relation with one that does not read it.
@@ -106,6 +109,17 @@ impl Probe {
         self.terms[0].comparison == Comparison::Equal || self.has_both_ends()
     }
 
+    /// Makes it use an index on the keys of several of its equalities, if there is one.
+    pub(super) fn widen(&mut self, composites: &[Composite]) {
+        let count = self.terms.iter().take_while(|term| term.is_equality()).count();
+        let equalities = &mut self.terms[..count];
+        let is_key = |slot| equalities.iter().any(|term| term.key.as_column() == Some(slot));
+        if let Some(slots) = Composite::best(composites, is_key) {
+            lead_with(equalities, slots, |term| &term.key);
+            self.indexed = Some(0..slots.len());
+        }
+    }
+
     pub(super) fn has_both_ends(&self) -> bool {
         self.terms.iter().any(Term::is_lower) && self.terms.iter().any(Term::is_upper)
     }
@@ -118,7 +132,7 @@ impl Probe {
         let lists: Vec<Term> = terms.extract_if(.., |term| term.is_list).collect();
         let is_indexed = |term: &Term| term.key.as_column().is_some_and(|slot| indexed.contains(&slot));
         if let Some(list) = lists.into_iter().max_by_key(is_indexed).filter(|_| terms.is_empty()) {
-            return Some(Probe { indexed: is_indexed(&list).then_some(0), terms: vec![list] });
+            return Some(Probe { indexed: is_indexed(&list).then_some(0..1), terms: vec![list] });
         }
         let end = |key: &Expr, is_end: fn(&Term) -> bool| bounds.iter().find(|term| is_end(term) && term.key == *key);
         let ends = |key: &Expr| end(key, Term::is_lower).into_iter().chain(end(key, Term::is_upper));
@@ -129,7 +143,7 @@ impl Probe {
         let is_narrow = terms.iter().filter(|term| term.comparison != Comparison::Equal).count() == 2;
         let first = terms.first()?.comparison;
         let indexed = terms.iter().position(|term| is_indexed(term) && (is_narrow || term.comparison == first));
-        Some(Probe { terms, indexed })
+        Some(Probe { terms, indexed: indexed.map(|at| at..at + 1) })
     }
 }
 

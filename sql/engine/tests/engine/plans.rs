@@ -185,3 +185,11 @@ fn work_done_in_advance_raises_no_error_for_rows_that_are_not_reached() {
         assert_eq!(run(&memory, &format!("SELECT count(*) FROM {from}")).0, 40.into(), "{from}");
     }
 }
+
+#[test]
+fn an_index_join_streams_matches_that_do_not_fit_in_memory() {
+    let script = "CREATE TABLE n (id int, kind_id int); INSERT INTO n SELECT i, i % 2 FROM generate_series(1, 3000) i";
+    let memory = Memory::new(script, Pushdown::Honoured);
+    let sql = "SELECT count(*) FROM (VALUES (0), (1), (1), (2), (NULL)) v (kind) LEFT JOIN n ON kind_id = kind";
+    assert_eq!(run_within(&memory, sql, 50_000).0, (3 * 1500 + 2).into());
+}

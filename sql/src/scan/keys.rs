@@ -1,0 +1,118 @@
+//! Scans for a list of keys: fits the list to the index that finds the fewest rows for each.
+//!
+//! Invariant: no record has two of the keys, and each record that the scan's filter matches has one.
+
+use super::pushdown::{document_id, stored};
+use crate::tables::{Content, StoredIndex, Table};
+use vivarium_schema::{Catalog, GlobalId};
+use vivarium_sql_engine::{Comparison, Filter, Row, Value};
+use vivarium_storage::Value as Stored;
+use vivarium_storage::runtime::mutant;
+
+/// The other conditions of a scan are repeated for each key only up to this many values. The engine checks the rest.
+const REPEATED_VALUES_MAX: usize = 64;
+
+/// Values of the first columns of an index.
+pub(super) struct Keys<'a> {
+    pub index: &'a StoredIndex,
+    /// Distinct and ascending. All have the same number of values.
+    pub rows: Vec<Row>,
+    /// How many of the columns have their values from the list, and not from an equality.
+    listed: usize,
+    /// The conditions that are left.
+    others: Vec<&'a Filter>,
+}
+
+/// Where the values of a column come from.
+#[derive(Clone, Copy)]
+enum Origin<'a> {
+    Listed(usize),
+    Fixed(&'a Value),
+}
+
+impl<'a> Keys<'a> {
+    /// The keys of the first list among `conjuncts` that an index serves.
+    pub fn of(table: &'a Table, conjuncts: &'a [Filter]) -> Option<Keys<'a>> {
+        conjuncts.iter().find_map(|filter| match filter {
+            Filter::Among(columns, rows) => Keys::of_list(table, conjuncts, columns, rows),
+            _ => None,
+        })
+    }
+
+    /// The stored values of all keys, one after the other, if they are whole unique keys and no condition is left.
+    pub fn unique(&self, catalog: &Catalog, table: &Table) -> Option<Vec<Stored>> {
+        let is_whole = self.rows.iter().all(|row| row.len() == self.index.columns.len());
+        if !self.index.is_key || !is_whole || !self.others.is_empty() {
+            return None;
+        }
+        let cells = self.rows.iter().flat_map(|row| self.index.columns.iter().zip(row));
+        cells.map(|(column, value)| stored(catalog, &table.columns[*column], value)).collect()
+    }
+
+    /// A filter for each run of keys that differ only in their last value; `None` if a list for one column is enough.
+    pub fn filters(&self) -> Option<impl Iterator<Item = Filter>> {
+        let last = self.rows.first().filter(|_| self.listed > 1)?.len() - 1;
+        let is_run = move |one: &Row, next: &Row| one[..last] == next[..last] || mutant("keys-share-their-first-values");
+        Some(self.rows.chunk_by(is_run).map(move |run| {
+            let equal = |(column, value): (&usize, &Value)| Filter::Compare(*column, Comparison::Equal, value.clone());
+            let list = Filter::In(self.index.columns[last], run.iter().map(|row| row[last].clone()).collect());
+            let others = self.others.iter().filter(|other| values(other) <= REPEATED_VALUES_MAX).copied().cloned();
+            Filter::And(self.index.columns.iter().zip(&run[0][..last]).map(equal).chain([list]).chain(others).collect())
+        }))
+    }
+
+    fn of_list(table: &'a Table, conjuncts: &'a [Filter], columns: &[usize], rows: &[Row]) -> Option<Keys<'a>> {
+        let fixed = |column: usize| {
+            conjuncts.iter().find_map(|filter| match filter {
+                Filter::Compare(at, Comparison::Equal, value) if *at == column => Some(Origin::Fixed(value)),
+                _ => None,
+            })
+        };
+        let origin = |column: &usize| {
+            let origin = fixed(*column).or_else(|| columns.iter().position(|at| at == column).map(Origin::Listed));
+            origin.filter(|_| table.columns[*column].is_queryable)
+        };
+        let candidates = table.stored_indexes.iter().map(|index| {
+            let origins = Vec::from_iter(index.columns.iter().map_while(origin));
+            let listed = origins.iter().filter(|origin| matches!(origin, Origin::Listed(_))).count();
+            (index, origins, listed)
+        });
+        let (index, origins, listed) = candidates.filter(|it| it.2 > 0).max_by_key(|(index, origins, listed)| {
+            (index.is_unique && origins.len() == index.columns.len(), *listed, origins.len())
+        })?;
+        let key = |row: &Row| -> Row {
+            let value = |origin: &Origin<'_>| match origin {
+                Origin::Listed(at) => row[*at].clone(),
+                Origin::Fixed(value) => Value::clone(value),
+            };
+            origins.iter().map(value).collect()
+        };
+        let used = &index.columns[..origins.len()];
+        let mut rows = Vec::from_iter(rows.iter().map(key));
+        rows.retain(|row| used.iter().zip(row).all(|(column, value)| is_shown(&table.columns[*column].content, value)));
+        rows.sort_unstable();
+        rows.dedup();
+        let is_left = |filter: &&Filter| match filter {
+            Filter::Among(..) => false,
+            Filter::Compare(at, Comparison::Equal, _) | Filter::In(at, _) => !used.contains(at),
+            _ => true,
+        };
+        Some(Keys { index, rows, listed, others: conjuncts.iter().filter(is_left).collect() })
+    }
+}
+
+/// Whether a column can show a value. Another spelling of an id would find its record a second time.
+fn is_shown(content: &Content, value: &Value) -> bool {
+    let Content::Id(collection) = *content else { return true };
+    document_id(collection, value).is_some_and(|document| *value == Value::text(GlobalId { collection, document }.to_string()))
+}
+
+/// The number of values in a filter.
+fn values(filter: &Filter) -> usize {
+    match filter {
+        Filter::In(_, values) => values.len(),
+        Filter::Among(columns, rows) => columns.len() * rows.len(),
+        Filter::And(filters) | Filter::Or(filters) => filters.iter().map(values).sum(),
+        _ => 1,
+    }
+}
