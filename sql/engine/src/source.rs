@@ -97,6 +97,11 @@ pub trait DataSource: Session + Send + Sync {
     /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
 
+    /// Returns the row with a unique key, if there is one. `None` declines, and the engine scans instead.
+    fn look_up(&self, _table: &Table, _lookup: &Lookup<'_>) -> Result<Option<Vec<Row>>> {
+        Ok(None)
+    }
+
     /// Aggregates rows of a table, if that is quicker than returning them.
     fn summarize(&self, _table: &Table, _summary: &Summary) -> Result<Summarized> {
         Ok(Summarized::Unsupported)
@@ -192,6 +197,16 @@ pub struct Index {
     pub columns: Vec<usize>,
     /// Whether at most one row has given values in all of them.
     pub is_unique: bool,
+}
+
+/// A request for the row with a unique key. The engine rechecks the row that it receives.
+pub struct Lookup<'a> {
+    /// The columns that the row holds, in this order.
+    pub columns: &'a [usize],
+    /// The columns of a unique one of [`Table::indexes`].
+    pub key: &'a [usize],
+    /// Their values, which are like those of a [`Filter`].
+    pub values: &'a [Value],
 }
 
 /// A scan request. The source must honour `columns`; the other fields are hints.

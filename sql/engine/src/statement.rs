@@ -49,6 +49,13 @@ pub struct Query {
     pub(crate) plan: Plan,
 }
 
+impl Query {
+    /// Says which of its columns the caller reads. The others may then be null.
+    pub fn narrow(&mut self, is_needed: impl Fn(usize) -> bool) {
+        self.plan.narrow(is_needed);
+    }
+}
+
 /// A bound expression.
 #[derive(Clone, Debug)]
 pub struct Expression {
@@ -61,6 +68,11 @@ impl Expression {
     /// Whether it reads the value at this position of its row.
     pub fn reads(&self, position: usize) -> bool {
         self.expr.ops().any(|op| matches!(op, Op::Slot(slot) if *slot == position))
+    }
+
+    /// Returns the positions of the values that it reads.
+    pub fn positions(&self) -> impl Iterator<Item = usize> {
+        self.expr.slots().into_iter()
     }
 
     /// Whether it may read tables.

@@ -159,6 +159,15 @@ impl Output {
         self.end(start);
     }
 
+    /// `CommandComplete`, with a number of rows.
+    pub fn counted_tag(&mut self, verb: &str, rows: usize) {
+        let start = self.begin(b'C');
+        for part in [verb, " ", itoa::Buffer::new().format(rows), "\0"] {
+            self.bytes.extend_from_slice(part.as_bytes());
+        }
+        self.end(start);
+    }
+
     /// `Authentication...`, by its number.
     pub fn authentication(&mut self, kind: u32, data: &[u8]) {
         self.message(b'R', &[&kind.to_be_bytes(), data]);
@@ -201,11 +210,12 @@ impl Output {
         for (at, column) in columns.iter().enumerate() {
             self.text(&column.name);
             // The table and the column that it comes from are not known.
-            self.bytes.extend([0; 6]);
-            self.bytes.extend(column.ty.oid().to_be_bytes());
-            self.bytes.extend(column.ty.length().to_be_bytes());
-            self.bytes.extend(column.modifier.to_be_bytes());
-            self.bytes.extend([0, u8::from(formats.of(at) == Format::Binary)]);
+            let mut field = [0; 18];
+            field[6..10].copy_from_slice(&column.ty.oid().to_be_bytes());
+            field[10..12].copy_from_slice(&column.ty.length().to_be_bytes());
+            field[12..16].copy_from_slice(&column.modifier.to_be_bytes());
+            field[17] = u8::from(formats.of(at) == Format::Binary);
+            self.bytes.extend_from_slice(&field);
         }
         self.end(start);
     }
@@ -219,10 +229,7 @@ impl Output {
             let begins = self.bytes.len();
             match formats.of(at) {
                 _ if value.is_null() => return Ok(()),
-                Format::Text => {
-                    let text = value.to_text(column.ty, session)?;
-                    self.bytes.extend_from_slice(&self.encoding.encode(text.as_bytes())?);
-                }
+                Format::Text => self.value_text(value, column.ty, session)?,
                 Format::Binary => {
                     value.to_binary(column.ty, &mut self.bytes)?;
                     if let Cow::Owned(encoded) = self.encoding.of_binary(column.ty)?.encode(&self.bytes[begins..])? {
@@ -249,6 +256,18 @@ impl Output {
     pub fn copy_response(&mut self, tag: u8, columns: usize, format: Format) {
         let code = u8::from(matches!(format, Format::Binary));
         self.message(tag, &[&[code], &count(columns), &[0, code].repeat(columns)]);
+    }
+
+    /// The text form of a value. Texts and integers, which most values are, need no string of their own.
+    fn value_text(&mut self, value: &Value, ty: Type, session: &dyn Session) -> Result<()> {
+        match (value, ty) {
+            (Value::Text(text), _) => self.bytes.extend_from_slice(&self.encoding.encode(text.as_bytes())?),
+            (Value::Int(int), Type::Int2 | Type::Int4 | Type::Int8) => {
+                self.bytes.extend_from_slice(itoa::Buffer::new().format(*int).as_bytes());
+            }
+            _ => self.bytes.extend_from_slice(&self.encoding.encode(value.to_text(ty, session)?.as_bytes())?),
+        }
+        Ok(())
     }
 
     /// Returns the offset of the length field.

@@ -236,12 +236,16 @@ impl Wire {
         Ok(Some(Message { tag, body }))
     }
 
-    /// Whether all of the next message has arrived.
-    pub(crate) fn has_message(&self) -> bool {
-        match lock(&self.link).unread() {
-            [_, a, b, c, d, body @ ..] => body.len() + 4 >= u32::from_be_bytes([*a, *b, *c, *d]) as usize,
-            _ => false,
-        }
+    /// Takes the next message, if all of it has arrived and its length is valid.
+    pub(crate) fn take_arrived(&mut self) -> Option<Message> {
+        let mut link = lock(&self.link);
+        let (&[tag, length @ ..], rest) = link.unread().split_first_chunk::<{ SYNC.len() }>()?;
+        let length = (u32::from_be_bytes(length) as usize).checked_sub(4).filter(|it| *it <= self.message_bytes_max)?;
+        let body = rest.get(..length)?.to_vec();
+        link.unread.start += SYNC.len() + length;
+        self.last_tag = tag;
+        self.input_memory.iter_mut().filter(|memory| memory.bytes() > 0).for_each(|memory| memory.set(0));
+        Some(Message { tag, body })
     }
 
     /// The type of the next message, if it has arrived.

@@ -9,8 +9,10 @@ use vivarium_sql_engine::{Comparison, Filter, Row, Value};
 use vivarium_storage::Value as Stored;
 use vivarium_storage::runtime::mutant;
 
-/// The other conditions of a scan are repeated for each key only up to this many values. The engine checks the rest.
-const REPEATED_VALUES_MAX: usize = 64;
+/// The other conditions of a scan are repeated for each key only up to this size. The engine checks the rest.
+const REPEATED_BYTES_MAX: usize = 2 << 10;
+/// A longer value of an equality is not copied into each key.
+const FIXED_BYTES_MAX: usize = 512;
 
 /// Values of the first columns of an index.
 pub(super) struct Keys<'a> {
@@ -52,11 +54,15 @@ impl<'a> Keys<'a> {
     /// A filter for each run of keys that differ only in their last value; `None` if a list for one column is enough.
     pub fn filters(&self) -> Option<impl Iterator<Item = Filter>> {
         let last = self.rows.first().filter(|_| self.listed > 1)?.len() - 1;
-        let is_run = move |one: &Row, next: &Row| one[..last] == next[..last] || mutant("keys-share-their-first-values");
+        let is_run =
+            move |one: &Row, next: &Row| one[..last] == next[..last] || mutant("keys-share-their-first-values");
+        let mut room = REPEATED_BYTES_MAX;
+        let fits = |other: &&Filter| room.checked_sub(bytes(other)).map(|left| room = left).is_some();
+        let others = Vec::from_iter(self.others.iter().copied().filter(fits));
         Some(self.rows.chunk_by(is_run).map(move |run| {
             let equal = |(column, value): (&usize, &Value)| Filter::Compare(*column, Comparison::Equal, value.clone());
             let list = Filter::In(self.index.columns[last], run.iter().map(|row| row[last].clone()).collect());
-            let others = self.others.iter().filter(|other| values(other) <= REPEATED_VALUES_MAX).copied().cloned();
+            let others = others.iter().copied().cloned();
             Filter::And(self.index.columns.iter().zip(&run[0][..last]).map(equal).chain([list]).chain(others).collect())
         }))
     }
@@ -64,7 +70,9 @@ impl<'a> Keys<'a> {
     fn of_list(table: &'a Table, conjuncts: &'a [Filter], columns: &[usize], rows: &[Row]) -> Option<Keys<'a>> {
         let fixed = |column: usize| {
             conjuncts.iter().find_map(|filter| match filter {
-                Filter::Compare(at, Comparison::Equal, value) if *at == column => Some(Origin::Fixed(value)),
+                Filter::Compare(at, Comparison::Equal, value) if *at == column && value.size() <= FIXED_BYTES_MAX => {
+                    Some(Origin::Fixed(value))
+                }
                 _ => None,
             })
         };
@@ -104,15 +112,22 @@ impl<'a> Keys<'a> {
 /// Whether a column can show a value. Another spelling of an id would find its record a second time.
 fn is_shown(content: &Content, value: &Value) -> bool {
     let Content::Id(collection) = *content else { return true };
-    document_id(collection, value).is_some_and(|document| *value == Value::text(GlobalId { collection, document }.to_string()))
+    document_id(collection, value)
+        .is_some_and(|document| *value == Value::text(GlobalId { collection, document }.to_string()))
 }
 
-/// The number of values in a filter.
-fn values(filter: &Filter) -> usize {
-    match filter {
-        Filter::In(_, values) => values.len(),
-        Filter::Among(columns, rows) => columns.len() * rows.len(),
-        Filter::And(filters) | Filter::Or(filters) => filters.iter().map(values).sum(),
-        _ => 1,
-    }
+/// The memory of a copy of a filter.
+fn bytes(filter: &Filter) -> usize {
+    let values = match filter {
+        Filter::Compare(_, _, value) | Filter::Near(_, value, _) => value.size(),
+        Filter::In(_, values) => values.iter().map(Value::size).sum(),
+        Filter::Among(_, rows) => rows.iter().flatten().map(Value::size).sum(),
+        Filter::Prefix(_, text)
+        | Filter::Contains(_, text)
+        | Filter::LowerContains(_, text)
+        | Filter::Words(_, text) => text.len(),
+        Filter::And(filters) | Filter::Or(filters) => filters.iter().map(bytes).sum(),
+        Filter::IsNull(_) | Filter::IsNotNull(_) => 0,
+    };
+    size_of::<Filter>() + values
 }

@@ -19,13 +19,13 @@ pub(crate) use source::TableSource;
 use crate::port::lock;
 use crate::tables::{SearchPath, Table, Tables};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use vivarium_schema::Catalog;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::CollectionId;
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// The number of cached schemas, across all databases and roles.
 const CACHED_MAX: usize = 64;
@@ -41,6 +41,10 @@ pub(crate) struct Schema {
     pub search_path: SearchPath,
     sizes: Mutex<BTreeMap<CollectionId, (Instant, u64)>>,
 }
+
+/// The schema that a session has used last, and the value of its search path then.
+#[derive(Default)]
+pub(crate) struct LastSchema(Option<(Arc<SearchPath>, Weak<Schema>)>);
 
 /// The most recently used schemas.
 #[derive(Default)]
@@ -71,6 +75,22 @@ impl SchemaCache {
             cached.push_front(schema.clone());
             cached.truncate(CACHED_MAX);
         }
+        schema
+    }
+}
+
+impl LastSchema {
+    /// As [`SchemaCache::of`], without its lock while the catalog and the setting stay the same.
+    pub fn follow(&mut self, cache: &SchemaCache, transaction: &Interactive, setting: Arc<SearchPath>) -> Arc<Schema> {
+        let last = self.0.as_ref().and_then(|(path, schema)| Some((path, schema.upgrade()?)));
+        let is_current =
+            |schema: &Schema| Arc::ptr_eq(&schema.catalog, transaction.catalog()) || mutant("session-keeps-its-schema");
+        let schema = match last.filter(|(_, schema)| is_current(schema)) {
+            Some((path, schema)) if Arc::ptr_eq(path, &setting) => return schema,
+            Some((path, schema)) if *path == setting => schema,
+            _ => cache.of(transaction, SearchPath::clone(&setting)),
+        };
+        self.0 = Some((setting, Arc::downgrade(&schema)));
         schema
     }
 }

@@ -259,14 +259,21 @@ impl Translator<'_> {
             }
             _ if !column.is_ordered => return None,
             Filter::Compare(_, Comparison::Less, value) => Operator::Less(stored(self.catalog, column, value)?),
-            Filter::Compare(_, Comparison::LessOrEqual, value) => Operator::LessOrEqual(stored(self.catalog, column, value)?),
+            Filter::Compare(_, Comparison::LessOrEqual, value) => {
+                Operator::LessOrEqual(stored(self.catalog, column, value)?)
+            }
             Filter::Compare(_, Comparison::Greater, value) => Operator::Greater(stored(self.catalog, column, value)?),
             Filter::Compare(_, Comparison::GreaterOrEqual, value) => {
                 Operator::GreaterOrEqual(stored(self.catalog, column, value)?)
             }
             Filter::Prefix(_, prefix) => Operator::Text(TextOperator::StartsWith(prefix.clone())),
             Filter::Contains(_, part) => Operator::Text(TextOperator::Contains(part.clone())),
-            Filter::Among(..) | Filter::Near(..) | Filter::LowerContains(..) | Filter::Words(..) | Filter::And(_) | Filter::Or(_) => {
+            Filter::Among(..)
+            | Filter::Near(..)
+            | Filter::LowerContains(..)
+            | Filter::Words(..)
+            | Filter::And(_)
+            | Filter::Or(_) => {
                 return None;
             }
         })

@@ -2,7 +2,7 @@
 
 use super::TableSource;
 use super::keys::Keys;
-use super::pushdown::{conjuncts, push_down};
+use super::pushdown::{conjuncts, document_id, push_down, stored};
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table, spelling};
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_schema::catalog::{Expression, Field, FieldKind, Function};
 use vivarium_schema::interactive;
 use vivarium_schema::view::Record;
-use vivarium_sql_engine::{Explained, Filter, Result, Row, Scan, Type, Value};
+use vivarium_sql_engine::{Explained, Filter, Lookup, Result, Row, Scan, Type, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value as Stored, ValueRef};
 
 /// The records that are held in memory at once to tell whether references to them are visible.
@@ -84,6 +84,22 @@ impl Iterator for TableScan {
 }
 
 impl TableSource {
+    /// The row with a key, if there is one. `None` unless an index or the id holds the key's own values.
+    pub(super) fn rows_with_key(&self, table: &Table, lookup: &Lookup<'_>) -> Result<Option<Vec<Row>>> {
+        let records = if let ([column], [value]) = (lookup.key, lookup.values)
+            && table.id_column == Some(*column)
+        {
+            self.records(table.collection, &[document_id(table.collection, value)])?.into_iter().flatten().collect()
+        } else {
+            let index = table.stored_indexes.iter().find(|index| index.is_key && index.columns == lookup.key);
+            let value = |(at, value): (&usize, &Value)| stored(&self.schema.catalog, &table.columns[*at], value);
+            let values: Option<Vec<Stored>> = lookup.key.iter().zip(lookup.values).map(value).collect();
+            let Some((index, values)) = index.zip(values) else { return Ok(None) };
+            self.wait(async |open| open.find(table.collection, index.id, &values).await)?
+        };
+        self.rows(table, lookup.columns, &records).map(Some)
+    }
+
     /// The parts of a scan, and whether their records come in its order.
     fn plan(&self, table: &Table, scan: &Scan) -> Result<(VecDeque<Part>, bool)> {
         let catalog = &self.schema.catalog;
@@ -91,7 +107,10 @@ impl TableSource {
             && let Some(values) = keys.unique(catalog, table)
         {
             let batches = values.chunks(KEYS_AT_ONCE * keys.index.columns.len());
-            return Ok((batches.map(|batch| Part::Keys(keys.index.id, batch.to_vec())).collect(), scan.order.is_empty()));
+            return Ok((
+                batches.map(|batch| Part::Keys(keys.index.id, batch.to_vec())).collect(),
+                scan.order.is_empty(),
+            ));
         }
         let pushdown = push_down(catalog, table, scan);
         let is_of_keys = conjuncts(scan).iter().any(|filter| matches!(filter, Filter::Among(..)));

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, EnumId, Error, Explained, Index, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session, Signature,
-    SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
+    DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session,
+    Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
 };
 use vivarium_storage::runtime::mutant;
 
@@ -29,7 +29,7 @@ pub(crate) struct TableSource {
 
 impl TableSource {
     pub fn new(context: Arc<Context>, transaction: Interactive) -> TableSource {
-        let (schema, now) = (context.port.schemas.of(&transaction, context.search_path()), transaction.now_micros());
+        let (schema, now) = (context.schema(&transaction), transaction.now_micros());
         let memory = Arc::new(Mutex::new(context.hold()));
         TableSource { context, schema, memory, transaction: Arc::new(Mutex::new(Some(transaction))), now }
     }
@@ -37,10 +37,8 @@ impl TableSource {
     /// Follows the transaction to its current schema and search path, after DDL, `SET` or a rollback to a savepoint.
     pub fn refresh(&mut self) {
         let Some(open) = &*lock(&self.transaction) else { return };
-        let search_path = self.context.search_path().existing(&open.whole_catalog().sql_schemas);
-        let has_new_path = search_path != self.schema.search_path && !mutant("transaction-keeps-its-search-path");
-        if has_new_path || !Arc::ptr_eq(open.catalog(), &self.schema.catalog) {
-            self.schema = self.context.port.schemas.of(open, search_path);
+        if !mutant("transaction-keeps-its-search-path") || !Arc::ptr_eq(open.catalog(), &self.schema.catalog) {
+            self.schema = self.context.schema(open);
         }
     }
 
@@ -194,6 +192,12 @@ impl DataSource for TableSource {
             memory.resize(batch.iter().flatten().map(Value::size).sum()).map(|()| batch)
         });
         Ok(Scanned { ordered, batches: Box::new(counted) })
+    }
+
+    fn look_up(&self, table: &Table, lookup: &Lookup<'_>) -> Result<Option<Vec<Row>>> {
+        let Some(table) = self.schema.tables.table_in(&table.schema, &table.name) else { return Ok(None) };
+        self.check_row_security(table)?;
+        self.before_statement(|| self.rows_with_key(table, lookup))
     }
 
     fn summarize(&self, table: &Table, summary: &Summary) -> Result<Summarized> {

@@ -24,10 +24,11 @@ const CONFIRM_INTERVAL: Duration = Duration::from_secs(1);
 impl Session<'_> {
     /// Waits for the next message, for as long as the state of the transaction allows.
     pub(super) fn receive(&mut self) -> Result<Message, SessionError> {
-        let context = self.context.clone();
-        if !self.wire.has_message() {
-            context.pause();
+        if let Some(message) = self.wire.take_arrived() {
+            return self.confirm_if_due().map(|()| message);
         }
+        let context = self.context.clone();
+        context.pause();
         if self.wire.peek().is_some() {
             self.confirm_if_due()?;
             return self.wire.read(runtime::now())?.ok_or(SessionError::Closed);
@@ -47,7 +48,7 @@ impl Session<'_> {
             self.yield_to_reopening()?;
             self.confirm_if_due()?;
         }
-        let message = self.wire.read(deadline);
+        let message = self.wire.take_arrived().map_or_else(|| self.wire.read(deadline), |message| Ok(Some(message)));
         context.backend.is_idle.store(false, SeqCst);
         context.backend.set_activity(Activity::Active);
         // A cancel request that arrived while the session was idle does not apply to later statements.

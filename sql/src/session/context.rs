@@ -4,7 +4,7 @@ use super::settings::Settings;
 use super::sqlstate::{cancelled_by_admin, of_abort, of_failure, timed_out};
 use crate::catalog::{Cursor, SessionUser, SystemCatalog};
 use crate::port::{Backend, Departure, Guard, Permit, Port, RunningStatement, StatementText, lock};
-use crate::scan::{Schema, SessionNumbers};
+use crate::scan::{LastSchema, Schema, SessionNumbers};
 use crate::tables::SearchPath;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::task::Poll;
 use std::time::Duration;
+use vivarium_schema::interactive::Interactive;
 use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{Database, TransactionError};
 use vivarium_sql_engine::{Error, Result, Session, SqlState, TextStyle, TimeZone};
@@ -41,6 +42,7 @@ pub(crate) struct Context {
     pub(super) locks: Mutex<super::advisory::Locks>,
     /// For `pg_cursors`. Each lives as long as its portal.
     pub(super) cursors: Mutex<Vec<Weak<Cursor>>>,
+    pub(super) schema: Mutex<LastSchema>,
     /// The system catalogs of the schema that was used last.
     pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,
 }
@@ -74,9 +76,9 @@ struct Slots {
 }
 
 impl Turn {
-    /// A turn that begins now, without a slot.
-    pub fn new(port: &Port, deadline: Instant) -> Turn {
-        let (began, began_micros) = (runtime::now(), port.runtime.now_micros().cast_signed());
+    /// A turn without a slot, which begins now: at `began`.
+    pub fn new(port: &Port, began: Instant, deadline: Instant) -> Turn {
+        let began_micros = port.runtime.now_micros().cast_signed();
         Turn {
             began,
             began_micros,
@@ -94,9 +96,9 @@ impl Turn {
     }
 
     /// Begins anew. A statement that is running stays listed: after a schema change it goes on in a new turn.
-    pub fn restart(&mut self, port: &Port, deadline: Instant) {
+    pub fn restart(&mut self, port: &Port, now: Instant, deadline: Instant) {
         let slots = if self.keeps_slots { std::mem::take(&mut self.slots) } else { Slots::default() };
-        *self = Turn { running: self.running.take(), slots, ..Turn::new(port, deadline) };
+        *self = Turn { running: self.running.take(), slots, ..Turn::new(port, now, deadline) };
     }
 
     fn is_cancelled(&self, backend: &Backend) -> bool {
@@ -110,11 +112,22 @@ impl Context {
     }
 
     pub fn search_path(&self) -> SearchPath {
-        SearchPath::parse(self.settings().value("search_path"), &self.user)
+        SearchPath::clone(&self.settings().search_path())
+    }
+
+    /// What the caller sees of a transaction's schema, through the search path.
+    pub fn schema(&self, transaction: &Interactive) -> Arc<Schema> {
+        let search_path = self.settings().search_path();
+        lock(&self.schema).follow(&self.port.schemas, transaction, search_path)
     }
 
     pub fn deadline(&self) -> Instant {
         lock(&self.turn).deadline
+    }
+
+    pub(super) fn began_with_micros(&self) -> (Instant, i64) {
+        let turn = lock(&self.turn);
+        (turn.began, turn.began_micros)
     }
 
     pub(super) fn began(&self) -> Instant {

@@ -72,12 +72,13 @@ impl Session<'_> {
     ) -> Result<usize, SessionError> {
         let (source, context, mut sent) = (outcome.source.clone(), self.context.clone(), 0);
         let session = source.as_ref().map_or(&*context as &dyn engine::Session, |source| source);
-        let columns = outcome.columns().cloned().unwrap_or_default();
+        let columns = outcome.columns().cloned();
+        let columns = columns.as_deref().unwrap_or_default();
         outcome.count_held()?;
         while sent < rows_max
             && let Some(row) = outcome.next()?
         {
-            self.wire.output.row(&row, &columns, formats, session)?;
+            self.wire.output.row(&row, columns, formats, session)?;
             self.send_if_large()?;
             // If the client was waited for, the statement takes its slots again here.
             context.check()?;
@@ -91,7 +92,7 @@ impl Session<'_> {
         match &outcome.tag {
             Tag::Empty => self.wire.output.message(b'I', &[]),
             Tag::Fixed(tag) => self.wire.output.texts(b'C', &[tag]),
-            Tag::Counted(verb) => self.wire.output.texts(b'C', &[&format!("{verb} {sent}")]),
+            Tag::Counted(verb) => self.wire.output.counted_tag(verb, sent),
         }
         self.context.guard.executed(self.context.elapsed());
     }
@@ -146,8 +147,8 @@ impl Session<'_> {
         };
         let (plan, execution) = (statement.plan(&source)?, self.execution(&source, parameters));
         Ok(match (&*plan, syntax) {
-            (Plan::Query(query), _) => {
-                StatementResult::selecting(statement, &query.columns, execution.rows(query)?, source)
+            (Plan::Query(query, columns), _) => {
+                StatementResult::selecting(statement, Rc::clone(columns), execution.rows(query)?, source)
             }
             (Plan::Write(write), _) => {
                 let written = write.run(&source, &execution)?;
@@ -173,7 +174,7 @@ impl Session<'_> {
                 }
                 let state = PortalState::Executed(Box::new(StatementResult::selecting(
                     statement,
-                    &query.columns,
+                    query.columns[..].into(),
                     execution.rows(query)?,
                     source,
                 )));
@@ -222,7 +223,7 @@ impl Session<'_> {
 
 fn explain(plan: &Plan, execution: &Execution, analyze: bool) -> Result<Vec<String>> {
     let query = match plan {
-        Plan::Query(query) => query,
+        Plan::Query(query, _) => query,
         Plan::Write(write) => return write.explain(execution),
         _ => unreachable!("only queries and writes are explained"),
     };

@@ -96,7 +96,7 @@ impl Session<'_> {
                 let portal = self.portals.get(name)?;
                 let formats = portal.formats.clone();
                 match &portal.state {
-                    PortalState::Executed(outcome) => (outcome.columns().map(|columns| columns.to_vec()), formats),
+                    PortalState::Executed(outcome) => (outcome.columns().cloned(), formats),
                     PortalState::Bound(statement, _) => {
                         let statement = Rc::clone(statement);
                         (self.columns_of(&statement), formats)

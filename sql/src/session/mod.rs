@@ -101,7 +101,8 @@ impl<'w> Session<'w> {
     ) -> Result<Session<'w>, Error> {
         let context = Context {
             settings: Mutex::new(Settings::new(&startup.user, is_admin, &startup.settings)?),
-            turn: Mutex::new(Turn::new(port, runtime::now())),
+            turn: Mutex::new(Turn::new(port, runtime::now(), runtime::now())),
+            schema: Mutex::default(),
             system: Mutex::default(),
             numbers: Mutex::default(),
             locks: Mutex::default(),
@@ -192,7 +193,10 @@ impl<'w> Session<'w> {
     }
 
     fn perform(&mut self, step: &SessionStep) -> Result<(), SessionError> {
-        self.begin_turn();
+        // A description neither waits nor reads, so it needs no deadline.
+        if !matches!(step, SessionStep::Message(message) if message.tag == b'D') {
+            self.begin_turn();
+        }
         self.follow_encoding();
         let message = match step {
             SessionStep::Message(message) => message,
@@ -282,7 +286,7 @@ impl<'w> Session<'w> {
         let (port, now) = (&self.context.port, runtime::now());
         let (transaction_end, _) = self.transaction_limit(self.transaction.began.unwrap_or(now));
         let deadline = (now + self.statement_max()).min(transaction_end);
-        lock(&self.context.turn).restart(port, deadline);
+        lock(&self.context.turn).restart(port, now, deadline);
     }
 
     /// Reports an error. A transaction block enters the failed state; an implicit transaction is rolled back.

@@ -97,8 +97,8 @@ impl StatementResult {
     }
 
     /// The rows of a query.
-    pub fn selecting(statement: &Statement, columns: &[Column], rows: Rows, source: TableSource) -> StatementResult {
-        let (tag, columns) = (Tag::Counted("SELECT"), Some(columns.into()));
+    pub fn selecting(statement: &Statement, columns: Rc<[Column]>, rows: Rows, source: TableSource) -> StatementResult {
+        let (tag, columns) = (Tag::Counted("SELECT"), Some(columns));
         StatementResult {
             tag,
             columns,

@@ -4,6 +4,7 @@
 
 use super::setting_kind::{Kind, millis};
 use crate::port::encoding::Encoding;
+use crate::tables::SearchPath;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,23 +97,33 @@ pub(crate) struct Settings {
     initial: Values,
     session: Values,
     local: Values,
+    parsed: Arc<Parsed>,
+}
+
+/// The values that each statement needs. They are parsed when a setting changes.
+struct Parsed {
     zone: TimeZone,
     style: TextStyle,
     encoding: Encoding,
+    search_path: Arc<SearchPath>,
+    has_row_security: bool,
+    /// Those that are set.
+    timeouts: Vec<(&'static str, Duration)>,
 }
 
 impl Settings {
     /// The defaults, overridden by the startup message.
     pub(super) fn new(user: &str, is_admin: bool, given: &[(String, String)]) -> Result<Settings> {
         let empty = Values::default();
-        let mut settings = Settings {
-            initial: empty.clone(),
-            session: empty.clone(),
-            local: empty,
+        let parsed = Arc::new(Parsed {
             zone: TimeZone::UTC,
             style: TextStyle::default(),
             encoding: Encoding::default(),
-        };
+            search_path: Arc::default(),
+            has_row_security: true,
+            timeouts: Vec::new(),
+        });
+        let mut settings = Settings { initial: empty.clone(), session: empty.clone(), local: empty, parsed };
         for (name, value) in given {
             settings.set(name, Some(value), Scope::Session)?;
         }
@@ -120,7 +131,9 @@ impl Settings {
         let values = Arc::make_mut(&mut settings.session);
         values.insert("session_authorization".to_owned(), user.to_owned());
         values.insert("is_superuser".to_owned(), on_off(is_admin).to_owned());
-        Ok(Settings { initial: settings.session.clone(), ..settings })
+        settings.initial = settings.session.clone();
+        settings.parse();
+        Ok(settings)
     }
 
     /// A setting's name as `SHOW` spells it, and its value.
@@ -161,25 +174,25 @@ impl Settings {
             Arc::make_mut(&mut self.local).remove(&name);
         }
         Arc::make_mut(if scope == Scope::Local { &mut self.local } else { &mut self.session }).insert(name, value);
-        self.load_formats();
+        self.parse();
         Ok(())
     }
 
     pub(super) fn reset_all(&mut self) {
         self.session = self.initial.clone();
-        self.load_formats();
+        self.parse();
     }
 
     /// Forgets the local values.
     pub(super) fn end_transaction(&mut self) {
         if !self.local.is_empty() {
             self.local = Values::default();
-            self.load_formats();
+            self.parse();
         }
     }
 
     pub(crate) fn zone(&self) -> TimeZone {
-        self.zone.clone()
+        self.parsed.zone.clone()
     }
 
     /// The size of the names and values that are set.
@@ -188,11 +201,16 @@ impl Settings {
     }
 
     pub(crate) fn style(&self) -> TextStyle {
-        self.style
+        self.parsed.style
     }
 
     pub(super) fn encoding(&self) -> Encoding {
-        self.encoding
+        self.parsed.encoding
+    }
+
+    /// The same `Arc` for as long as no setting changes.
+    pub(super) fn search_path(&self) -> Arc<SearchPath> {
+        Arc::clone(&self.parsed.search_path)
     }
 
     /// Whether nothing has been set in either since one was cloned from the other.
@@ -202,12 +220,12 @@ impl Settings {
 
     /// Whether a scan may leave out the rows that the caller's rules hide. Otherwise it fails.
     pub(crate) fn has_row_security(&self) -> bool {
-        self.given("row_security") != Some("off")
+        self.parsed.has_row_security
     }
 
     /// A timeout, if it is set.
     pub(super) fn timeout(&self, name: &'static str) -> Option<Duration> {
-        self.given(name).and_then(millis).filter(|millis| *millis > 0).map(Duration::from_millis)
+        self.parsed.timeouts.iter().find(|(each, _)| *each == name).map(|(_, timeout)| *timeout)
     }
 
     /// Whether the transaction may not write.
@@ -225,11 +243,9 @@ impl Settings {
         given.or_else(|| self.given(Some("default_transaction_read_only").filter(|_| name == "transaction_read_only")?))
     }
 
-    fn load_formats(&mut self) {
-        self.zone = self.given("TimeZone").and_then(|name| time_zone(name).ok()).unwrap_or(TimeZone::UTC);
-        self.encoding = Encoding::named(self.value("client_encoding"));
+    fn parse(&mut self) {
         let extra_digits = self.given("extra_float_digits").and_then(|digits| digits.parse::<i8>().ok());
-        self.style = TextStyle {
+        let style = TextStyle {
             fewer_float_digits: extra_digits.and_then(|digits| u8::try_from(-digits).ok()),
             has_iso_intervals: self.given("IntervalStyle") == Some("iso_8601"),
             date_order: match self.given("DateStyle") {
@@ -238,6 +254,19 @@ impl Settings {
                 _ => DateOrder::MonthFirst,
             },
         };
+        let timeouts = KNOWN.iter().filter(|(.., kind)| matches!(kind, Kind::Millis)).filter_map(|(name, ..)| {
+            let millis = self.given(name).and_then(millis).filter(|millis| *millis > 0)?;
+            Some((*name, Duration::from_millis(millis)))
+        });
+        let user = self.initial.get("session_authorization").map_or("", String::as_str);
+        self.parsed = Arc::new(Parsed {
+            zone: self.given("TimeZone").and_then(|name| time_zone(name).ok()).unwrap_or(TimeZone::UTC),
+            style,
+            encoding: Encoding::named(self.value("client_encoding")),
+            search_path: Arc::new(SearchPath::parse(self.value("search_path"), user)),
+            has_row_security: self.given("row_security") != Some("off"),
+            timeouts: timeouts.collect(),
+        });
     }
 }
 

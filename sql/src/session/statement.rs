@@ -39,7 +39,7 @@ pub(super) struct Statement {
     /// The types of its parameters.
     pub parameters: Vec<Type>,
     /// The result columns that were described to the client.
-    described: Option<Vec<Column>>,
+    described: Option<Rc<[Column]>>,
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
     /// The memory of its tree, which it shares with the other statements of its text.
     trees: Option<Rc<Trees>>,
@@ -49,9 +49,13 @@ pub(super) struct Statement {
 
 /// A statement on tables, bound to them.
 pub(super) enum Plan {
-    Query(Query),
+    /// With its columns, which its results share.
+    Query(Query, Rc<[Column]>),
     Write(WriteStatement),
-    Explain { plan: Box<Plan>, analyze: bool },
+    Explain {
+        plan: Box<Plan>,
+        analyze: bool,
+    },
     Declare(Query),
     Copy(Copy),
 }
@@ -133,8 +137,8 @@ impl Statement {
     }
 
     /// The columns of a prepared statement that has a plan.
-    pub fn columns(&self) -> Option<&[Column]> {
-        self.described.as_deref()
+    pub fn columns(&self) -> Option<&Rc<[Column]>> {
+        self.described.as_ref()
     }
 
     /// Its plan for the schema of this snapshot.
@@ -165,7 +169,7 @@ impl Statement {
         let (bytes, account) = binder.into_memory()?;
         self.plan_memory.replace((bytes, account.map(Rc::from)));
         let widest = match &plan {
-            Plan::Query(query) | Plan::Declare(query) => query.columns.len(),
+            Plan::Query(query, _) | Plan::Declare(query) => query.columns.len(),
             Plan::Copy(copy) => copy.width(),
             plan => plan.columns().map_or(0, |columns| columns.len()),
         };
@@ -181,7 +185,11 @@ impl Plan {
     fn of(syntax: &ast::Statement, source: &TableSource, binder: &mut Binder<'_>) -> Result<Plan> {
         Ok(match syntax {
             _ if is_write(syntax) => Plan::Write(WriteStatement::bind(syntax, &source.schema, binder)?),
-            ast::Statement::Query(query) => Plan::Query(binder.query(query)?),
+            ast::Statement::Query(query) => {
+                let query = binder.query(query)?;
+                let columns = query.columns[..].into();
+                Plan::Query(query, columns)
+            }
             ast::Statement::Copy { .. } => Plan::Copy(Copy::bind(syntax, &source.schema, binder)?),
             ast::Statement::Declare { stmts } => match &stmts[..] {
                 [ast::Declare { for_query: Some(query), binary: None | Some(false), .. }] => {
@@ -202,7 +210,7 @@ impl Plan {
                     }
                 }
                 let plan = Plan::of(statement, source, binder)?;
-                if format.is_some() || !matches!((&plan, analyze), (Plan::Query(_), _) | (Plan::Write(_), false)) {
+                if format.is_some() || !matches!((&plan, analyze), (Plan::Query(..), _) | (Plan::Write(_), false)) {
                     return Err(Error::unsupported("this EXPLAIN")
                         .with_hint("It explains queries and writes, and analyzes queries."));
                 }
@@ -213,11 +221,11 @@ impl Plan {
     }
 
     /// The columns of its result, if it has rows.
-    pub fn columns(&self) -> Option<Vec<Column>> {
+    pub fn columns(&self) -> Option<Rc<[Column]>> {
         match self {
-            Plan::Query(query) => Some(query.columns.clone()),
-            Plan::Write(write) => write.columns(),
-            Plan::Explain { .. } => Some(vec![Column::new("QUERY PLAN", Type::Text)]),
+            Plan::Query(_, columns) => Some(Rc::clone(columns)),
+            Plan::Write(write) => write.columns().map(Rc::from),
+            Plan::Explain { .. } => Some(Rc::from([Column::new("QUERY PLAN", Type::Text)])),
             Plan::Declare(_) | Plan::Copy(_) => None,
         }
     }

@@ -131,9 +131,9 @@ impl Session<'_> {
     /// Notes that a statement begins.
     pub(super) fn enter(&mut self) {
         if self.transaction.began.is_none() {
-            self.transaction.began = Some(runtime::now());
-            let now_micros = self.context.port.runtime.now_micros().cast_signed();
-            self.context.backend.report().transaction_micros = Some(now_micros);
+            let (began, began_micros) = self.context.began_with_micros();
+            self.transaction.began = Some(began);
+            self.context.backend.report().transaction_micros = Some(began_micros);
             self.transaction.settings_before = Some(self.context.settings().clone());
             self.transaction.functions_before = Some(self.functions.clone());
         }

@@ -99,17 +99,17 @@ impl Session<'_> {
     }
 
     /// The columns of a statement's result, before it runs.
-    pub(super) fn columns_of(&mut self, statement: &Statement) -> Option<Vec<Column>> {
+    pub(super) fn columns_of(&mut self, statement: &Statement) -> Option<Rc<[Column]>> {
         match statement.syntax()? {
-            Syntax::ShowVariable { variable } => Some(self.show(variable).ok()?.0),
+            Syntax::ShowVariable { variable } => Some(self.show(variable).ok()?.0.into()),
             Syntax::Fetch { name, .. } => match &self.portals.get(&identifier(name)).ok()?.state {
-                PortalState::Executed(outcome) => Some(outcome.columns()?.to_vec()),
+                PortalState::Executed(outcome) => outcome.columns().cloned(),
                 PortalState::Bound(..) => None,
             },
             Syntax::Execute { name: Some(name), .. } => {
-                Some(self.statements.get(&object_name(name).ok()?.join(".")).ok()?.columns()?.to_vec())
+                self.statements.get(&object_name(name).ok()?.join(".")).ok()?.columns().cloned()
             }
-            _ => Some(statement.columns()?.to_vec()),
+            _ => statement.columns().cloned(),
         }
     }
 

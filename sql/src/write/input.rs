@@ -198,8 +198,10 @@ impl Target<'_> {
         after: Option<&[&Value]>,
     ) -> Result<Members> {
         let mut members = Members::new();
+        let mut path = outer.to_vec();
         for field in fields {
-            let path = [outer, &[field.id]].concat();
+            path.truncate(outer.len());
+            path.push(field.id);
             let input = match field.kind {
                 FieldKind::Embedded(id) if is_embedded(field) => {
                     let embedded = self.source.schema.catalog.embedded(id).expect("a catalog resolves its own types");

@@ -156,7 +156,7 @@ impl Upsert {
             return Ok(None);
         }
         let change = self.assignments.evaluate(target.table, execution, &row)?;
-        target.update(&[row], &[change])?.pop().map(Some).ok_or_else(|| target.denied())
+        target.update(&[row], vec![change])?.pop().map(Some).ok_or_else(|| target.denied())
     }
 }
 
@@ -216,7 +216,7 @@ impl Target<'_> {
             size = BATCH.min(2 * ready);
         }
         for (at, cells) in later {
-            self.update(&self.read(&ids[at..=at])?, &[cells])?.pop().ok_or_else(|| self.denied())?;
+            self.update(&self.read(&ids[at..=at])?, vec![cells])?.pop().ok_or_else(|| self.denied())?;
         }
         Ok(ids)
     }

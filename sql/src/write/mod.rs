@@ -20,14 +20,15 @@ pub(crate) use invalid_row::of_new_constraint;
 pub(crate) use statement::{WriteStatement, is_write};
 pub(crate) use truncate::truncate;
 
-use crate::scan::TableSource;
-use crate::tables::Table;
+use crate::scan::{Schema, TableSource};
+use crate::tables::{Start, Table};
 use statement::Place;
 use std::collections::BTreeSet;
 use target::Target;
 use vivarium_sql_engine::{
     Column, Error, Execution, Expression, MEMORY_BYTES_MAX, MemoryAccount, Query, Result, Row, SqlState, Value,
 };
+use vivarium_storage::runtime::mutant;
 
 /// The value that a statement sets in each column of a row; `None` where it sets none.
 pub(crate) type Cells = Vec<Option<Value>>;
@@ -41,7 +42,7 @@ struct Write {
 
 enum Action {
     Insert(Insert),
-    /// The query's rows begin with all columns of the table.
+    /// The query's rows begin with all columns of the table. After [`Write::narrow`], those that nothing needs may be null.
     Update(Query, Assignments),
     Delete(Query),
 }
@@ -80,6 +81,30 @@ impl Write {
             .into_iter()
             .chain(below.iter().map(|line| format!("  {line}")))
             .collect())
+    }
+
+    /// Spares the only write of a statement from reading the columns that it does not need.
+    fn narrow(&mut self, schema: &Schema) -> Result<()> {
+        let table = schema.table(&self.table)?;
+        let (query, assigned, returned) = match &mut self.action {
+            Action::Insert(_) => return Ok(()),
+            // An update reads the rows that it returns again.
+            Action::Update(query, assignments) => (query, &assignments.0[..], None),
+            Action::Delete(query) => (query, &[][..], self.returning.as_deref()),
+        };
+        let keys = schema.tables.tables.iter().flat_map(|table| &table.foreign_keys);
+        let keys = keys.filter(|key| key.target == table.collection && !mutant("write-skips-referenced-columns"));
+        let referenced = BTreeSet::from_iter(keys.flat_map(|key| &key.target_columns));
+        let expressions = assigned.iter().filter_map(|(_, value)| value.as_ref()).chain(returned.unwrap_or_default());
+        let mut read = BTreeSet::from_iter(expressions.flat_map(Expression::positions));
+        read.extend(assigned.iter().map(|(at, _)| *at));
+        query.narrow(|at| {
+            // References and embedded values are written as a whole.
+            let is_alone = matches!(&table.columns[at].start, Start::Field(path) if path.len() == 1)
+                && table.foreign_key(at).is_none();
+            !is_alone || read.contains(&at) || referenced.contains(&table.columns[at].sql.name)
+        });
+        Ok(())
     }
 
     /// Whether it has a subquery that runs after its first row is written.
@@ -121,7 +146,7 @@ impl Write {
             memory.add(cells.iter().flatten()).map(|()| cells)
         };
         let changes: Vec<Cells> = rows.iter().map(change).collect::<Result<_>>()?;
-        let ids = target.update(&rows, &changes)?;
+        let ids = target.update(&rows, changes)?;
         let returned = self.returned(execution, || {
             let updated = BTreeSet::from_iter(ids.iter().copied());
             rows.retain(|row| updated.contains(&target.id(row)));

@@ -48,9 +48,9 @@ impl WriteStatement {
     /// Binds a statement for which [`is_write`] holds.
     pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<WriteStatement> {
         let Statement::Query(query) = statement else {
-            return Ok(WriteStatement {
-                parts: vec![(Part::Write(Box::new(Write::bind(statement, schema, binder)?)), None)],
-            });
+            let mut write = Write::bind(statement, schema, binder)?;
+            write.narrow(schema)?;
+            return Ok(WriteStatement { parts: vec![(Part::Write(Box::new(write)), None)] });
         };
         let mut inner = Vec::new();
         if let Some(with) = &query.with {

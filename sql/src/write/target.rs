@@ -40,8 +40,7 @@ impl Target<'_> {
     }
 
     /// Updates each row with its cells. Returns the records that rules let the caller change, in row order.
-    pub fn update(&self, rows: &[Row], changes: &[Cells]) -> Result<Vec<DocumentId>> {
-        let mut changes = changes.to_vec();
+    pub fn update(&self, rows: &[Row], mut changes: Vec<Cells>) -> Result<Vec<DocumentId>> {
         for (row, cells) in rows.iter().zip(&mut changes) {
             // A column may show less than is stored: null for the members of a null value, a `real` without all
             // digits, a `jsonb` without the order of its members. So only the columns that change are written.

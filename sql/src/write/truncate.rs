@@ -60,7 +60,7 @@ fn detach(source: &TableSource, table: &Table, others: &[&Table]) -> Result<()> 
         return Ok(());
     }
     let (rows, _memory) = all_rows(source, table)?;
-    Target { source, table }.update(&rows, &vec![nulls; rows.len()]).map(drop)
+    Target { source, table }.update(&rows, vec![nulls; rows.len()]).map(drop)
 }
 
 /// PostgreSQL checks no constraint among tables that it empties together.

@@ -99,7 +99,8 @@ impl Batches {
                 reader.root_page(plan, outputs).await?.records
             }
             State::Dividing => {
-                self.state = Box::pin(Pieces::of(reader, &plan.access_path)).await?.map_or(State::Gathering, State::Divided);
+                self.state =
+                    Box::pin(Pieces::of(reader, &plan.access_path)).await?.map_or(State::Gathering, State::Divided);
                 Vec::new()
             }
             State::Divided(pieces) => return Box::pin(pieces.next(reader, &plan.access_path, size)).await,

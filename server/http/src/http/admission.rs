@@ -246,6 +246,12 @@ mod held {
     }
 
     impl Lane {
+        /// A slot, if one is free now.
+        pub fn try_hold(&self) -> Option<HeldSlot> {
+            self.slots.try_acquire().ok()?.forget();
+            Some(HeldSlot(Arc::clone(&self.slots)))
+        }
+
         /// As [`Lane::enter_within`].
         pub async fn hold(&self, wait_max: Duration) -> Result<HeldSlot, HttpError> {
             self.enter_within(wait_max).await?.forget();

@@ -114,16 +114,23 @@ impl SqlGuard {
     }
 
     /// Takes a slot of the database's quota, of the share of `public` if the caller is that, and of a lane.
-    fn hold(&self, quota: Option<&Lane>, [public, lane]: [&Lane; 2], wait_max: Duration) -> Result<Permit, ApiError> {
-        let (public, began) = (guard::is_public(&self.caller().0).then_some(public), Instant::now());
-        let slots = self.wait_for(async {
-            let mut slots = Vec::new();
-            for lane in [quota, public, Some(lane)].into_iter().flatten() {
-                slots.push(lane.hold(wait_max.saturating_sub(began.elapsed())).await?);
+    fn hold(
+        &self,
+        quota: Option<Arc<Lane>>,
+        [public, lane]: [&Lane; 2],
+        wait_max: Duration,
+    ) -> Result<Permit, ApiError> {
+        let public = guard::is_public(&self.caller().0).then_some(public);
+        let (mut slots, mut began) = ([None, None, None], None);
+        for (slot, lane) in slots.iter_mut().zip([quota.as_deref(), public, Some(lane)].into_iter().flatten()) {
+            *slot = lane.try_hold();
+            if slot.is_none() {
+                let waited = began.get_or_insert_with(Instant::now).elapsed();
+                *slot = Some(self.wait_for(lane.hold(wait_max.saturating_sub(waited)))?);
             }
-            Ok(slots)
-        })?;
-        Ok(Box::new(slots))
+        }
+        // Keep the quota's lane alive: admission control drops unreferenced lanes.
+        Ok(Box::new((slots, quota)))
     }
 
     /// Waits for slots, unless the statement is cancelled first.
@@ -262,9 +269,7 @@ impl Guard for SqlGuard {
     fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError> {
         let (caller, database) = self.caller();
         let quota = execution::Allowance::of(&self.service, caller, database).quota;
-        let slots = self.hold(quota.as_deref(), self.service.admission().short_lanes(), wait_max)?;
-        // Keep the quota's lane alive: admission control drops unreferenced lanes.
-        Ok(Box::new((slots, quota)))
+        self.hold(quota, self.service.admission().short_lanes(), wait_max)
     }
 
     fn admit_long(&self, wait_max: Duration) -> Result<Permit, ApiError> {

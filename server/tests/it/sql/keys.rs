@@ -101,13 +101,15 @@ fn lookups_by_several_columns_change_no_result() {
             queries.push(format!("SELECT (SELECT sum(amount) FROM {table} l WHERE {on}) FROM {v} ORDER BY 1"));
         }
         queries.push(format!("SELECT amount FROM {table} WHERE (shop, sale, n) IN ({list}) ORDER BY 1 LIMIT 9"));
-        queries.push(format!("SELECT amount FROM {table} WHERE (sale, shop) IN (SELECT sale, shop FROM {v}) ORDER BY 1"));
+        queries
+            .push(format!("SELECT amount FROM {table} WHERE (sale, shop) IN (SELECT sale, shop FROM {v}) ORDER BY 1"));
     }
     let codes = "(VALUES ('1', 6), ('2  ', 7), ('too long', 8), ('1', -4), (NULL, 4)) v (code, amount)";
     queries.push(format!("SELECT n FROM {codes} JOIN lines l ON l.code = v.code AND l.amount = v.amount ORDER BY 1"));
     // The engine cannot push anything through a materialized query.
     let plain = "WITH lines AS MATERIALIZED (SELECT * FROM lines LIMIT 1000), items AS MATERIALIZED (SELECT * FROM items LIMIT 1000)";
-    session.run("BEGIN; DELETE FROM lines WHERE amount = 0; UPDATE lines SET sale = 7, n = 7, shop = 7 WHERE amount = 21");
+    session
+        .run("BEGIN; DELETE FROM lines WHERE amount = 0; UPDATE lines SET sale = 7, n = 7, shop = 7 WHERE amount = 21");
     for query in queries {
         assert_eq!(session.rows(&query), session.rows(&format!("{plain} {query}")), "{query}");
     }

@@ -14,6 +14,7 @@ mod keys;
 mod memory_figure;
 mod migrations;
 mod places;
+mod points;
 mod protections;
 mod protocol;
 mod reads;
@@ -65,6 +66,8 @@ fn planted_bugs_are_detected() {
         ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),
         ("keys-share-their-first-values", "sql::keys::lookups_by_several_columns_change_no_result"),
         ("piece-ends-its-range", "sql::keys::lookups_by_several_columns_change_no_result"),
+        ("write-skips-referenced-columns", "sql::points::statements_by_a_key_do_what_they_do_by_a_scan"),
+        ("session-keeps-its-schema", "sql::points::a_prepared_statement_follows_its_schema_and_its_search_path"),
         (
             "subquery-reads-writes-of-its-statement",
             "sql::write_statements::subqueries_read_the_tables_as_they_were_before_their_statement",

@@ -172,7 +172,7 @@ fn stack(clauses: Clauses, mut scope: Scope, tail: Tail, planner: Planner) -> Re
         plan = Node::Expand(plan, scope.expansions.into()).plan();
     }
     let width = outputs.len();
-    plan = Node::Project(plan, scope.width, outputs.into()).plan();
+    plan = Node::Project(plan, scope.width, outputs.into()).plan().or_point();
     plan = finish(plan, order, distinct, tail)?;
     if width > visible {
         plan = Node::Project(plan, 0, (0..visible).map(Expr::slot).collect()).plan();

@@ -52,7 +52,8 @@ impl Binder<'_> {
             }
             Ok((from, binder.where_clause(condition)?))
         })?;
-        let plan = Node::Project(self.planner(&scope).plan(from, conditions), scope.width, outputs.into()).plan();
+        let plan =
+            Node::Project(self.planner(&scope).plan(from, conditions), scope.width, outputs.into()).plan().or_point();
         Ok((
             Query { columns: relations.iter().flat_map(|relation| relation.columns.clone()).collect(), plan },
             relations,

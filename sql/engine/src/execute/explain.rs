@@ -37,6 +37,7 @@ impl Explainer<'_> {
         let ordered = deeper(|| match &**plan {
             Node::Scan(table, columns) => self.scan(table, columns, &pushdown, depth),
             Node::Nested(input, _) => self.node(input, pushdown, depth),
+            Node::Point(point) => self.node(&point.general, pushdown, depth),
             Node::Place(input, places, _) => self.node(input, pushdown.through_place(places), depth),
             Node::Project(input, _, outputs) => {
                 let ordered = self.node(input, pushdown.through_project(outputs, self.env), depth)?;

@@ -10,7 +10,9 @@ mod frame;
 mod hash_table;
 mod join;
 mod partial;
+mod point;
 mod prefetch;
+mod project;
 mod pushdown;
 mod scan;
 mod search;
@@ -26,6 +28,7 @@ use std::{
 };
 
 pub(crate) use context::{Context, Env, Reservation, lock};
+use project::Projection;
 pub(crate) use pushdown::Pushdown;
 
 use crate::{
@@ -80,8 +83,10 @@ impl Env {
             Node::Project(input, width, outputs) => {
                 let rows = self.open(input, &vec![Value::Null; *width], pushdown.through_project(outputs, self))?;
                 let (rows, outputs) = (self.prefetching(rows, outputs), outputs.clone());
-                Ok(rows.select(move |row| env.evaluate_all(&outputs, &row).map(Some)))
+                let projection = Projection::new(outputs);
+                Ok(rows.select(move |row| projection.apply(&env, row).map(Some)))
             }
+            Node::Point(point) => self.point(point, pushdown),
             Node::Sort(input, order) => self.sort(input, order, &pushdown),
             Node::Distinct(input, columns) => Ok(self.distinct(plain(input)?, columns.clone())),
             Node::Limit(input, limit) => self.limit(input, limit),

@@ -161,10 +161,17 @@ fn without_signs(token: &Token) -> Option<Vec<Token>> {
     Some(tokens)
 }
 
-/// Whether a token is one of `words`, unquoted.
+/// Whether a token is one of `words`, which are in lower case, and unquoted.
 pub(super) fn is(token: Option<&TokenWithSpan>, words: &str) -> bool {
     let Some(Token::Word(word)) = token.map(|token| &token.token) else { return false };
-    word.quote_style.is_none() && words.split(' ').any(|known| word.value.eq_ignore_ascii_case(known))
+    let (value, words) = (word.value.as_bytes(), words.as_bytes());
+    // Each token is tested against some thirty lists, so most tests have to end at the first letter.
+    let Some(first) = value.first().map(u8::to_ascii_lowercase).filter(|_| value.len() <= words.len()) else {
+        return false;
+    };
+    word.quote_style.is_none()
+        && words.contains(&first)
+        && words.split(|byte| *byte == b' ').any(|known| value.eq_ignore_ascii_case(known))
 }
 
 /// Returns the length of a subquery at the start of a list. The parser would treat it as the entire `IN (...)`.

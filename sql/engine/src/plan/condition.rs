@@ -140,7 +140,7 @@ fn split_row(mut condition: Expr) -> Vec<Expr> {
 }
 
 /// Whether a condition may be evaluated for rows that other conditions would have removed first.
-fn cannot_fail(condition: &Expr) -> bool {
+pub(super) fn cannot_fail(condition: &Expr) -> bool {
     condition.ops().all(|op| {
         matches!(op, Op::Constant(_) | Op::Slot(_) | Op::Outer(_) | Op::Parameter(_))
             || matches!(op, Op::And | Op::Or | Op::Not | Op::IsNull | Op::IsNotNull | Op::Compare(_) | Op::In(_))

@@ -8,6 +8,7 @@ mod expr;
 mod joins;
 mod order;
 mod part;
+mod point;
 mod search;
 
 use std::{
@@ -20,6 +21,7 @@ pub(crate) use composite::equated;
 pub(crate) use expr::{Constant, Expr, Op, Quantified, Subquery, SubqueryKind, Test};
 pub(crate) use joins::{From, Leaf, Planner};
 pub(crate) use order::{FETCH_COST, KEY_COST, OPEN_COST};
+pub(crate) use point::Point;
 pub(crate) use search::{Probe, Search, Term};
 
 use crate::{Order, Table, deeper, function::Callee};
@@ -65,6 +67,8 @@ pub(crate) enum Node {
     Expand(Plan, Arc<[Invocation]>),
     /// Computes columns from an input with the given number of slots.
     Project(Plan, usize, Arc<[Expr]>),
+    /// A `Project` of at most one row, which a unique key finds.
+    Point(Arc<Point>),
     Sort(Plan, Vec<Order>),
     /// Keeps the first row for each value of these columns.
     Distinct(Plan, Arc<[usize]>),
@@ -202,7 +206,7 @@ impl Node {
     /// Estimates its rows from those of its inputs. The planner knows better for scans, filters and joins.
     fn rows(&self) -> f64 {
         match self {
-            Node::Unit | Node::Scan(..) => 1.0,
+            Node::Unit | Node::Scan(..) | Node::Point(_) => 1.0,
             Node::Values(rows) => rows.len() as f64,
             Node::Functions(_) | Node::Recursive(_) => COMPUTED_ROWS,
             Node::Working(_) => GROUP_ROWS,
