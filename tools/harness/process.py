@@ -149,21 +149,20 @@ def idle_seconds() -> float:
     return ticks / os.sysconf("SC_CLK_TCK") / len(CORES)
 
 
+def memory_megabytes(server: Process) -> float:
+    """The proportional set size, which counts PostgreSQL's shared buffers once."""
+    text = ""
+    for pid in _processes([server]):
+        with suppress(OSError):  # It has just ended.
+            text += Path(f"/proc/{pid}/smaps_rollup").read_text()
+    return sum(map(int, re.findall(r"\nPss:\s+(\d+)", text))) * 1024 / 1e6
+
+
 def peak_megabytes(server: Process, action: Callable[[], object]) -> float:
-    """Samples the proportional set size, which counts PostgreSQL's shared buffers once."""
-    samples = []
-
-    def sample() -> None:
-        text = ""
-        for pid in _processes([server]):
-            with suppress(OSError):  # It has just ended.
-                text += Path(f"/proc/{pid}/smaps_rollup").read_text()
-        samples.append(sum(map(int, re.findall(r"\nPss:\s+(\d+)", text))) * 1024 / 1e6)
-
-    with _every(0.05, sample):
+    samples: list[float] = []
+    with _every(0.05, lambda: samples.append(memory_megabytes(server))):
         action()
-    sample()
-    return max(samples)
+    return max([*samples, memory_megabytes(server)])
 
 
 def resident_megabytes(server: Process) -> float:

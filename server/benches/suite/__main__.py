@@ -11,6 +11,7 @@ import signal
 import sys
 import time
 import traceback
+from collections.abc import Callable
 from pathlib import Path
 
 from harness.process import CORES, idle_seconds, output
@@ -37,6 +38,7 @@ from . import (
     visitors,
     writes,
 )
+from .mixed import bulk, feed, orders, pgbench, reports, wide, ycsb
 from .run import FULL, NEW, OLD, SMOKE, Run
 
 FEATURES = {
@@ -47,27 +49,39 @@ FEATURES = {
 }
 
 
-def _features(run: Run) -> None:
-    for measure in FEATURES.values():
-        with run.cleanup:
-            measure(run)
+def _in_sequence(*pieces: Callable[[Run], None]) -> Callable[[Run], None]:
+    """A part whose pieces share a table, and have servers of their own."""
+
+    def measure(run: Run) -> None:
+        for piece in pieces:
+            with run.cleanup:
+                piece(run)
+
+    return measure
 
 
-# Those with a table on the page.
+# Those with a table on a page.
 DEFAULT_PARTS = {
     "reads": reads.measure,
     "writes": writes.measure,
+    "pgbench": _in_sequence(pgbench.measure, orders.measure),
+    "ycsb": _in_sequence(ycsb.measure, wide.measure),
+    "feed": feed.measure,
     "scans": scans.measure,
+    "reports": reports.measure,
     "cache": large.beyond_the_cache,
+    "bulk": bulk.measure,
     "cluster": clusters.beside_etcd,
     "scale": clusters.scale,
     "leader": leader.measure,
     "search": search.measure,
-    "features": _features,
+    "features": _in_sequence(*FEATURES.values()),
 }
 PARTS = {
     **DEFAULT_PARTS,
     **FEATURES,
+    "orders": orders.measure,
+    "wide": wide.measure,
     "growth": large.growth,
     "search_growth": search.growth,
     "large_node": large_node.measure,

@@ -6,9 +6,9 @@ from harness.graphql import post
 from harness.process import Failure, Server
 
 
-def rows(server: Server, request: str) -> list[str]:
+def rows(server: Server, request: str, token: str = "") -> list[str]:
     """A GraphQL answer without its field names, as psql prints rows. Nested lists stand in brackets."""
-    value = post(server, request)["data"]
+    value = post(server, request, token=token)["data"]
     while isinstance(value, dict) and len(value) == 1:
         [value] = value.values()
     if value is None:

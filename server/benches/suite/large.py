@@ -2,6 +2,7 @@
 
 import random
 from collections.abc import Mapping
+from functools import partial
 
 from harness.process import Failure, on_one_core
 from harness.vivarium import Node
@@ -9,17 +10,17 @@ from harness.vivarium import Node
 from . import chinook, scans
 from .answers import rows
 from .chinook import QUERIES, bodies
-from .load import NUMBER, Http
+from .load import NUMBER, Http, Sql
 from .reads import CONNECTIONS
-from .run import NEW, Run, Unit
-from .shop import SCANS, Shop
+from .run import NEW, POSTGRES, Run, Unit
+from .shop import BY_KEY, SCANS, Shop
 
 # In multiples of Chinook: about 10^4 tracks, and 10^5 to 10^7.
 BASE_SCALE, SCALES, SMOKE_SCALES = 3, [29, 286, 2855], [1]
 BASE = f"{BASE_SCALE * chinook.TRACKS:,} tracks"
 GROWTH_MAX = 1.3
 HOT_KEYS = 800
-SALES = 1_000_000
+SALES, WARM_UP_REQUESTS = 1_000_000, 60_000
 # A tenth of a smoke run's data would not hold the pages that PostgreSQL pins.
 CACHE_MEGABYTES_MIN = 2
 
@@ -55,11 +56,19 @@ def beyond_the_cache(run: Run) -> None:
         node.settings["VIVARIUM_LIMITS_TIMEOUT_MS"] = "100000"
     shop.start()
     with on_one_core(list(shop.servers.values())):
-        scans.by_key(shop, shop.sales, target=None)
+        _by_key(shop)
         for scan in SCANS:
-            scans.repeated(shop, scan, target=None)
+            scans.repeated(shop, scan, target=3)
         scans.join(shop, target=None)
     scans.peak_memory(shop)
+
+
+def _by_key(shop: Shop) -> None:
+    script = f"\\set n random(1, {shop.sales})\n{BY_KEY.format(':n')}"
+    load = partial(Sql, script=script, connections=8, warm_up_requests=shop.run.scaled(WARM_UP_REQUESTS))
+    slices = shop.run.measure({side: load(server) for side, server in shop.servers.items()})
+    shop.compare_sql(";".join(BY_KEY.format(key) for key in range(1, shop.sales, shop.sales // 100)))
+    shop.run.report(f"SQL by key, among {shop.sales:,}", Unit.CPU_US, slices, {POSTGRES: None})
 
 
 def _loads(node: Node, scale: int, hot_keys: int) -> Mapping[str, Http]:

@@ -25,8 +25,9 @@ function init(arguments)
   busy, seconds, requests_min = tonumber(arguments[1]), tonumber(arguments[2]), tonumber(arguments[3])
   first_number, random_max = tonumber(arguments[4]), tonumber(arguments[5])
   math.randomseed(first_number)
+  wrk.headers["Content-Type"] = "application/json"
   for body in io.lines() do
-    local text = wrk.format("POST", nil, { ["Content-Type"] = "application/json" }, body)
+    local text = wrk.format("POST", nil, nil, body)
     local from, to = text:find(PLACEHOLDER, 1, true)
     heads[#heads + 1] = from and text:sub(1, from - 1) or text
     tails[#heads] = from and text:sub(to + 1)

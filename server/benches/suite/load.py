@@ -28,6 +28,10 @@ class Slice:
     seconds: float
     cpu_seconds: float
 
+    def of_rows(self, rows: int) -> "Slice":
+        """Makes the figures those of one row."""
+        return Slice(rows, self.seconds, self.cpu_seconds)
+
 
 class Load(Protocol):
     def warm_up(self) -> None: ...
@@ -47,6 +51,7 @@ class Http:
     backends: Sequence[Server] = ()
     # If set, NUMBER is drawn from 1 to this. Otherwise no number is sent twice.
     random_max: int = 0
+    token: str = ""
 
     def warm_up(self) -> None:
         """Every server gets every body twice, since a cache may admit only what is read again."""
@@ -63,6 +68,7 @@ class Http:
                 f"-d{WAIT_SECONDS_MAX - 10}",
                 "-s",
                 Path(__file__).with_suffix(".lua"),
+                *(["-H", f"Authorization: Bearer {self.token}"] if self.token else []),
             ]
             url = f"http://127.0.0.1:{self.servers[nth].port}{self.path}"
             arguments = [connections, seconds, requests_min, next(FIRST_NUMBERS), self.random_max]

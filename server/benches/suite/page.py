@@ -1,6 +1,6 @@
-"""A part's table: for the terminal, and between its markers in the performance page.
+"""A part's table: for the terminal, and between its markers in one of the performance pages.
 
-The page is the only record of results: the plot is drawn from its tables, so it also shows the parts of earlier runs.
+The pages are the only record of results: the plot is drawn from their tables, so it also shows the parts of earlier runs.
 """
 
 import math
@@ -14,7 +14,8 @@ from .plot import Bar, draw
 from .run import NEW, OLD, Row, Run
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-PAGE, PLOT = "internals/performance.md", "pictures/bench.svg"
+PAGES = ["internals/performance.md", "internals/cluster-performance.md", "internals/feature-performance.md"]
+PLOT = "pictures/bench.svg"
 # The page has the ratio to a peer. Targets and the earlier build are for the terminal.
 HEADER = ["case", "unit", NEW, "against", "its figure", "ratio", "by round"]
 
@@ -30,18 +31,22 @@ def terminal_table(run: Run, old_label: str) -> str:
 
 
 def write(docs: Path, part: str, run: Run) -> None:
-    """A part for which the page has no markers writes only its pictures."""
+    """A part for which no page has markers writes only its pictures."""
     for name, picture in run.pictures.items():
         (docs / "pictures" / name).write_text(picture)
-    before, opening, rest = (docs / PAGE).read_text().partition(f"<!-- bench:{part} -->")
-    if not opening:
-        return
-    _, closing, after = rest.partition(f"<!-- /bench:{part} -->")
-    if not closing:
-        raise Failure(f"{PAGE} has no closing marker for {part}")
-    page = f"{before}{opening}\n{_table(run)} {closing}{after}"
-    (docs / PAGE).write_text(page)
-    blocks = re.findall(r"<!-- bench:(\w+) -->(.*?)<!-- /bench:\1 -->", page, re.DOTALL)
+    for name in PAGES:
+        before, opening, rest = (docs / name).read_text().partition(f"<!-- bench:{part} -->")
+        if opening:
+            _, closing, after = rest.partition(f"<!-- /bench:{part} -->")
+            if not closing:
+                raise Failure(f"{name} has no closing marker for {part}")
+            (docs / name).write_text(f"{before}{opening}\n{_table(run)} {closing}{after}")
+            draw_plot(docs)
+
+
+def draw_plot(docs: Path) -> None:
+    text = "".join((docs / name).read_text() for name in PAGES)
+    blocks = re.findall(r"<!-- bench:(\w+) -->(.*?)<!-- /bench:\1 -->", text, re.DOTALL)
     (docs / PLOT).write_text(draw({name: bars for name, block in blocks if (bars := _bars(block))}))
 
 

@@ -13,7 +13,7 @@ from .peers import start_postgraphile
 from .run import OLD, Run, Unit
 
 PEER = "PostGraphile"
-TARGETS = {"q1": 25, "q2": 16, "q3": 14, "q3b": 13, "q4": 18, "q7": 10}
+TARGETS = {"q1": 20, "q2": 18, "q3": 15, "q3b": 13, "q4": 14, "q7": 10}
 CONNECTIONS = 16
 # Node's compiler needs some ten thousand requests to reach its speed.
 PEER_WARM_UP_SECONDS = {"q1": 8, "q2": 4, "q3": 3, "q3b": 1, "q4": 1, "q7": 1}

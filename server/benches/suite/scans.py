@@ -1,27 +1,20 @@
-"""The part `scans`: sizes, reports and SQL statements on 300,000 sales, beside PostgreSQL."""
+"""The part `scans`: sizes, and plain reports, on 300,000 sales, beside PostgreSQL."""
 
 from contextlib import nullcontext
 from functools import partial
-from itertools import count
 
 from harness.postgres import session, sql
 from harness.process import disk_megabytes, on_one_core, peak_megabytes
 
-from .answers import require_equal, rows
+from .answers import require_equal
 from .load import Http, Load, Slice, Sql, once
 from .peers import PARALLEL
 from .run import OLD, POSTGRES, Run, Unit, in_turns
-from .shop import BY_KEY, INSERT, JOIN, SCANS, Scan, Shop
+from .shop import JOIN, SCANS, Scan, Shop
 
-SALES, HOT_KEYS, STATEMENT_ROWS = 300_000, 20_000, 10_000
+SALES = 300_000
 # Each first pass needs a restart, which takes earlier releases several seconds.
 COLD_ROUNDS_MAX = 2
-# Each statement with its target.
-STATEMENTS = {
-    "insert": (INSERT, 0.5),
-    "update": ("update sale set amount = amount + 1 where number between {first} and {last}", 0.4),
-    "delete": ("delete from sale where number between {first} and {last}", 0.25),
-}
 
 
 def measure(run: Run) -> None:
@@ -34,15 +27,11 @@ def measure(run: Run) -> None:
         for scan in SCANS:
             repeated(shop, scan, target=5)
         join(shop, target=1)
-        by_key(shop, HOT_KEYS // run.size.divisor, target=1)
     peak_memory(shop)
     _on_all_cores(shop, SCANS[0])
     for scan in SCANS:
-        for language in ("GraphQL", "SQL"):
-            _first_pass(shop, scan, language)
-    _first_pass(shop, SCANS[0], "SQL", all_cores=True)
-    for verb in STATEMENTS:
-        _many_rows(shop, verb)
+        _first_pass(shop, scan)
+    _first_pass(shop, SCANS[0], all_cores=True)
 
 
 def repeated(shop: Shop, scan: Scan, target: float | None) -> None:
@@ -61,14 +50,6 @@ def join(shop: Shop, target: float | None) -> None:
     shop.run.report("join and group, SQL, warm", Unit.CPU_MS, slices, {POSTGRES: target})
 
 
-def by_key(shop: Shop, keys: int, target: float | None) -> None:
-    script = f"\\set n random(1, {keys})\n{BY_KEY.format(':n')}"
-    load = partial(Sql, script=script, connections=8, warm_up_requests=3 * HOT_KEYS // shop.run.size.divisor)
-    slices = shop.run.measure({side: load(server) for side, server in shop.servers.items()})
-    shop.compare_sql(";".join(BY_KEY.format(key) for key in range(1, keys, keys // 100)))
-    shop.run.report(f"SQL by key, among {keys:,}", Unit.CPU_US, slices, {POSTGRES: target})
-
-
 def peak_memory(shop: Shop) -> None:
     """A pass of its own, because sampling would disturb the times."""
     script = ";".join([*(scan.sql for scan in SCANS), JOIN])
@@ -82,8 +63,8 @@ def _on_all_cores(shop: Shop, scan: Scan) -> None:
     shop.run.report(f"{scan.title}, SQL, warm, all cores", Unit.LATENCY_MS, shop.run.measure(loads), {POSTGRES: None})
 
 
-def _first_pass(shop: Shop, scan: Scan, language: str, all_cores: bool = False) -> None:
-    case, expected = f"{scan.title}, {language}, first pass", sql(shop.postgres.url, scan.sql)
+def _first_pass(shop: Shop, scan: Scan, all_cores: bool = False) -> None:
+    case, expected = f"{scan.title}, SQL, first pass", sql(shop.postgres.url, scan.sql)
 
     def restart_and_ask(side: str) -> Slice:
         server = shop.servers[side]
@@ -92,32 +73,10 @@ def _first_pass(shop: Shop, scan: Scan, language: str, all_cores: bool = False) 
         url = server.url + (PARALLEL if all_cores and side == POSTGRES else "")
         with session(url) as execute, nullcontext() if all_cores else on_one_core([server]):
             server.wait_until_idle()
-            in_sql = language == "SQL" or side == POSTGRES
-            ask = partial(execute, scan.sql) if in_sql else partial(rows, server, scan.graphql)
-            return once(server, lambda: require_equal(f"{case} of {side}", ask(), expected))
+            return once(server, lambda: require_equal(f"{case} of {side}", execute(scan.sql), expected))
 
     slices = in_turns(list(shop.servers), restart_and_ask, min(shop.run.size.rounds, COLD_ROUNDS_MAX))
     if all_cores:
         shop.run.report(f"{case}, all cores", Unit.LATENCY_MS, slices, {POSTGRES: None, OLD: None})
     else:
         shop.run.report(case, Unit.CPU_MS, slices, {POSTGRES: None, OLD: 1.5})
-
-
-def _many_rows(shop: Shop, verb: str) -> None:
-    """Each round has its own range of new rows, which the three statements insert, update and delete."""
-    statement, target = STATEMENTS[verb]
-    size = STATEMENT_ROWS // shop.run.size.divisor
-    firsts = {side: count(shop.sales + 1, size) for side in shop.servers}
-
-    def write(side: str) -> Slice:
-        server, first = shop.servers[side], next(firsts[side])
-        with session(server.url) as execute:
-            execute(BY_KEY.format(1))  # A new session of PostgreSQL first reads its catalog.
-            server.wait_until_idle()
-            text = statement.format(first=first, last=first + size - 1, buyers=shop.buyers)
-            return once(server, partial(execute, text))
-
-    slices = in_turns(list(shop.servers), write, shop.run.size.rounds)
-    columns = "number, kind, region, amount, total, note, buyer_number"
-    shop.compare_sql(f"select {columns} from sale where number >= {shop.sales} order by 1")
-    shop.run.report(f"SQL {verb} of {size:,} rows", Unit.CPU_MS, slices, {POSTGRES: target})

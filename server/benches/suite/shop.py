@@ -1,18 +1,16 @@
 """Generated sales and their buyers, with the same rows and indexes in each database, and the reports on them."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from harness.graphql import body
-from harness.postgres import Postgres, sql
+from harness.postgres import sql
 from harness.process import disk_megabytes, peak_megabytes
-from harness.vivarium import Node
 
 from .answers import require_equal, rows
-from .peers import start_postgres
-from .run import POSTGRES, Row, Run, Unit
+from .run import POSTGRES, Run
+from .sides import Sides
 
 SCHEMA = """
 type Buyer @collection @table(name: "buyer", key: "number") {
@@ -79,13 +77,12 @@ JOIN = "select country, count(*), sum(total) from sale join buyer b on b.number 
 BY_KEY = "select total, note from sale where number = {}"
 
 
-class Shop:
+class Shop(Sides):
     """Each build and PostgreSQL, filled."""
 
     def __init__(self, run: Run, sales: int) -> None:
-        self.run, self.sales, self.buyers = run, sales, 10_000 // run.size.divisor
-        self.nodes, self.postgres = run.nodes(SCHEMA), start_postgres(run.cleanup, run.folder())
-        self.servers: dict[str, Node | Postgres] = {**self.nodes, POSTGRES: self.postgres}
+        super().__init__(run, SCHEMA)
+        self.sales, self.buyers = sales, 10_000 // run.size.divisor
         script = f"{TABLES};{INSERT};{INDEXES}".format(buyers=self.buyers, first=1, last=sales)
         peaks = {POSTGRES: peak_megabytes(self.postgres, partial(sql, self.postgres.url, script))}
         files = self._export(run.folder())
@@ -105,19 +102,11 @@ class Shop:
             server.start()
             server.wait_until_idle()
 
-    def compare_sql(self, statement: str) -> None:
-        expected = sql(self.postgres.url, statement)
-        for side, node in self.nodes.items():
-            require_equal(f"{side}: {statement[:100]}", sql(node.url, statement), expected)
-
     def compare_scan(self, scan: Scan) -> None:
         self.compare_sql(scan.sql)
         expected = sql(self.postgres.url, scan.sql)
         for side, node in self.nodes.items():
             require_equal(f"{side}: {scan.graphql}", rows(node, scan.graphql), expected)
-
-    def report_size(self, case: str, megabytes: Mapping[str, float], target: float | None = None) -> None:
-        self.run.add(Row(case, Unit.MEGABYTES, {side: [size] for side, size in megabytes.items()}, POSTGRES, target))
 
     def _export(self, folder: Path) -> list[Path]:
         for name, query in EXPORTS.items():

@@ -1,6 +1,7 @@
 """The load from which `make dist` learns which code is hot: the benchmark's requests, and other common ones.
 
 A process writes its profile when it exits, so every node is shut down. Code that does not run here is optimised as usual.
+Nothing of `mixed` belongs here: those parts show what a build does on workloads that it has not seen.
 """
 
 import sys
@@ -10,7 +11,7 @@ from harness.graphql import body
 from harness.postgres import sql
 from harness.vivarium import Node, start_cluster
 
-from . import access, chinook, clusters, scans, shop
+from . import access, chinook, clusters, shop
 from .load import NUMBER, Http, Sql
 from .run import FULL, NEW, Run
 
@@ -28,6 +29,11 @@ SHORT_STATEMENTS = [
     shop.BY_KEY.format(":n"),
     "select * from sale where number > :n order by number limit 10",
     "begin;\nupdate sale set amount = amount + 1 where number = :n;\ncommit",
+]
+LONG_STATEMENTS = [
+    shop.INSERT,
+    "update sale set amount = amount + 1 where number between {first} and {last}",
+    "delete from sale where number between {first} and {last}",
 ]
 REPORTS = [
     shop.JOIN,
@@ -82,7 +88,7 @@ def _sql(run: Run) -> list[Node]:
         Sql(node, report, warm_up_requests=3).warm_up()
     for statement in SHORT_STATEMENTS:
         Sql(node, f"\\set n random(1, {BUYERS})\n{statement}", warm_up_requests=REQUESTS).warm_up()
-    for statement, _ in scans.STATEMENTS.values():
+    for statement in LONG_STATEMENTS:
         sql(node.url, statement.format(first=SALES + 1, last=SALES + STATEMENT_ROWS, buyers=BUYERS))
     return [node]
 

@@ -1,0 +1,10 @@
+"""The parts whose workloads are those of applications and of other benchmarks. The training runs none of them.
+
+parts and their pieces: pgbench, orders, ycsb, wide, feed, reports, bulk
+measuring: variables, operations, clients
+"""
+
+# Holds all data of each part, as Vivarium's cache does.
+SHARED_BUFFERS = "1GB"
+# PostgreSQL's memory over Vivarium's.
+MEMORY_TARGET = 0.5
