@@ -8,7 +8,8 @@ use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, Node,
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// A transaction that can read and buffer writes, but not commit itself. Dropping it rolls it back.
-pub(crate) struct OpenTransaction(Transaction);
+/// It is boxed, since it passes through many futures, each of which would hold and copy it.
+pub(crate) struct OpenTransaction(Box<Transaction>);
 
 /// Begins a transaction.
 ///
@@ -16,7 +17,7 @@ pub(crate) struct OpenTransaction(Transaction);
 /// As [`Node::begin`].
 #[expect(clippy::disallowed_methods, reason = "the one place that begins a transaction")]
 pub(crate) async fn begin(node: &Node, consistency: Consistency, deadline: Instant) -> Result<OpenTransaction, Error> {
-    node.begin(consistency, deadline).await.map(OpenTransaction)
+    Ok(OpenTransaction(Box::new(node.begin(consistency, deadline).await?)))
 }
 
 impl OpenTransaction {

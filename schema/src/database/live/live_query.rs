@@ -43,7 +43,7 @@ impl LiveQuery {
     /// Joins the operation's source. The first message includes `at_least`.
     pub(super) async fn start(
         subscriber: &Subscriber,
-        ready: PreparedOperation,
+        ready: Box<PreparedOperation>,
         at_least: Version,
         transaction: OpenTransaction,
     ) -> Result<(LiveQuery, Message), Interruption> {

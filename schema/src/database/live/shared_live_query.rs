@@ -91,7 +91,7 @@ impl SharedLiveQuery {
     /// operation is evaluated in `transaction`.
     pub(super) async fn join(
         database: &Database,
-        (request, ready): (&Request, PreparedOperation),
+        (request, ready): (&Request, Box<PreparedOperation>),
         at_least: Version,
         transaction: OpenTransaction,
     ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
@@ -247,7 +247,7 @@ impl Query {
 
     async fn evaluate(
         &self,
-        ready: PreparedOperation,
+        ready: Box<PreparedOperation>,
         mut transaction: OpenTransaction,
     ) -> Result<(LiveResult, ReadSet), Interruption> {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());

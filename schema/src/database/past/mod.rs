@@ -146,11 +146,11 @@ impl Database {
 impl PreparedOperation {
     /// Adapts an operation that lists or restores the versions of records to the full retained history.
     pub(super) async fn with_history(
-        mut self,
+        mut self: Box<Self>,
         database: &Database,
         request: &Request,
         transaction: &mut Transaction,
-    ) -> Result<PreparedOperation, TransactionError> {
+    ) -> Result<Box<PreparedOperation>, TransactionError> {
         if !self.plan.reads_past {
             return Ok(self);
         }

@@ -21,8 +21,8 @@ pub(crate) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// How long a node waits for a version that a client specifies, before it asks the leader whether that version exists.
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 
-type Prepared = Result<PreparedOperation, Vec<ApiError>>;
-pub(in crate::database) type Begun = Result<(PreparedOperation, OpenTransaction), Vec<ApiError>>;
+type Prepared = Result<Box<PreparedOperation>, Vec<ApiError>>;
+pub(in crate::database) type Begun = Result<(Box<PreparedOperation>, OpenTransaction), Vec<ApiError>>;
 
 /// Prepares the operation for the catalog and the caller of the snapshot that it will read.
 pub(in crate::database) async fn begin(
@@ -30,7 +30,7 @@ pub(in crate::database) async fn begin(
     request: &Request,
     session: &Session,
     deadline: Instant,
-) -> Result<(PreparedOperation, OpenTransaction), Response> {
+) -> Result<(Box<PreparedOperation>, OpenTransaction), Response> {
     let (start, mut changes) = (Start { database, request, session, deadline }, 0);
     let as_of = request.as_of(database.inner.limits.tokens_max);
     let as_of = as_of.map_err(|failure| response::refused(request, false, vec![failure]))?;
@@ -160,7 +160,7 @@ impl Start<'_> {
     /// Authorizes the caller in the operation's own transaction, and prepares the operation again if the draft does not fit.
     async fn confirm(
         &self,
-        drafted: Option<PreparedOperation>,
+        drafted: Option<Box<PreparedOperation>>,
         transaction: &mut Transaction,
     ) -> Result<Prepared, TransactionError> {
         let caller = self.database.authorize(self.session, transaction).await?;
@@ -173,9 +173,9 @@ impl Start<'_> {
     /// Moves to the snapshot in the operation's cursors, if requested, and signs the version for its next cursors.
     async fn pin_version(
         &self,
-        mut ready: PreparedOperation,
+        mut ready: Box<PreparedOperation>,
         mut transaction: OpenTransaction,
-    ) -> Result<(PreparedOperation, OpenTransaction), TransactionError> {
+    ) -> Result<(Box<PreparedOperation>, OpenTransaction), TransactionError> {
         let signer = ready.caller.cursor_signer(self.database, &mut transaction).await?;
         if let Freshness::Snapshot(version) = ready.freshness {
             if version < ready.caller.schema.version {

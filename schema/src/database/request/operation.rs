@@ -151,7 +151,7 @@ pub(in crate::database) async fn query(
     transaction.limit_reads(ReadLimit { rows_max: database.inner.limits.rows_read_max, deadline });
     let (mut returned, mut logs) = (Vec::new(), Vec::new());
     if ready.plan.calls_function() {
-        let mut execution = Execution::new(database, ready.caller.clone(), deadline).of_request(request);
+        let mut execution = Box::new(Execution::new(database, ready.caller.clone(), deadline).of_request(request));
         returned = execution.call_query_roots(transaction, ready).await?;
         logs = execution.console();
     }

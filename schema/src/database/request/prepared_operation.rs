@@ -42,12 +42,12 @@ pub(in crate::database) struct PreparedOperation {
 }
 
 impl PreparedOperation {
-    /// Parses, validates, plans and binds a request.
+    /// Parses, validates, plans and binds a request. The box keeps the futures small that the result passes through.
     pub(in crate::database) async fn new(
         database: &Database,
         caller: Authorization,
         request: &Request,
-    ) -> Result<PreparedOperation, Vec<ApiError>> {
+    ) -> Result<Box<PreparedOperation>, Vec<ApiError>> {
         let (limits, began) = (&database.inner.limits, runtime::now());
         // Admins have an API of their own, so no other caller finds such a document in the cache.
         let is_admin = caller.policy().is_none() || mutant("admin-limits-apply-to-everyone");
@@ -93,7 +93,7 @@ impl PreparedOperation {
         }
         bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
         let freshness = Freshness::of(&plan, &bound, &variables).map_err(|failure| vec![failure])?;
-        Ok(PreparedOperation {
+        Ok(Box::new(PreparedOperation {
             caller,
             prepared,
             plan,
@@ -103,7 +103,7 @@ impl PreparedOperation {
             meter,
             known,
             prepare: runtime::now() - began,
-        })
+        }))
     }
 
     /// Whether callers with equal rules and values can get different results.
