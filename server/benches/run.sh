@@ -10,6 +10,7 @@ need "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/initdb" postgresql-15
 need etcd etcd-server
 need wrk wrk
 need ss iproute2
+need valgrind valgrind
 need npm npm
 for folder in postgraphile ../tests/packages; do (
     cd "$benches/$folder"

@@ -22,6 +22,7 @@ from . import (
     dead_rows,
     encryption,
     functions,
+    instructions,
     large,
     large_node,
     leader,
@@ -46,6 +47,7 @@ FEATURES = {
     "encryption": encryption.measure,
     "functions": functions.measure,
     "rest": rest.measure,
+    "code": instructions.measure_code,
 }
 
 

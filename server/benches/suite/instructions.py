@@ -1,12 +1,11 @@
 """Counts the instructions of some requests to a debug build with callgrind, and compares them with the recorded counts.
 
-The server's clock is slowed, so that the load of the machine does not decide what it does. The remaining timers only
-add instructions: each case is counted in several batches, and the least count stands.
+Timers only add instructions: each case is counted in several batches, and the least count stands. For an optimised
+build, the benchmark's part `code` reports how much distinct code a read by key runs.
 """
 
 import argparse
 import json
-import re
 import signal
 import sys
 from contextlib import ExitStack
@@ -14,14 +13,16 @@ from itertools import count
 from pathlib import Path
 
 from harness.graphql import body, connect, exchange
-from harness.process import CORES, Failure, output, temporary_folder
+from harness.process import temporary_folder
 from harness.vivarium import Node
 
-from . import chinook
+from . import callgrind, chinook
+from .run import NEW, Run
 
 RECORD = Path(__file__).with_suffix(".json")
 TOLERANCE = 0.05
 WARM_UP_BATCHES = 2
+CODE_REQUESTS, CACHE_LINE_BYTES, PAGE_BYTES = 100, 64, 4096
 SCAN = "{tracks(where:{bytes:{gt:5000000}}){aggregate{count milliseconds{sum}}}}"
 
 
@@ -46,6 +47,21 @@ def main() -> None:
         sys.exit(f"over {TOLERANCE:.0%} more for {', '.join(risen)}; if intended, run `make instructions RECORD=1`")
 
 
+def measure_code(run: Run) -> None:
+    """The cache lines and the pages of code that a read by key touches, with those of the C library."""
+    node = _start(run.cleanup, run.builds[NEW], *callgrind.BY_ADDRESS)
+    [request] = chinook.bodies(chinook.QUERIES["q1"].vivarium, [2])
+    with connect(node) as connection:
+        ran = callgrind.executed(
+            node, lambda times: [exchange(connection, request) for _ in range(times)], CODE_REQUESTS
+        )
+    lines = len({(each.file, each.address // CACHE_LINE_BYTES) for each in ran})
+    pages = len({(each.file, each.address // PAGE_BYTES) for each in ran})
+    sentence = f"A read by key runs {lines * CACHE_LINE_BYTES >> 10} KiB of distinct code, on {pages} pages of 4 KiB."
+    print(f"  {sentence}", flush=True)
+    run.notes.append(sentence)
+
+
 def _cases() -> dict[str, list[list[str]]]:
     """Batches of requests. Reading the counter wakes the server, which would weigh on a single short request."""
 
@@ -63,19 +79,12 @@ def _cases() -> dict[str, list[list[str]]]:
     }
 
 
-def _start(cleanup: ExitStack, binary: Path) -> Node:
+def _start(cleanup: ExitStack, binary: Path, *options: str) -> Node:
     """Imports at full speed, and restarts under callgrind."""
     folder = temporary_folder(cleanup)
     node = Node(cleanup, binary, folder, chinook.SCHEMA)
     node.command("import", *chinook.generate(folder))
-    node.shut_down()
-    output("cc", "-O2", "-shared", "-fPIC", "-o", folder / "slow_clock.so", Path(__file__).with_name("slow_clock.c"))
-    node.settings["LD_PRELOAD"] = str(folder / "slow_clock.so")
-    # With one core, the server has the same threads on every machine.
-    one_core = ["taskset", "--cpu-list", str(CORES[-1])]
-    options = ["--instr-atstart=no", "--callgrind-out-file=counts", f"--vgdb-prefix={folder}/vgdb"]
-    node.start([*one_core, "valgrind", "--tool=callgrind", *options])
-    _control(node, "instrumentation", "on")
+    callgrind.restart(node, *options)
     return node
 
 
@@ -85,22 +94,10 @@ def _least_count(node: Node, batches: list[list[str]]) -> int:
         for batch in batches:
             for request in batch:
                 exchange(connection, request)
-            after = _total(node)
+            after = callgrind.total(node)
             counts.append((after - before) // len(batch))
             before = after
     return min(counts[WARM_UP_BATCHES:])
-
-
-def _total(node: Node) -> int:
-    """The instructions of all threads so far."""
-    status = _control(node, "status", "internal")
-    if total := sum(map(int, re.findall(r"^events-\d+: (\d+)", status, re.MULTILINE))):
-        return total
-    raise Failure(f"callgrind has counted nothing: {status[:500]}")
-
-
-def _control(node: Node, *command: str) -> str:
-    return output("vgdb", f"--vgdb-prefix={node.folder}/vgdb", f"--pid={node.pid}", *command)
 
 
 if __name__ == "__main__":
