@@ -182,6 +182,10 @@ bench-large: ## The same for growth to ten million records, and for searches amo
 instructions: binary ## Count the instructions of six requests, and fail if they have risen. RECORD=1 accepts them
 	PYTHONPATH=server/benches python3 -B -m suite.instructions $(VIVARIUM_BINARY) $(if $(RECORD),--record)
 
+hot-functions: ## Write server/hot_functions.txt, the functions of short requests, which the linker places together
+	cargo build --release --locked
+	PYTHONPATH=server/benches python3 -B -m suite.hot_functions $(or $(CARGO_TARGET_DIR),target)/release/vivarium
+
 bench-micro: ## What keys, documents, engines, commits, folds and reads cost in process; reads need CHINOOK=folder
 	cargo test --release -p vivarium-storage --lib -- --ignored --nocapture costs
 	cargo test --release -p vivarium-script --lib -- --ignored --nocapture costs
