@@ -130,7 +130,10 @@ impl Transaction {
             // One more row shows where the next segment begins. Replicas would send rows that long values leave no room
             // for, so pieces grow with the segment.
             scan.limit = (rows_max + 1 - read).min(ROWS_AT_ONCE).min(4 * (read + 4));
-            let last = builder.push_rows(self.stored_rows(Space::Document, &scan, purpose).await?, scan.limit);
+            let last = match self.routed(Space::Document) {
+                Some(_) => builder.push_rows(self.stored_rows(Space::Document, &scan, purpose).await?, scan.limit),
+                None => builder.push_range(&self.snapshot, &scan.range, scan.limit),
+            };
             let Some(last) = last.map_err(|error| self.read_error(error))? else { return Ok(builder.finish()) };
             (scan.range.start, read) = (key::successor(&last), read + scan.limit);
             self.budget.charge(0).await?;

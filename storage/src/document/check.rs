@@ -15,6 +15,24 @@ pub(super) fn document(bytes: &[u8]) -> Result<()> {
     structure(bytes).map_err(|reason| Error::corrupt("document", reason))
 }
 
+/// As [`document`], but of the values only those of the `wanted` fields are examined. The checksum covers all.
+///
+/// # Errors
+/// As [`document`].
+pub(super) fn some_fields<'a>(bytes: &'a [u8], wanted: impl Iterator<Item = FieldId>) -> Result<FieldTable<'a>> {
+    let checked = || -> Checked<FieldTable<'a>> {
+        let (count, rest) = plain_table(bytes)?;
+        table(count, rest, |_| Ok(()))?;
+        let table = FieldTable::of(rest, count);
+        let present = wanted.map(|field| table.encoded(field).0).filter(|bytes| !bytes.is_empty());
+        for bytes in present {
+            field(bytes, 0)?;
+        }
+        Ok(table)
+    };
+    checked().map_err(|reason| Error::corrupt("document", reason))
+}
+
 /// # Errors
 /// As [`document`].
 pub(super) fn sealed(bytes: &[u8]) -> Result<()> {
@@ -33,14 +51,29 @@ fn checked_body(bytes: &[u8]) -> Checked<&[u8]> {
 }
 
 fn structure(bytes: &[u8]) -> Checked<()> {
+    let (count, rest) = plain_table(bytes)?;
+    fields(count, rest, 0)
+}
+
+/// The number of fields of a document that is not sealed, and their table.
+fn plain_table(bytes: &[u8]) -> Checked<(usize, &[u8])> {
     let body = checked_body(bytes)?;
     if body[0] != FORMAT || body[1] != 0 {
         return Err("its format is unknown to this release");
     }
-    fields(usize::from(u16::from_le_bytes([body[2], body[3]])), &body[HEADER_BYTES..], 0)
+    Ok((usize::from(u16::from_le_bytes([body[2], body[3]])), &body[HEADER_BYTES..]))
 }
 
 fn fields(count: usize, bytes: &[u8], depth: usize) -> Checked<()> {
+    table(count, bytes, |bytes| field(bytes, depth))
+}
+
+fn field(bytes: &[u8], depth: usize) -> Checked<()> {
+    if bytes == [TAG_NULL] { Err("a field that is present is null") } else { value(bytes, depth) }
+}
+
+/// Checks the rows of a table, and passes the bytes of each field on.
+fn table(count: usize, bytes: &[u8], check_field: impl Fn(&[u8]) -> Checked<()>) -> Checked<()> {
     let (rows, values) = bytes.split_at_checked(count * ROW_BYTES).ok_or("a table is truncated")?;
     let (rows, _) = rows.as_chunks();
     if !rows.is_sorted_by(|a, b| view::id(a) < view::id(b)) {
@@ -50,10 +83,10 @@ fn fields(count: usize, bytes: &[u8], depth: usize) -> Checked<()> {
     for row in rows {
         let end = view::end(row);
         let bytes = values.get(start..end).ok_or("a field is outside its table")?;
-        if bytes == [TAG_NULL] {
-            return Err("a field that is present is null");
+        if bytes.is_empty() {
+            return Err("a value is empty");
         }
-        value(bytes, depth)?;
+        check_field(bytes)?;
         start = end;
     }
     if start != values.len() { Err("a table does not fill its bytes") } else { Ok(()) }
@@ -66,7 +99,7 @@ fn value(bytes: &[u8], depth: usize) -> Checked<()> {
         TAG_INT => matches!(body.len(), 1 | 2 | 4 | 8),
         TAG_FLOAT => body.as_array().is_some_and(|bits| f64::from_le_bytes(*bits).is_finite()),
         TAG_DECIMAL => decimal(body),
-        TAG_STRING => std::str::from_utf8(body).is_ok(),
+        TAG_STRING => body.is_ascii() || std::str::from_utf8(body).is_ok(),
         TAG_BYTES => true,
         TAG_DATE => body.len() == 4,
         TAG_DATE_TIME | TAG_DURATION => body.len() == 8,

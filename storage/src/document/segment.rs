@@ -2,11 +2,11 @@
 //!
 //! Invariant: its ids ascend, and it has every document of its range.
 
-use super::Document;
+use super::{Document, FieldTable, check};
 use super::column::{Column, EncodedValues};
-use crate::engine::{Bytes, ScanRows};
+use crate::engine::{Bytes, ScanRows, Snapshot};
 use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Result, key};
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::Arc;
 
 /// Consecutive documents of a collection.
@@ -126,9 +126,12 @@ impl SegmentBuilder {
 
     /// Adds the next document. Returns false if the segment is full, and ends before it.
     pub fn push(&mut self, id: DocumentId, document: Document<'_>) -> bool {
+        self.push_table(id, document.table())
+    }
+
+    fn push_table(&mut self, id: DocumentId, table: FieldTable<'_>) -> bool {
         let fits = self.add_row(id);
         if fits {
-            let table = document.table();
             self.columns.iter_mut().for_each(|(field, values)| values.push(table.encoded(*field).0));
         }
         fits
@@ -141,7 +144,7 @@ impl SegmentBuilder {
     pub fn push_rows(&mut self, rows: ScanRows<'_>, limit: usize) -> Result<Option<Bytes>> {
         for (count, row) in (1..).zip(rows) {
             let (key, cell) = row?;
-            if !self.push(key::document_id(&key)?, Document::open(&cell.value)?) {
+            if !self.push_stored(&key, &cell.value)? {
                 break;
             }
             if count == limit {
@@ -149,6 +152,29 @@ impl SegmentBuilder {
             }
         }
         Ok(None)
+    }
+
+    /// As [`SegmentBuilder::push_rows`], with the newest documents that a snapshot has in a range.
+    ///
+    /// # Errors
+    /// [`crate::Error::Corrupt`], [`crate::Error::Io`].
+    pub fn push_range(&mut self, snapshot: &Snapshot, range: &KeyRange, limit: usize) -> Result<Option<Bytes>> {
+        let (mut count, mut last) = (0, None);
+        snapshot.visit_documents(range, &mut |key, stored| {
+            let fits = self.push_stored(key, stored)?;
+            count += 1;
+            if fits && count < limit {
+                return Ok(ControlFlow::Continue(()));
+            }
+            last = fits.then(|| Bytes::from(key));
+            Ok(ControlFlow::Break(()))
+        })?;
+        Ok(last)
+    }
+
+    fn push_stored(&mut self, key: &[u8], stored: &[u8]) -> Result<bool> {
+        let table = check::some_fields(stored, self.columns.iter().map(|(field, _)| *field))?;
+        Ok(self.push_table(key::document_id(key)?, table))
     }
 
     /// Encodes the columns.

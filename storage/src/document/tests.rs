@@ -122,8 +122,15 @@ proptest! {
             let at = at.index(bytes.len());
             bytes[at] = byte;
         }
-        if let Ok(document) = Document::open(&with_checksum(bytes)) {
+        let bytes = with_checksum(bytes);
+        if let Ok(document) = Document::open(&bytes) {
             read_everything(document);
+        }
+        for field in fields.keys().map(|id| FieldId(*id)) {
+            match check::some_fields(&bytes, std::iter::once(field)) {
+                Ok(table) => drop(black_box(table.field(field).to_value())),
+                Err(_) => prop_assert!(Document::open(&bytes).is_err()),
+            }
         }
     }
 

@@ -33,6 +33,10 @@ impl Cell {
         let version = row.first_chunk::<VERSION>().ok_or_else(|| corrupt("cell", "shorter than its version"))?;
         Ok(Cell { version: Version(u64::from_be_bytes(*version)), value: row.skip(VERSION) })
     }
+    /// The value alone of [`Cell::decode`].
+    pub(super) fn value_of(row: &[u8]) -> Result<&[u8]> {
+        row.get(VERSION..).ok_or_else(|| corrupt("cell", "shorter than its version"))
+    }
 }
 
 /// The key of the history row that ended at `end`.

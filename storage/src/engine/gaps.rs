@@ -4,7 +4,8 @@
 //! keeps that true before it publishes, so readers take no lock. Gaps are hints: any of them may be forgotten.
 
 use super::fjall::{Tables, View};
-use super::{Cell, Space};
+use super::Space;
+use super::newest_writes::WrittenCells;
 use crate::runtime::{buggify, mutant, sometimes};
 use crate::{Key, KeyRange, Result, Version, key};
 use std::collections::BTreeMap;
@@ -24,8 +25,6 @@ const GROUPS_MAX: usize = 4_096;
 type Group = (Space, [u8; 8]);
 /// The first key of a range, and the first that is past it.
 pub(super) type Bounds<'a> = (&'a [u8], &'a [u8]);
-/// The last write of each key in a batch.
-type Writes<'a> = BTreeMap<(Space, &'a [u8]), Option<Cell>>;
 
 /// The gaps of one snapshot, oldest first. They may overlap.
 #[derive(Clone, Default)]
@@ -80,12 +79,12 @@ impl Gaps {
     }
 
     /// Takes the span of the written keys out of each gap. A delete counts too: the batch may have created its key.
-    fn cut(&mut self, writes: &Writes<'_>, tables: &Tables) {
+    fn cut(&mut self, writes: &WrittenCells<'_>, tables: &Tables) {
         let written = |gap: &Gap| {
-            let mut within = writes.range((gap.space, &*gap.range.start)..(gap.space, &*gap.range.end));
-            let (&(_, first), _) = within.next()?;
-            let last = within.next_back().map_or(first, |((_, last), _)| *last);
-            Some((Key::from(first), key::successor(last)))
+            let position = |bound: &[u8]| writes.partition_point(|(key, _)| *key < (gap.space, bound));
+            let within = &writes[position(&gap.range.start)..position(&gap.range.end)];
+            let (((_, first), _), ((_, last), _)) = within.first().zip(within.last())?;
+            Some((Key::from(*first), key::successor(last)))
         };
         if self.0.iter().all(|gap| written(gap).is_none()) || mutant("gap-hides-new-rows") {
             return;
@@ -182,7 +181,7 @@ impl Gaps {
 
 impl GapFinder {
     /// The gaps after a batch of `writes`.
-    pub fn update(&mut self, before: &Gaps, writes: &Writes<'_>, committed: Committed<'_>) -> Gaps {
+    pub fn update(&mut self, before: &Gaps, writes: &WrittenCells<'_>, committed: Committed<'_>) -> Gaps {
         let mut gaps = before.clone();
         gaps.cut(writes, committed.tables);
         if self.0.len() > GROUPS_MAX {
@@ -190,7 +189,7 @@ impl GapFinder {
         }
         let deleted = writes.iter().filter(|(_, cell)| cell.is_none());
         let mut deleted =
-            deleted.filter_map(|(&(space, key), _)| Some(((space, *key.first_chunk::<8>()?), key))).peekable();
+            deleted.filter_map(|&((space, key), _)| Some(((space, *key.first_chunk::<8>()?), key))).peekable();
         while let Some((group, key)) = deleted.next() {
             let deletes = self.0.entry(group).or_default();
             // The search begins at the first key: a memtable is much slower to walk backwards.

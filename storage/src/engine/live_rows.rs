@@ -1,7 +1,7 @@
 //! The newest rows of a range, past its gaps, and samples of such scans from which the compactor learns what they waste.
 
 use super::Space;
-use super::fjall::{Bytes, Rows, Table};
+use super::fjall::{Bytes, RowVisitor, Rows, Table};
 use super::gaps::Bounds;
 use super::snapshot::Snapshot;
 use crate::{Key, KeyRange, Result, key};
@@ -70,6 +70,26 @@ impl<'a> LiveRows<'a> {
             rest: rest.map(owned),
             sampling: is_sampled.then(|| Box::new(sampling())),
         }
+    }
+
+    /// Lends the rows to a visitor in ascending order, until it breaks. That is cheaper than iterating.
+    pub fn visit(snapshot: &Snapshot, space: Space, bounds: Bounds<'_>, visit: &mut RowVisitor<'_>) -> Result<()> {
+        let rows = LiveRows::new(snapshot, space, bounds, false);
+        if rows.sampling.is_some() {
+            for row in rows {
+                let (key, value) = row?;
+                if visit(&key, &value).is_break() {
+                    break;
+                }
+            }
+            return Ok(());
+        }
+        let mut rest = Some(bounds);
+        while let Some((stretch, after)) = rest.map(|rest| snapshot.gaps.split(space, rest, false)) {
+            let flow = snapshot.engine.tables.walk(&snapshot.view, space.newest(), stretch, visit)?;
+            rest = after.filter(|_| flow.is_continue());
+        }
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 //! Invariant: the store is at one exact [`Position`] of the log; a snapshot sees all of it and nothing later.
 
 mod ambiguous_times;
+mod batch_reads;
 mod cache;
 mod cell;
 mod changes;
@@ -23,6 +24,7 @@ mod link_changes;
 mod live_rows;
 mod lost;
 mod new_records;
+mod newest_writes;
 mod pending;
 mod ranges;
 mod retention;

@@ -7,8 +7,7 @@ use super::shards::NO_DATABASE;
 use super::snapshot::Snapshot;
 use super::{Mutation, Space};
 use crate::runtime::mutant;
-use crate::{DocumentId, KeyRange};
-use std::collections::BTreeSet;
+use crate::KeyRange;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Whether the store has had a link tombstone since it was opened. A restored record may then meet its dead links.
@@ -16,7 +15,7 @@ pub(super) struct TombstonesSeen(AtomicBool);
 
 /// Those so far, each with its database. A commit has its documents before its entries.
 #[derive(Default)]
-pub(super) struct NewRecords(BTreeSet<(DocumentId, [u8; 4])>);
+pub(super) struct NewRecords(Vec<(u128, u32)>);
 
 impl TombstonesSeen {
     pub fn load(tables: &Tables, view: &View) -> TombstonesSeen {
@@ -40,14 +39,19 @@ impl NewRecords {
         }
     }
 
+    /// Makes those so far known to [`NewRecords::has_entry`].
+    pub fn sort(&mut self) {
+        self.0.sort_unstable();
+    }
+
     /// Whether a write adds an entry of one of them. Unique entries have a value, and may have had another holder.
     pub fn has_entry(&self, Mutation { space, key, value }: &Mutation) -> bool {
         *space == Space::Index
             && value.as_ref().is_some_and(|value| value.is_empty())
-            && owner(key).is_some_and(|record| self.0.contains(&record))
+            && owner(key).is_some_and(|record| self.0.binary_search(&record).is_ok())
     }
 }
 
-fn owner(key: &[u8]) -> Option<(DocumentId, [u8; 4])> {
-    Some((DocumentId(*key.last_chunk()?), *key.first_chunk()?))
+fn owner(key: &[u8]) -> Option<(u128, u32)> {
+    Some((u128::from_be_bytes(*key.last_chunk()?), u32::from_be_bytes(*key.first_chunk()?)))
 }

@@ -4,25 +4,28 @@ use super::cell::{Cell, history_key, past_key};
 use super::changes::ChangeRows;
 use super::counts::CountDeltas;
 use super::erasure::Erasures;
-use super::fjall::{Batch, Table};
+use super::fjall::{BATCH_KEYS_MIN, Batch, Table};
 use super::header::{FORMAT_SHARDS, REQUIRED_LEVEL_KEY, format_for};
 use super::new_records::NewRecords;
+use super::newest_writes::{NewestWrites, WrittenCells};
 use super::retention::Retained;
 use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
-use super::{META_INTERNAL_END, Mutation, Space, catalog_database};
+use super::{Apply, META_INTERNAL_END, Mutation, Space, catalog_database};
 use crate::runtime::mutant;
-use crate::{DatabaseId, Result, Version};
+use crate::{DatabaseId, MetaKind, Result, Version};
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
+
+/// The cells that are read ahead of their writes. Each may pin a block of a table.
+const LOOKUPS_AT_ONCE: usize = 256;
 
 /// The effects of entries that are being applied on top of a snapshot.
 pub(super) struct PendingWrites<'a> {
     before: &'a Snapshot,
     change_rows: ChangeRows,
-    /// The last write of each key. A batch may contain each key only once.
-    pub newest: BTreeMap<(Space, &'a [u8]), Option<Cell>>,
+    /// A batch may contain each key only once.
+    newest: NewestWrites<'a>,
     pub batch: Batch,
     pub count_deltas: CountDeltas,
     pub catalogs: Arc<BTreeMap<DatabaseId, Version>>,
@@ -33,11 +36,11 @@ pub(super) struct PendingWrites<'a> {
 }
 
 impl<'a> PendingWrites<'a> {
-    pub fn new(before: &'a Snapshot) -> PendingWrites<'a> {
+    pub fn new(before: &'a Snapshot, entries: &[&Apply<'a>]) -> PendingWrites<'a> {
         PendingWrites {
             before,
             change_rows: ChangeRows::default(),
-            newest: BTreeMap::new(),
+            newest: NewestWrites::new(entries),
             batch: before.engine.tables.batch(),
             count_deltas: before.count_deltas.clone(),
             catalogs: before.catalogs.clone(),
@@ -50,10 +53,14 @@ impl<'a> PendingWrites<'a> {
 
     /// Adds the writes of one entry on top of the earlier ones.
     pub fn add(&mut self, mutations: &'a [Mutation], version: Version) -> Result<()> {
-        let (holdings, mut created) = (&self.before.holdings, NewRecords::default());
-        for mutation in mutations.iter().filter(|mutation| holdings.applies(mutation.space, &mutation.key)) {
-            self.add_write(mutation, version, &mut created)?;
-            self.before.engine.tables.activity.advance();
+        let mut created = NewRecords::default();
+        for run in mutations.chunk_by(|one, next| one.space == next.space) {
+            for piece in run.chunks(LOOKUPS_AT_ONCE) {
+                self.add_piece(piece, version, &mut created)?;
+            }
+            if run[0].space == Space::Document {
+                created.sort();
+            }
         }
         // A planted bug: the changes of a whole batch get the version of its last entry.
         if !mutant("batched-changes-share-a-version") {
@@ -63,31 +70,63 @@ impl<'a> PendingWrites<'a> {
     }
 
     /// Completes the batch, whose last entry has `version`.
-    pub fn finish(&mut self, version: Version) {
+    pub fn finish(&mut self, version: Version) -> WrittenCells<'a> {
         if mutant("batched-changes-share-a-version") {
             self.put_change_rows(version);
         }
         let tables = &self.before.engine.tables;
-        for ((space, key), cell) in &self.newest {
+        let newest = self.newest.take();
+        for ((space, key), cell) in &newest {
             match cell {
                 Some(cell) => tables.put_prefixed(&mut self.batch, space.newest(), key, &cell.value),
                 None => tables.remove(&mut self.batch, space.newest(), key),
             }
         }
+        newest
     }
 
-    fn add_write(&mut self, mutation: &'a Mutation, version: Version, created: &mut NewRecords) -> Result<()> {
+    /// Adds writes of one space.
+    fn add_piece(&mut self, piece: &'a [Mutation], version: Version, created: &mut NewRecords) -> Result<()> {
+        let before = self.before;
+        let applied = piece.iter().filter(|mutation| before.holdings.applies(mutation.space, &mutation.key));
+        if piece.len() < BATCH_KEYS_MIN {
+            for mutation in applied {
+                let is_read = needs_old_cell(mutation, created);
+                let stored = || if is_read { before.newest_for_apply(mutation.space, &mutation.key) } else { Ok(None) };
+                self.add_write(mutation, stored, version, created)?;
+            }
+            return Ok(());
+        }
+        let applied = Vec::from_iter(applied.map(|mutation| (mutation, needs_old_cell(mutation, created))));
+        let keys = Vec::from_iter(applied.iter().filter(|(_, is_read)| *is_read).map(|(mutation, _)| &*mutation.key));
+        let mut cells = before.newest_batch_for_apply(piece[0].space, &keys)?.into_iter();
+        for (mutation, is_read) in applied {
+            let stored = if is_read { cells.next().expect("each key has a result") } else { None };
+            self.add_write(mutation, || Ok(stored), version, created)?;
+        }
+        Ok(())
+    }
+
+    /// `stored` gives the key's cell before the batch.
+    fn add_write(
+        &mut self,
+        mutation: &'a Mutation,
+        stored: impl FnOnce() -> Result<Option<Cell>>,
+        version: Version,
+        created: &mut NewRecords,
+    ) -> Result<()> {
+        self.before.engine.tables.activity.advance();
         let (space, key) = (mutation.space, &*mutation.key);
         assert!(space != Space::Meta || key >= META_INTERNAL_END, "keys of meta that begin with 0 are the store's own");
-        let slot = self.newest.entry((space, key));
-        let old = match &slot {
-            Entry::Occupied(written) => written.get().clone(),
-            Entry::Vacant(_) if created.has_entry(mutation) => {
-                debug_assert_eq!(self.before.newest_for_apply(space, key)?, None, "a new record has no entries yet");
-                None
-            }
-            Entry::Vacant(_) => self.before.newest_for_apply(space, key)?,
+        let slot = self.newest.slot(space, key);
+        let old = match slot {
+            Some(written) => written.clone(),
+            None => stored()?,
         };
+        debug_assert!(
+            slot.is_some() || !created.has_entry(mutation) || self.before.newest_for_apply(space, key)?.is_none(),
+            "a new record has no entries yet"
+        );
         created.record(self.before, mutation, old.is_some());
         if space == Space::Index && old.as_ref().map(|cell| &*cell.value) == mutation.value.as_deref() {
             return Ok(());
@@ -117,7 +156,7 @@ impl<'a> PendingWrites<'a> {
             self.batch.supersede(space.newest(), key.len() + old.value.len());
         }
         if old.is_some() || new.is_some() {
-            *slot.or_default() = new;
+            *slot = Some(new);
         }
         if let Some(old) = old.filter(|old| space.history().is_some() && old.version != version) {
             assert!(old.version < version, "commit {version} is older than {} that it overwrites", old.version);
@@ -141,5 +180,13 @@ impl<'a> PendingWrites<'a> {
         if self.retained.covers(space, key) {
             tables.put_prefixed(&mut self.batch, Table::Past, &past_key(space, &row_key), &cell.value);
         }
+    }
+}
+
+/// False if a write has no cell before it, or nothing depends on that: the source of an imported row has no history.
+fn needs_old_cell(mutation: &Mutation, created: &NewRecords) -> bool {
+    match mutation.space {
+        Space::Meta => mutation.value.is_none() || mutation.key.first() != Some(&(MetaKind::ImportSource as u8)),
+        _ => !created.has_entry(mutation),
     }
 }

@@ -5,7 +5,7 @@ use super::cell::{Cell, history_key, past_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::earlier::{HistoryRows, Merged};
 use super::erasure::{Erasures, KeptRows};
-use super::fjall::{Bytes, Table, Tables, View};
+use super::fjall::{BATCH_KEYS_MIN, Bytes, Table, Tables, View};
 use super::gaps::Gaps;
 use super::header::Header;
 use super::live_rows::{LiveRows, ScanSamples};
@@ -99,6 +99,9 @@ impl Snapshot {
     /// # Errors
     /// [`Error::HistoryGone`] when `at` is below [`Snapshot::oldest_readable`]; [`Error::Corrupt`].
     pub fn get_many(&self, space: Space, keys: &[Key], at: Version) -> Result<Vec<Option<Cell>>> {
+        if keys.len() >= BATCH_KEYS_MIN {
+            return self.get_batch(space, keys, at);
+        }
         let mut cells = Vec::with_capacity(keys.len());
         for key in keys {
             cells.push(self.get(space, key, at)?);
@@ -222,15 +225,19 @@ impl Snapshot {
     pub(super) fn get(&self, space: Space, key: &[u8], at: Version) -> Result<Option<Cell>> {
         self.check(space, key, at)?;
         // The tables lack the rows of other shards, or have outdated ones.
-        let is_held = self.holdings.holds(space, key);
-        if is_held && let Some(cell) = self.cached_cell(space, key, at) {
+        if self.holdings.holds(space, key)
+            && let Some(cell) = self.cached_cell(space, key, at)
+        {
             return Ok(Some(cell));
         }
-        let mut newest = self.newest(space.newest(), key)?;
+        self.as_of(space, key, self.newest(space.newest(), key)?, at)
+    }
+    /// The cell of `key` as of `at`, given its newest one in the tables, which it validates and caches.
+    pub(super) fn as_of(&self, space: Space, key: &[u8], mut newest: Option<Cell>, at: Version) -> Result<Option<Cell>> {
         if let (Some(cell), Space::Document) = (&newest, space) {
             Document::check_stored(&cell.value)?;
         }
-        if is_held {
+        if self.holdings.holds(space, key) {
             newest = newest.map(|cell| self.cache_cell(space, key, cell, self.version()));
         }
         match (newest, space.history()) {
@@ -245,12 +252,14 @@ impl Snapshot {
     }
     /// The newest cell, for an apply that overwrites it. Does not fill the cache, since no client read it.
     pub(super) fn newest_for_apply(&self, space: Space, key: &[u8]) -> Result<Option<Cell>> {
-        let cached = (space == Space::Document && self.holdings.holds(space, key))
-            .then(|| self.engine.caches.documents.peek(key));
-        match cached.flatten() {
+        match self.peek_document(space, key) {
             Some(cell) => Ok(Some(cell)),
             None => self.newest(space.newest(), key),
         }
+    }
+    pub(super) fn peek_document(&self, space: Space, key: &[u8]) -> Option<Cell> {
+        let may_be_cached = space == Space::Document && self.holdings.holds(space, key);
+        if may_be_cached { self.engine.caches.documents.peek(key) } else { None }
     }
     /// The cell of `key` as of `at`, which is no longer the newest: the first one that ended after `at`.
     fn earlier(&self, space: Space, key: &[u8], at: Version) -> Result<Option<Cell>> {

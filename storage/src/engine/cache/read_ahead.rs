@@ -65,7 +65,6 @@ fn build(snapshot: &Snapshot, of: Collection, range: IdRange, fields: &[FieldId]
     let mut builder = SegmentBuilder::new(range, fields, rows_max);
     // One more row shows where the next segment begins.
     let limit = rows_max + usize::from(!mutant("read-ahead-loses-the-rest"));
-    let scan = Scan { range: range.keys(of), reverse: false, limit };
-    builder.push_rows(snapshot.scan(Space::Document, &scan, snapshot.version())?, limit)?;
+    builder.push_range(snapshot, &range.keys(of), limit)?;
     Ok(builder.finish())
 }

@@ -6,11 +6,16 @@
 mod compaction;
 mod filter;
 mod journal;
+mod lookups;
 pub(super) mod options;
+mod sources;
 mod views;
+mod walk;
 
 pub(super) use compaction::closed;
+pub(super) use lookups::BATCH_KEYS_MIN;
 pub(super) use views::View;
+pub(super) use walk::RowVisitor;
 
 use super::corruption::CorruptionFlag;
 use super::erasure::Erasures;
@@ -23,6 +28,7 @@ use filter::{Droppable, Filters};
 use fjall::compaction::filter::Factory;
 use fjall::{AbstractTree, Database, Keyspace, OwnedWriteBatch, PersistMode, Readable};
 use journal::JournalState;
+use sources::FlushedCommits;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -184,6 +190,7 @@ pub(super) struct Tables {
     traffic: [TrafficCounters; Table::ALL.len()],
     journal: Mutex<JournalState>,
     views: OpenViews,
+    flushed_commits: FlushedCommits,
 }
 
 /// Writes that become visible together.
@@ -250,6 +257,7 @@ impl Tables {
             traffic: Default::default(),
             journal: Mutex::new(journal_state),
             views: OpenViews::default(),
+            flushed_commits: FlushedCommits::default(),
         };
         if let (Some(flushed), Some(kept)) = (tables.flushed_sequence(), kept)
             && flushed > kept
@@ -315,7 +323,9 @@ impl Tables {
             self.wait_for_flush(table);
         }
         self.fill_journal()?;
+        self.flushed_commits.begin_commit();
         batch.0.commit().map_err(|error| self.translate(error))?;
+        self.flushed_commits.end_commit(self.newest_view());
         for (counters, traffic) in self.traffic.iter().zip(batch.1).filter(|(_, traffic)| traffic.bytes > 0) {
             counters.add(traffic);
         }

@@ -180,13 +180,13 @@ impl Store {
         position: Position,
     ) -> Result<()> {
         let engine = &self.inner.engine;
-        let mut pending = PendingWrites::new(before);
+        let mut pending = PendingWrites::new(before, entries);
         for entry in entries {
             pending.add(entry.mutations, entry.position.version)?;
         }
-        pending.finish(position.version);
+        let newest = pending.finish(position.version);
         let PendingWrites {
-            mut batch, newest, count_deltas, catalogs, retained, erasures, format, replaced_pairs, ..
+            mut batch, count_deltas, catalogs, retained, erasures, format, replaced_pairs, ..
         } = pending;
         // A planted bug: the position is written before the cells, whose write may fail on a full disk.
         if mutant("full-disk-applies-half-a-batch") {
@@ -204,7 +204,7 @@ impl Store {
         } else {
             engine.pair_history.record(replaced_pairs);
         }
-        let rows = newest.keys().filter(|(space, _)| *space != Space::Meta).count();
+        let rows = newest.iter().filter(|((space, _), _)| *space != Space::Meta).count();
         self.inner.written_rows.fetch_add(rows as u64, Ordering::Relaxed);
         let view = engine.tables.view();
         let committed = Committed { tables: &engine.tables, view: &view, version: position.version };

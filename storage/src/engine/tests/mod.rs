@@ -1,5 +1,6 @@
 //! The store against a model of all versions, and under damage.
 
+mod batch_reads;
 mod caches;
 mod column_files;
 mod compatibility;
