@@ -12,6 +12,7 @@ use vivarium_storage::{CollectionId, DocumentId, IndexId};
 
 /// Records per chunk. The transaction's size and deadline are checked between chunks.
 const CREATED_AT_ONCE: usize = 1_000;
+const UPDATED_AT_ONCE: usize = 64;
 
 /// The outcome of a conditional create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,16 +92,21 @@ impl Interactive {
             let ids = edits.iter().map(|(id, _)| *id).collect();
             let permitted = self.view().permitted(collection, AccessOperation::Update, ids).await?;
             let (mut deferred, mut updated) = (self.references.for_writer(), Vec::with_capacity(permitted.len()));
-            for (id, edit) in edits.iter().filter(|(id, _)| permitted.binary_search(id).is_ok()) {
-                // The writer relies on the record being visible, which an earlier edit may have changed.
-                let Some(record) = self.get(collection, &[*id]).await?.pop().flatten() else { continue };
+            let edits = Vec::from_iter(edits.iter().filter(|(id, _)| permitted.binary_search(id).is_ok()));
+            // The writer relies on a record being visible. Under rules, an earlier edit may change that.
+            let at_once = if self.view().policy().is_some() { 1 } else { UPDATED_AT_ONCE };
+            for chunk in edits.chunks(at_once) {
+                let ids = Vec::from_iter(chunk.iter().map(|(id, _)| *id));
+                let records = self.get(collection, &ids).await?;
+                let visible = chunk.iter().zip(&records).filter(|(_, record)| record.is_some());
+                let visible = Vec::from_iter(visible.map(|((id, edit), _)| (*id, edit)));
+                let records = Vec::from_iter(records.into_iter().flatten());
                 let mut writer = self.writer(&mut deferred)?;
-                writer.update_read(writer.view.collection(collection), vec![record], edit).await?;
+                updated.extend(writer.update_each(writer.view.collection(collection), records, &visible).await?);
                 if deferred.is_broken() {
                     break;
                 }
                 self.check_bounds()?;
-                updated.push(*id);
             }
             self.writer(&mut deferred)?.check_deferred().await?;
             Ok(updated)

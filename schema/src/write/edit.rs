@@ -53,6 +53,19 @@ impl Edit<'_> {
     pub fn of(data: Input) -> Self {
         Edit { data: Some(Cow::Owned(data)), ..Edit::default() }
     }
+
+    /// Whether both only set fields, and to the same values. Embedded values differ if a member has a random default.
+    pub(super) fn repeats(&self, other: &Edit<'_>, collection: &Collection) -> bool {
+        let only_sets =
+            |edit: &Edit<'_>| [&edit.increment, &edit.push, &edit.pull, &edit.merge].into_iter().all(Option::is_none);
+        let is_embedded = |(name, _): &(String, Input)| {
+            collection.field_named(name).is_some_and(|field| matches!(field.kind, FieldKind::Embedded(_)))
+        };
+        (self.data == other.data || mutant("edit-serves-the-next-record"))
+            && only_sets(self)
+            && only_sets(other)
+            && matches!(self.data.as_deref(), Some(Input::Object(members)) if !members.iter().any(is_embedded))
+    }
 }
 
 /// A coerced update, ready to be applied to any record.

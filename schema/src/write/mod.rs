@@ -159,6 +159,18 @@ impl Writer<'_> {
         working_set.preload(collection.id, records);
         update::update(&mut working_set, collection, &ids, edit).await
     }
+    /// Applies a separate edit to each of `records`, which this transaction has read, up to the first that breaks a
+    /// constraint. Returns the records that it has updated.
+    pub(crate) async fn update_each(
+        &mut self,
+        collection: &Collection,
+        records: Vec<Record>,
+        edits: &[(DocumentId, &Edit<'_>)],
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        let mut working_set = self.working_set();
+        working_set.preload(collection.id, records);
+        update::update_each(&mut working_set, collection, edits).await
+    }
     /// Deletes records and applies `onDelete` to the records that refer to them.
     ///
     /// # Errors

@@ -25,8 +25,7 @@ pub(super) async fn update(
 ) -> Result<(), TransactionError> {
     let Some(changes) = Changes::read(working_set.coercer(), collection, edit)? else {
         for id in ids {
-            // Nothing is written, so nothing is left to check.
-            drop(working_set.permit(AccessOperation::Update, (collection.id, *id), &[], &InputPath::Root(&[])).await?);
+            permit_nothing(working_set, collection, *id).await?;
         }
         return Ok(());
     };
@@ -35,6 +34,46 @@ pub(super) async fn update(
         update_one(working_set, collection, *id, &changes).await?;
     }
     working_set.evict_superseded().await
+}
+
+/// Applies a separate edit to each record that exists, up to the first that breaks a constraint. Returns those before it.
+pub(super) async fn update_each(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    edits: &[(DocumentId, &Edit<'_>)],
+) -> Result<Vec<DocumentId>, TransactionError> {
+    let mut updated = Vec::with_capacity(edits.len());
+    for alike in edits.chunk_by(|(_, one), (_, next)| one.repeats(next, collection)) {
+        // It is read for the first record that exists.
+        let mut changes = None;
+        for (id, edit) in alike {
+            if working_set.document(collection.id, *id).await?.is_none() {
+                continue;
+            }
+            if changes.is_none() {
+                changes = Changes::read(working_set.coercer(), collection, edit)?;
+            }
+            match &changes {
+                Some(changes) => update_one(working_set, collection, *id, changes).await?,
+                None => permit_nothing(working_set, collection, *id).await?,
+            }
+            working_set.evict_superseded().await?;
+            if working_set.deferred.is_broken() {
+                return Ok(updated);
+            }
+            updated.push(*id);
+        }
+    }
+    Ok(updated)
+}
+
+/// Authorizes an update without changes. Nothing is written, so nothing is left to check.
+async fn permit_nothing(
+    working_set: &mut WorkingSet<'_>,
+    collection: &Collection,
+    id: DocumentId,
+) -> Result<(), TransactionError> {
+    working_set.permit(AccessOperation::Update, (collection.id, id), &[], &InputPath::Root(&[])).await.map(drop)
 }
 
 /// Changes one record.

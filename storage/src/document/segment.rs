@@ -2,8 +2,8 @@
 //!
 //! Invariant: its ids ascend, and it has every document of its range.
 
-use super::{Document, FieldTable, check};
 use super::column::{Column, EncodedValues};
+use super::{Document, FieldTable, check};
 use crate::engine::{Bytes, ScanRows, Snapshot};
 use crate::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Result, key};
 use std::ops::{Bound, ControlFlow, RangeBounds};

@@ -1,9 +1,9 @@
 //! A snapshot's reads of many cells at once: by their keys, or lent to a visitor in key order.
 
+use super::Space;
 use super::cell::Cell;
 use super::live_rows::LiveRows;
 use super::snapshot::Snapshot;
-use super::Space;
 use crate::{Key, KeyRange, Result, Version};
 use std::ops::ControlFlow;
 

@@ -3,8 +3,8 @@
 //! Invariant: no key in a gap of a snapshot has a cell at any version from the gap's own to the snapshot's. The applier
 //! keeps that true before it publishes, so readers take no lock. Gaps are hints: any of them may be forgotten.
 
-use super::fjall::{Tables, View};
 use super::Space;
+use super::fjall::{Tables, View};
 use super::newest_writes::WrittenCells;
 use crate::runtime::{buggify, mutant, sometimes};
 use crate::{Key, KeyRange, Result, Version, key};

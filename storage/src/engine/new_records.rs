@@ -6,8 +6,8 @@ use super::fjall::{Table, Tables, View};
 use super::shards::NO_DATABASE;
 use super::snapshot::Snapshot;
 use super::{Mutation, Space};
-use crate::runtime::mutant;
 use crate::KeyRange;
+use crate::runtime::mutant;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Whether the store has had a link tombstone since it was opened. A restored record may then meet its dead links.

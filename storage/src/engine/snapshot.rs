@@ -233,7 +233,13 @@ impl Snapshot {
         self.as_of(space, key, self.newest(space.newest(), key)?, at)
     }
     /// The cell of `key` as of `at`, given its newest one in the tables, which it validates and caches.
-    pub(super) fn as_of(&self, space: Space, key: &[u8], mut newest: Option<Cell>, at: Version) -> Result<Option<Cell>> {
+    pub(super) fn as_of(
+        &self,
+        space: Space,
+        key: &[u8],
+        mut newest: Option<Cell>,
+        at: Version,
+    ) -> Result<Option<Cell>> {
         if let (Some(cell), Space::Document) = (&newest, space) {
             Document::check_stored(&cell.value)?;
         }

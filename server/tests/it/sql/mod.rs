@@ -53,6 +53,7 @@ fn planted_bugs_are_detected() {
             "sql::advisory_locks::a_lock_excludes_other_sessions_until_it_is_released_as_often_as_it_was_taken",
         ),
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
+        ("edit-serves-the-next-record", "sql::writes::each_row_of_a_bulk_update_gets_its_own_values"),
         ("key-change-ignores-references", "sql::constraints::what_sql_declares_holds_in_graphql"),
         ("dangling-key-becomes-null", "sql::constraints::a_foreign_key_over_rows_keeps_every_value"),
         (

@@ -28,6 +28,29 @@ type Review @collection { id: ID! stars: Int! product: Product! @relation(invers
 "#;
 
 #[test]
+fn each_row_of_a_bulk_update_gets_its_own_values() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE items (n int PRIMARY KEY, kind int CHECK (kind < 100), parent int REFERENCES items ON UPDATE SET NULL);
+         CREATE INDEX ON items (kind);
+         INSERT INTO items SELECT n, 0 FROM generate_series(1, 150) n",
+    );
+    // Runs of equal changes, which do not end where the writer's chunks do.
+    assert_eq!(session.run("UPDATE items SET kind = 1 + n / 50"), "UPDATE 150");
+    assert_eq!(
+        session.rows("SELECT kind, count(*) FROM items WHERE kind > 0 GROUP BY 1 ORDER BY 1"),
+        "1|49 2|50 3|50 4|1"
+    );
+    let one_row = session.fails("UPDATE items SET kind = 100 WHERE n = 1", "23514");
+    assert_eq!(session.fails("UPDATE items SET kind = 100", "23514"), one_row);
+
+    // The change of the first row's key clears a reference in the second, whose own change keeps that.
+    session.run("UPDATE items SET parent = 1 WHERE n = 2");
+    assert_eq!(session.run("UPDATE items SET n = CASE n WHEN 1 THEN 0 ELSE n END, kind = 9 WHERE n < 3"), "UPDATE 2");
+    assert_eq!(session.rows("SELECT n, parent IS NULL FROM items WHERE kind = 9 ORDER BY n"), "0|t 2|t");
+}
+
+#[test]
 fn tables_with_numbered_and_foreign_keys_are_created_in_one_text_and_used() {
     let server = SqlServer::start();
     let mut session = server.session(BLOG);

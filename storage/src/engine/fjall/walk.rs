@@ -63,7 +63,12 @@ impl Tables {
     }
 }
 
-fn walk(sources: &Sources<'_>, start: &[u8], end: &[u8], visit: &mut RowVisitor<'_>) -> lsm_tree::Result<ControlFlow<()>> {
+fn walk(
+    sources: &Sources<'_>,
+    start: &[u8],
+    end: &[u8],
+    visit: &mut RowVisitor<'_>,
+) -> lsm_tree::Result<ControlFlow<()>> {
     let runs = sources.runs.iter().map(|run| SourceRows::Run(RunRows::new(sources, run, start, end)));
     let all = memtable_rows(sources, start, end).into_iter().chain(runs);
     let mut cursors = all.map(Cursor::new).collect::<lsm_tree::Result<Vec<_>>>()?;
@@ -98,7 +103,8 @@ fn memtable_rows<'a>(sources: &Sources<'a>, start: &[u8], end: &[u8]) -> Option<
     let mut high = low.clone();
     (low.user_key, high.user_key) = (start.into(), end.max(start).into());
     let visible = memtable.items.range(low..high).filter(move |row| row.key().seqno < sequence);
-    let rows = visible.map(|row| (row.key().user_key.clone(), (!row.key().is_tombstone()).then(|| row.value().clone())));
+    let rows =
+        visible.map(|row| (row.key().user_key.clone(), (!row.key().is_tombstone()).then(|| row.value().clone())));
     Some(SourceRows::Memtable(Box::new(rows), None))
 }
 

@@ -185,9 +185,8 @@ impl Store {
             pending.add(entry.mutations, entry.position.version)?;
         }
         let newest = pending.finish(position.version);
-        let PendingWrites {
-            mut batch, count_deltas, catalogs, retained, erasures, format, replaced_pairs, ..
-        } = pending;
+        let PendingWrites { mut batch, count_deltas, catalogs, retained, erasures, format, replaced_pairs, .. } =
+            pending;
         // A planted bug: the position is written before the cells, whose write may fail on a full disk.
         if mutant("full-disk-applies-half-a-batch") {
             put_position(&engine.tables, position, before.watermark())?;

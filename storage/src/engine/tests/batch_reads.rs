@@ -123,9 +123,11 @@ fn a_damaged_field_is_reported_by_a_scan_that_does_not_use_it() {
 
 #[test]
 fn a_damaged_block_is_reported_below_the_merge() {
+    type Read<'a> = dyn Fn(&Snapshot) -> crate::Result<usize> + 'a;
     let keys = Vec::from_iter((0..1_000).map(document_key));
-    let reads: [&dyn Fn(&Snapshot) -> crate::Result<usize>; 2] =
-        [&build_column, &|snapshot| Ok(snapshot.get_many(Space::Document, &keys, Version(1))?.iter().flatten().count())];
+    let reads: [&Read<'_>; 2] = [&build_column, &|snapshot| {
+        Ok(snapshot.get_many(Space::Document, &keys, Version(1))?.iter().flatten().count())
+    }];
     for read in reads {
         let (intact, dir) = (scratch(), scratch());
         let documents = || (0..=249).cycle().take(keys.len()).map(document);
