@@ -3,7 +3,9 @@
 use super::any_relative::{AnyRelative, named_ids};
 use super::{IndexRef, Record, View};
 use crate::catalog::AccessOperation;
-use crate::filter::{Condition, Filter, Operator, Quantifier, Relation, RelationKind, Resolution, Scope, Test, Truth, Unresolved};
+use crate::filter::{
+    Condition, Filter, Operator, Quantifier, Relation, RelationKind, Resolution, Scope, Test, Truth, Unresolved,
+};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
 use vivarium_storage::meter::{self, Holding};
@@ -186,7 +188,8 @@ impl RelationReader<'_> {
                 found.into_iter().map(Vec::from_iter).collect()
             }
             RelationKind::Many { index, .. } | RelationKind::Links { index, .. } => {
-                let limit = if let Condition::Count(test) = &relation.condition { deciding_count(test) } else { usize::MAX };
+                let limit =
+                    if let Condition::Count(test) = &relation.condition { deciding_count(test) } else { usize::MAX };
                 self.view.relatives(IndexRef::new(index, relation.target), &parents, limit).await?
             }
             RelationKind::Reference { .. } => unreachable!("references are read from the record"),

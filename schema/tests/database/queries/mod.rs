@@ -5,6 +5,7 @@ mod aggregates;
 mod computed;
 mod embedded;
 mod explain;
+mod feeds;
 mod golden;
 mod multi_index;
 mod read_cost;

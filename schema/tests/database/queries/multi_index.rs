@@ -335,7 +335,9 @@ fn a_long_list_of_rare_values_uses_its_index() {
         let server = open(60, Limits::default()).await;
         let (kinds, tags) = (json!(Vec::from_iter(6..206)), json!(Vec::from_iter((5..205).map(|n| format!("u{n}")))));
         for (filter, found) in [(format!("kind: {{ in: {kinds} }}"), 6), (format!("tags: {{ hasAny: {tags} }}"), 10)] {
-            let query = format!("{{ tasks(where: {{ {filter} }}, orderBy: {{ due: ASC }}, first: 1000) {{ nodes {{ number }} }} }}");
+            let query = format!(
+                "{{ tasks(where: {{ {filter} }}, orderBy: {{ due: ASC }}, first: 1000) {{ nodes {{ number }} }} }}"
+            );
             let plan = server.explain(&query, json!({})).await;
             assert!(plan.contains("[in 200 values], rows~200 "), "{plan}");
             assert_eq!(numbers(&server.data(&query, json!({})).await["tasks"]).len(), found);
@@ -360,7 +362,8 @@ fn a_long_list_uses_its_index_although_its_sample_exceeds_one_probe() {
             // The common tag is one of 16 in the sample, so it stands for six.
             (format!("tags: {{ hasAny: {tags} }}"), 699, "[in 100 values], rows~3294 "),
         ] {
-            let query = format!("{{ rows(where: {{ {filter} }}, orderBy: {{ rank: ASC }}) {{ totalCount nodes {{ id }} }} }}");
+            let query =
+                format!("{{ rows(where: {{ {filter} }}, orderBy: {{ rank: ASC }}) {{ totalCount nodes {{ id }} }} }}");
             let plan = server.explain(&query, json!({})).await;
             assert!(plan.contains(estimate), "{plan}");
             assert_eq!(server.data(&query, json!({})).await["rows"]["totalCount"], found);
