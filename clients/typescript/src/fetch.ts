@@ -33,6 +33,7 @@ interface Call {
   write: Write | undefined;
   /** Of a write with an idempotency key. */
   pending?: PendingWrite | undefined;
+  ask?: CallOptions['ask'];
 }
 
 /** The credentials of the attempts that may have committed. */
@@ -50,6 +51,8 @@ export interface CallOptions {
   isRepeatable?: boolean;
   ordered?: boolean | undefined;
   follow?: (() => Progress) | undefined;
+  /** Gets the token, if a write waits for this request. */
+  ask?: PendingWrite['ask'] | undefined;
 }
 
 interface PostOptions extends CallOptions {
@@ -61,7 +64,7 @@ export async function retryingFetch(
   session: Session,
   input: RequestInfo | URL,
   init?: RequestInit,
-  { ordered = session.options.ordered ?? isBrowser(), follow, isRepeatable }: CallOptions = {},
+  { ordered = session.options.ordered ?? isBrowser(), follow, isRepeatable, ask }: CallOptions = {},
 ): Promise<Response> {
   const target = targetOf(session, input, init);
   // A body that is no string can be read only later, when the write would have lost its place.
@@ -74,6 +77,7 @@ export async function retryingFetch(
       progress = follow?.();
       const call = await prepare(target, init);
       call.isRepeatable = isRepeatable ?? call.isRepeatable;
+      call.ask = ask;
       if (call.write) call.pending = pending;
       else pending?.end();
       await call.pending?.begin(call.signal);
@@ -102,8 +106,12 @@ export async function post(session: Session, path: string, body: object, options
  * Sends once the cheapest request that every caller may make, and returns its failure, if any. That updates the
  * status, and checks the session.
  */
-export function probe(session: Session, signal?: AbortSignal): Promise<Interruption | undefined> {
-  return post(session, '/graphql', { query: '{__typename}' }, { signal, isRepeatable: false }).then(
+export function probe(
+  session: Session,
+  signal?: AbortSignal,
+  ask?: CallOptions['ask'],
+): Promise<Interruption | undefined> {
+  return post(session, '/graphql', { query: '{__typename}' }, { signal, isRepeatable: false, ask }).then(
     ([response, text]) => (response.ok && parseResult(text) ? undefined : refusalOf(response, text)),
     interruptionOf,
   );
@@ -111,16 +119,18 @@ export function probe(session: Session, signal?: AbortSignal): Promise<Interrupt
 
 async function conclude(session: Session, call: Call): Promise<Answer> {
   const doubts: Doubts = new Set();
-  let result: Answer;
+  let cause: unknown;
   try {
-    result = await attempts(session, call, doubts);
+    const answer = await attempts(session, call, doubts);
+    if (doubts.size === 0) return answer;
+    cause = errorOf(answer.response, answer.text);
   } catch (error) {
     // `token` and `onRetry` may throw this package's errors, which would say that nothing was written.
-    if (!call.write || doubts.size === 0 || call.signal?.aborted) throw error;
-    throw new OutcomeUnknownError(call.write.idempotencyKey, error);
+    if (doubts.size === 0 || call.signal?.aborted) throw error;
+    cause = error;
   }
-  if (!call.write || doubts.size === 0) return result;
-  throw new OutcomeUnknownError(call.write.idempotencyKey, errorOf(result.response, result.text));
+  // Only a write has doubts.
+  throw new OutcomeUnknownError((call.write as Write).key, cause);
 }
 
 /** Returns the last response, or throws if the last attempt has none. */
@@ -131,8 +141,7 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
   let wasReachable = false;
   for (let failures = 0, retries = 0; ; failures++) {
     throwIfAborted(call.signal);
-    const token = await session.token();
-    call.pending?.check(token, error);
+    const token = await (call.pending?.token(call.signal, error) ?? call.ask?.() ?? session.token());
     const headers = session.headers(call.init.headers, token);
     // An attempt that was cut off could commit after the next write.
     const attempt = new Attempt(session, ordered ? undefined : call.signal);
@@ -178,17 +187,17 @@ async function attempts(session: Session, call: Call, doubts: Doubts): Promise<A
       throw error;
     }
     // If the server responds just before and after an attempt, the failure is the write's own, and no time offline.
-    const isReachableNow = waits && (await isReachable(session, call.signal));
+    const isReachableNow = waits && (await isReachable(session, call));
     if (!waits || (wasReachable && isReachableNow)) retries++;
     await session.pause(delayMs, call.signal, error);
-    wasReachable = isReachableNow && (await isReachable(session, call.signal));
+    wasReachable = isReachableNow && (await isReachable(session, call));
   }
 }
 
 /** Whether any node responds. Each failure switches to the next one, so that the one that responds stays in use. */
-async function isReachable(session: Session, signal: AbortSignal | undefined): Promise<boolean> {
+async function isReachable(session: Session, { signal, pending }: Call): Promise<boolean> {
   for (const _ of session.nodes) {
-    const failure = await probe(session, signal);
+    const failure = await probe(session, signal, pending?.ask);
     if (!failure) return true;
   }
   return false;
@@ -213,8 +222,8 @@ async function prepare(target: Target, init: RequestInit | undefined): Promise<C
   const isRepeatable = isRead || IDEMPOTENT_ROUTE.test(path);
   let write: Write | undefined;
   if (isWrite(target, body)) {
-    write = { path, idempotencyKey: isRepeatable ? (headers.get('idempotency-key') ?? randomKey()) : '' };
-    if (isRepeatable) headers.set('idempotency-key', write.idempotencyKey);
+    write = { path, key: isRepeatable ? (headers.get('idempotency-key') ?? randomKey()) : '' };
+    if (isRepeatable) headers.set('idempotency-key', write.key);
     headers.append('prefer', 'respond-async');
   }
   // A redirect can turn a write into a GET, whose response says nothing about the write.

@@ -1,12 +1,10 @@
 // The result that all equal stores share: that of their source, under the changes of optimistic writes.
 // Invariant: a change is applied only to results that cannot include its write, so nothing shows twice.
 
+import { CONFIRMATION_MS } from './limits.js';
 import type { Snapshot, Source } from './live-query.js';
 import type { Session } from './session.js';
 import { Cell, isolate } from './store.js';
-
-/** The server sends no result that a commit has left unchanged. After this time it is asked for one. */
-const CONFIRMATION_MS = 1_000;
 
 /** What an optimistic write does to the results of one document with one set of variables. */
 export interface Change {

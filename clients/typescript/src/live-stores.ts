@@ -4,6 +4,7 @@
 import { type Document, textOf } from './document.js';
 import type { Progress } from './fetch.js';
 import { canonical, parse } from './json.js';
+import { PAGE_SIZE, PAGE_SIZE_MAX } from './limits.js';
 import { isPaged, liveList, PAGED_FORM } from './live-list.js';
 import { liveQuery, type Snapshot } from './live-query.js';
 import { type Change, type LiveResult, liveResult, type Start } from './live-result.js';
@@ -12,9 +13,6 @@ import type { Session } from './session.js';
 import { isolate } from './store.js';
 import { encodeSubscription } from './subscription.js';
 
-const PAGE_SIZE = 20;
-/** A page may grow to twice its size, and the server's limit is 1,000. */
-const PAGE_SIZE_MAX = 500;
 const EMPTY: Snapshot = {};
 
 type AnyDocument = Document<unknown, never>;

@@ -27,8 +27,8 @@ export interface Answer {
 
 export interface Write {
   path: string;
-  /** Empty on a route that ignores idempotency keys. */
-  idempotencyKey: string;
+  /** The idempotency key. Empty on a route that ignores those. */
+  key: string;
 }
 
 /**
@@ -52,7 +52,7 @@ export function judge(write: Write, outcome: Answer | NetworkError): Verdict {
   const { headers } = response;
   const isGraphql = /^(\/admin)?\/graphql/.test(write.path);
   // Some proxies set `X-Request-Id` too, so it counts only where a response has no version.
-  const hasServerHeaders = headers.has('vivarium-version') || (!write.idempotencyKey && headers.has('x-request-id'));
+  const hasServerHeaders = headers.has('vivarium-version') || (!write.key && headers.has('x-request-id'));
   const type = headers.get('content-type') ?? '';
   if (response.ok && /event-stream|ndjson/.test(type) && headers.has('x-request-id')) {
     return hasServerHeaders ? 'committed' : 'refused';
@@ -83,6 +83,6 @@ function judgeError(write: Write, { code, retryable, outcome, key }: Members): V
   if (outcome) return outcome === 'UNKNOWN' ? 'unknown' : 'committed';
   if (!code) return 'refused';
   const wasRejectedEarly = code === 'UNAVAILABLE' && retryable;
-  if (!write.idempotencyKey && INTERRUPTED_CODES.includes(code) && !wasRejectedEarly) return 'unknown';
+  if (!write.key && INTERRUPTED_CODES.includes(code) && !wasRejectedEarly) return 'unknown';
   return TRANSACTION_CODES.includes(code) || (code === 'NOT_FOUND' && key !== undefined) ? 'absent' : 'refused';
 }

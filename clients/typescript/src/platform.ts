@@ -52,9 +52,12 @@ export function isBrowser(): boolean {
   return typeof location !== 'undefined' && Boolean(location);
 }
 
+function hex(bytes: Iterable<number>, prefix = ''): string {
+  return Array.from(bytes, byte => prefix + byte.toString(16).padStart(2, '0')).join('');
+}
+
 /** A key must be unique, but need not be secret. `crypto.randomUUID` is missing in pages served over plain HTTP. */
 export function randomKey(): string {
-  const hex = (numbers: Iterable<number>) => Array.from(numbers, byte => byte.toString(16).padStart(2, '0')).join('');
   if (typeof crypto !== 'undefined' && crypto.getRandomValues) return hex(crypto.getRandomValues(new Uint8Array(16)));
   // The time separates processes whose generators have the same seed.
   return Date.now().toString(16) + hex(Array.from({ length: 16 }, () => Math.floor(Math.random() * 256)));
@@ -66,9 +69,8 @@ export function decodeUtf8(chunks: Uint8Array[]): string {
     const decoder = new TextDecoder();
     return chunks.map(chunk => decoder.decode(chunk, { stream: true })).join('') + decoder.decode();
   }
-  const escaped = chunks.flatMap(chunk => Array.from(chunk, byte => `%${byte.toString(16).padStart(2, '0')}`));
   try {
-    return decodeURIComponent(escaped.join(''));
+    return decodeURIComponent(chunks.map(chunk => hex(chunk, '%')).join(''));
   } catch {
     return '';
   }

@@ -2,15 +2,25 @@
 
 import { Account, type SessionStorage, type User } from './account.js';
 import { VivariumError } from './errors.js';
+import {
+  BACKOFF_MS_MAX,
+  BACKOFF_MS_MIN,
+  RETRIES,
+  RETRY_WINDOW_MS,
+  STAY_MS,
+  TIMEOUT_MS,
+  TIMER_MS_MAX,
+} from './limits.js';
 import { deferred, listen, normalizeUrl, onAbort, resolveUrl } from './platform.js';
 import { Cell } from './store.js';
+import { WriteQueue } from './write-queue.js';
 
 export interface Options {
   /** The server, as in `https://db.example.com`, or several nodes of one cluster. In a page it may be relative. */
   url: string | readonly string[];
   /** The database, unless it is `main` or `url` ends in `/db/NAME`. */
   database?: string | undefined;
-  /** An API key, a session or a JWT. A function is called before every attempt, and must await no ordered write. */
+  /** An API key, a session or a JWT. A function is called before every attempt. */
   token?: string | (() => Token | Promise<Token>) | undefined;
   /** Where `auth` keeps the session, such as `localStorage`. By default it is kept in memory. */
   session?: SessionStorage | undefined;
@@ -49,16 +59,6 @@ export type Token = string | null | undefined;
 
 /** Captures the origin and the path. */
 const BASE_URL = /^(https?:\/\/[^/?#@]+)(\/[^?#]*)?\??(?:#.*)?$/i;
-const RETRIES = 8;
-const RETRY_WINDOW_MS = 60_000;
-/** Above the server's deadline of 30 seconds, and above two of its keep-alive intervals. */
-const TIMEOUT_MS = 35_000;
-const BACKOFF_MS_MIN = 100;
-const BACKOFF_MS_MAX = 5_000;
-/** How long hints are ignored after a change of nodes: the leader may be the only one that can be reached. */
-const STAY_MS = 60_000;
-/** `setTimeout` fires immediately for longer delays. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class Session {
   /** The base URL of the database at each node, without a trailing slash. */
@@ -71,8 +71,7 @@ export class Session {
   readonly WebSocket: Options['WebSocket'];
   readonly account: Account;
   readonly state = new Cell(NO_SESSION);
-  /** Resolves when all ordered writes so far have ended. */
-  lastWrite = Promise.resolve();
+  readonly writes = new WriteQueue();
   /** Is set when a socket opens, which ends the waits for the network. */
   readonly reconnected = new Cell(undefined);
   /** The sockets that are open or opening, by node and token. */
@@ -115,7 +114,7 @@ export class Session {
 
   async token(): Promise<Token> {
     const { token } = this.options;
-    return typeof token === 'function' ? token() : (token ?? this.account.read());
+    return typeof token === 'function' ? this.writes.call(token) : (token ?? this.account.read());
   }
 
   /** The caller's headers, with the session's as defaults. */

@@ -3,15 +3,9 @@
 
 import type { ResponseErrors, Result } from './errors.js';
 import { parse } from './json.js';
+import { HANDSHAKE_MS_MAX, LINGER_MS, OPERATIONS_MAX } from './limits.js';
 import { deferred, listen } from './platform.js';
 import type { Session, Token } from './session.js';
-
-/** A proxy may leave an upgrade unanswered. */
-const HANDSHAKE_MS_MAX = 5_000;
-/** A page often ends its last subscription just before it starts the next. */
-const LINGER_MS = 250;
-/** The default of servers that do not tell their limit. */
-const OPERATIONS_MAX = 100;
 
 export type Frame =
   | { type: 'next'; payload: Result }

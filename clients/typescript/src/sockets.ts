@@ -4,15 +4,12 @@
 import type { Attempt } from './attempt.js';
 import { localError, NetworkError, VivariumError } from './errors.js';
 import { probe } from './fetch.js';
+import { BLOCKED_MS, UNREAD_MAX } from './limits.js';
 import { type Interruption, interruptionOf, type Message, messageOf } from './message.js';
 import { deferred, onAbort, untilAborted } from './platform.js';
 import type { Session, Token } from './session.js';
 import { type Frame, openSocket, type Socket } from './socket.js';
 
-/** How long no socket is tried after the finding that none opens. */
-const BLOCKED_MS = 60_000;
-/** A WebSocket cannot be paused. A subscription with so many unread messages leaves it, and resumes after them. */
-const UNREAD_MAX = 32;
 /** The close codes for a message that the server cannot take. Over HTTP it says which and why. */
 const BAD_MESSAGE_CODES: unknown[] = [1009, 4400];
 const UNAVAILABLE_CODES: unknown[] = [1012, 1013];

@@ -11,7 +11,9 @@ export type ClientPackage = typeof Package;
 export type Edit = [file: string, old: string, replacement: string];
 
 /** Retries almost without a backoff. */
-export const NO_BACKOFF: Edit = ['session.js', 'BACKOFF_MS_MAX = 5_000', 'BACKOFF_MS_MAX = 1'];
+export const NO_BACKOFF: Edit = ['limits.js', 'BACKOFF_MS_MAX = 5e3', 'BACKOFF_MS_MAX = 1'];
+/** Takes a call of `token` for stalled almost at once. */
+export const NO_PATIENCE: Edit = ['write-queue.js', 'STALL_MS = 2e3', 'STALL_MS = 1'];
 
 /** `prelude` is put at the start of each module, where it can shadow globals. */
 export function patchedPackage(edits: Edit[], prelude = ''): Promise<ClientPackage> {

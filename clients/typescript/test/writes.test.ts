@@ -1,16 +1,18 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { type Options, OutcomeUnknownError } from '@vivarium-db/client';
 import { until } from '../../../server/tests/clients/src/server.js';
-import { NO_BACKOFF, patchedPackage } from './patched.js';
-import { dispatch, Network, record, Send, startChat } from './posts.js';
+import { NO_BACKOFF, NO_PATIENCE, patchedPackage } from './patched.js';
+import { dispatch, Network, newUser, record, Send, startChat } from './posts.js';
 import { FaultyProxy } from './proxy.js';
 
-const { server, open, stored } = await startChat();
+const { server, key, open, stored } = await startChat();
 after(() => server.stop());
 
 // As in a page, where writes are ordered by default.
 const browser = await patchedPackage([NO_BACKOFF], `const location = { href: '${server.origin}/app' };`);
+const eager = await patchedPackage([NO_PATIENCE]);
 
 function offline(options: Partial<Options> = {}) {
   const network = new Network();
@@ -162,7 +164,69 @@ test('a token function can await an unordered write of its own client', async ()
   };
   const db = open({ token, ordered: true });
   await db.request(Send, { room: 'renewal', text: 'write' });
-  assert.deepEqual(await stored('renewal'), ['renew', 'renew', 'write']);
+  assert.deepEqual(await stored('renewal'), ['renew', 'write']);
+});
+
+/** A client whose first call of `token` gets a session by awaiting a write, after `pause`. */
+function renewing(room: string, meanwhile: string | undefined, pause?: () => unknown) {
+  let current = meanwhile;
+  let hasBegun = false;
+  const credentials: unknown[] = [];
+  const token = async () => {
+    if (hasBegun) return current;
+    hasBegun = true;
+    if (pause) await pause();
+    await db.request(Send, { room, text: 'renew' });
+    current = (await open().auth.signUp(newUser()))?.token;
+    return current;
+  };
+  const send: typeof fetch = (url, init) => {
+    credentials.push(new Headers(init?.headers).get('authorization') === `Bearer ${meanwhile}` ? 'old' : 'other');
+    return fetch(url, init);
+  };
+  const db = (pause ? eager : browser).connect({ url: server.origin, token, ordered: true, fetch: send });
+  return { db, credentials };
+}
+
+for (const [when, pause] of [
+  ['at once', undefined],
+  ['after a promise', () => null],
+  ['after a timer', () => setImmediate()],
+] as const) {
+  test(`a token function can await a write of its own client ${when}, and the others keep their order`, async () => {
+    for (const meanwhile of [undefined, key]) {
+      const room = `${when} ${Boolean(meanwhile)}`;
+      const { db, credentials } = renewing(room, meanwhile, pause);
+      await Promise.all(['a', 'b', 'c'].map(text => db.request(Send, { room, text })));
+      assert.deepEqual(await stored(room), ['renew', 'a', 'b', 'c']);
+      if (meanwhile) assert.deepEqual(credentials, ['old', 'other', 'other', 'other']);
+      assert.equal(db.pendingWrites, 0);
+    }
+  });
+}
+
+test('a write whose token is slow is not passed by those whose tokens have come', async t => {
+  const answers: (() => void)[] = [];
+  const token = () =>
+    answers.length < 3 ? new Promise<undefined>(resolve => answers.push(() => resolve(undefined))) : undefined;
+  const network = new Network();
+  const db = open({ token, ordered: true, fetch: network.fetch });
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const writes = ['a', 'b'].map(text => db.request(Send, { room: 'slow', text }));
+  answers[1]?.();
+  await setImmediate();
+  t.mock.timers.tick(3_600_000);
+  // The function may have made this one, so it does not wait forever.
+  writes.push(db.request(Send, { room: 'slow', text: 'c' }));
+  answers[2]?.();
+  await setImmediate();
+  t.mock.timers.tick(1999);
+  await setImmediate();
+  assert.deepEqual(network.passed, []);
+  t.mock.timers.reset();
+  answers[0]?.();
+  await Promise.all(writes);
+  assert.deepEqual(await stored('slow'), ['a', 'b', 'c']);
 });
 
 test('at most 1,000 writes wait', async () => {
@@ -176,7 +240,7 @@ test('at most 1,000 writes wait', async () => {
   await until('an empty queue', () => db.pendingWrites === 0);
 });
 
-test('a write outlives a JWT of its subject, and no other change of the token', async () => {
+test('a waiting write outlives a JWT of its subject, and no other change of the token', async () => {
   const jwt = (claims: object) => `e30.${Buffer.from(JSON.stringify(claims)).toString('base64url')}.x`;
   const sentAs = async (first: string, second: string) => {
     let token = first;
@@ -185,8 +249,12 @@ test('a write outlives a JWT of its subject, and no other change of the token', 
       sent.push(new Headers(init?.headers).get('authorization'));
       return Response.json({ data: {} }, { headers: { 'vivarium-version': '1' } });
     };
-    const write = offline({ token: () => token, fetch }).db.request(Send, { room: '', text: '' });
+    const { db } = offline({ token: () => token, fetch });
+    const earlier = db.request(Send, { room: '', text: '' });
+    const write = db.request(Send, { room: '', text: '' });
     token = second;
+    await earlier;
+    assert.equal(sent.shift(), `Bearer ${first}`);
     return write.then(() => sent).catch(error => [error.code, ...sent]);
   };
   const renewed = jwt({ sub: 'ä?>', exp: 2 });

@@ -200,7 +200,8 @@ fn patch_sorted(codes: &mut [u32], unit: Unit, old: &[i64], new: &[Option<i64>])
     let code = |integer| sorted.partition_point(|other| *other <= integer) as u32;
     let new_codes = new.iter().map(|integer| integer.map_or(0, code)).collect();
     // Readers take the unit of a column from its first value.
-    let values = if sorted.is_empty() { Values::Encoded(EncodedValues::default()) } else { Values::Sorted(unit, sorted) };
+    let values =
+        if sorted.is_empty() { Values::Encoded(EncodedValues::default()) } else { Values::Sorted(unit, sorted) };
     (values, new_codes)
 }
 

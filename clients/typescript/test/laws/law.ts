@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { type Client, connect } from '@vivarium-db/client';
-import { type ClientPackage, type Edit, NO_BACKOFF, patchedPackage } from '../patched.js';
+import { type ClientPackage, type Edit, NO_BACKOFF, NO_PATIENCE, patchedPackage } from '../patched.js';
 import type { ScriptedProxy } from './scripted-proxy.js';
 
 /** A planted bug must fail one of this many seeds. The run stops at the first failure. */
@@ -73,11 +73,11 @@ export async function check(law: Law, setting: Setting): Promise<void> {
   const { VIVARIUM_LAW_SEED: first, VIVARIUM_LAW_CASES: cases } = process.env;
   const count = cases ? Math.ceil(Number(cases) / law.casesPerSeed) : law.quickSeeds;
   assert.ok(count > 0 && Number.isInteger(Number(first || 1)), 'the variables of laws must be numbers');
-  await runSeeds(law, setting, await patchedPackage([NO_BACKOFF]), Number(first || 1), count);
+  await runSeeds(law, setting, await patchedPackage([NO_BACKOFF, NO_PATIENCE]), Number(first || 1), count);
 }
 
 export async function checkKilled(law: Law, setting: Setting): Promise<void> {
-  const client = await patchedPackage([NO_BACKOFF, law.plantedBug.edit]);
+  const client = await patchedPackage([NO_BACKOFF, NO_PATIENCE, law.plantedBug.edit]);
   await assert.rejects(runSeeds(law, setting, client, 1, SEEDS_TO_KILL), law.plantedBug.failure);
 }
 

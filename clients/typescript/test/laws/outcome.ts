@@ -150,7 +150,7 @@ export const outcome: Law = {
   quickSeeds: 1,
   casesPerSeed: 24,
   // Any refusal by the server resolves the earlier attempts.
-  plantedBug: { edit: ['fetch.js', "verdict === 'absent'", "verdict === 'refused'"], failure: /1 commits, but/ },
+  plantedBug: { edit: ['fetch.js', 'verdict === "absent"', 'verdict === "refused"'], failure: /1 commits, but/ },
   async run(context) {
     const db = await context.database(SCHEMA);
     const keys = [await db.key('one', 'admin'), await db.key('other', 'admin')];

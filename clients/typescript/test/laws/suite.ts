@@ -9,9 +9,9 @@ import { liveList } from './live-list.js';
 import { outcome } from './outcome.js';
 import { ScriptedProxy } from './scripted-proxy.js';
 import { writeBack } from './write-back.js';
-import { writeCaller, writeOrder } from './write-order.js';
+import { writeCaller, writeOrder, writeToken } from './write-order.js';
 
-export const LAWS = [outcome, writeBack, live, liveList, writeOrder, writeCaller];
+export const LAWS = [outcome, writeBack, live, liveList, writeOrder, writeCaller, writeToken];
 
 /** Starts a server and a proxy, which stop after the tests of the calling file. */
 export async function startSetting(): Promise<Setting> {

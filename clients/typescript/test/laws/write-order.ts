@@ -1,7 +1,7 @@
 // Laws: under a failing network, ordered writes commit once and in the order of their calls, as the user who made them.
 
 import assert from 'node:assert/strict';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import { SharedStorage } from '../posts.js';
 import type { Context, Database, Law, Random } from './law.js';
 
@@ -125,6 +125,38 @@ async function checkCaller({ random, client }: Context, db: Database, keys: stri
   }
 }
 
+/** Some calls of `token` are slow, and the others wait for them. Some await a write, while the others return at once. */
+async function checkToken({ random, client }: Context, db: Database, [key]: string[], list: number) {
+  const network = new FailingNetwork(random, () => {});
+  let slow = Promise.resolve();
+  let isRenewing = false;
+  let renewals = random.below(3);
+  const isSlow = renewals === 0;
+  const token = async () => {
+    if (isSlow) {
+      slow = slow.then(() => setTimeout(random.pick([0, 5])));
+      await slow;
+    } else if (!isRenewing && renewals > 0 && random.percent(30)) {
+      renewals--;
+      isRenewing = true;
+      if (random.percent(70)) await random.pick([() => null, setImmediate])();
+      await request(CREATE, { data: { list: -1, call: -1, isValid: true } });
+      isRenewing = false;
+    }
+    return key;
+  };
+  const { request } = client.connect({ url: db.admin.url, token, ordered: true, fetch: network.fetch });
+  const calls = random.list(CALLS, call => call);
+  const outcomes: Promise<unknown>[] = [];
+  for (const call of calls) {
+    outcomes.push(request(CREATE, { data: { list, call, isValid: true } }));
+    if (isSlow && random.percent(50)) await setImmediate();
+  }
+  await Promise.all(outcomes);
+  await network.drain();
+  assert.deepEqual(await storedCalls(db, list), calls, `the order differs after ${network.steps}`);
+}
+
 function lawOf(name: string, check: typeof checkOrder, plantedBug: Law['plantedBug']): Law {
   return {
     name,
@@ -141,12 +173,18 @@ function lawOf(name: string, check: typeof checkOrder, plantedBug: Law['plantedB
 
 export const writeOrder = lawOf('ordered writes commit once, in the order of their calls', checkOrder, {
   // A write waits for no earlier one.
-  edit: ['pending-write.js', '.then(() => ended)', ''],
+  edit: ['pending-write.js', 'if (place && account.', 'if (false && account.'],
   failure: /the order differs/,
 });
 
 export const writeCaller = lawOf('a write is sent only for the user who made it', checkCaller, {
   // A change of the user goes unnoticed.
-  edit: ['account.js', 'generation++', 'generation'],
+  edit: ['account.js', '++', ''],
   failure: /sent for another user/,
+});
+
+export const writeToken = lawOf('writes keep their order whatever the function `token` awaits', checkToken, {
+  // Writes that were called together with the first pass it.
+  edit: ['write-queue.js', 'causes = during.filter(', 'causes = during; during.filter('],
+  failure: /the order differs/,
 });

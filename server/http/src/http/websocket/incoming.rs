@@ -115,7 +115,9 @@ impl Incoming {
         if matches!(header.opcode, OpCode::Data(_)) && bytes <= bytes_max {
             let known_bytes = self.message_bytes + bytes;
             if known_bytes > FRAGMENT_BYTES_MAX && !mutant("socket-messages-are-not-counted") {
-                ready!(self.poll_memory(context, if header.is_final { known_bytes.min(bytes_max) } else { bytes_max }))?;
+                ready!(
+                    self.poll_memory(context, if header.is_final { known_bytes.min(bytes_max) } else { bytes_max })
+                )?;
             }
             self.message_bytes = if is_final { 0 } else { self.message_bytes + length };
         }

@@ -1,0 +1,41 @@
+// The bounds and delays of the client. Bundlers inline the constants of a file that imports nothing.
+
+// Requests
+export const RETRIES = 8;
+export const RETRY_WINDOW_MS = 60_000;
+/** Above the server's deadline of 30 seconds, and above two of its keep-alive intervals. */
+export const TIMEOUT_MS = 35_000;
+export const BACKOFF_MS_MIN = 100;
+export const BACKOFF_MS_MAX = 5_000;
+/** How long hints are ignored after a change of nodes: the leader may be the only one that can be reached. */
+export const STAY_MS = 60_000;
+/** `setTimeout` fires immediately for longer delays. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+// Ordered writes
+export const WAITING_MAX = 1000;
+/** The server keeps a key for at least a day. A later retry could commit a second time. */
+export const KEY_LIFE_MS = 23 * 3_600_000;
+
+// A socket
+/** A proxy may leave an upgrade unanswered. */
+export const HANDSHAKE_MS_MAX = 5_000;
+/** A page often ends its last subscription just before it starts the next. */
+export const LINGER_MS = 250;
+/** The default of servers that do not tell their limit. */
+export const OPERATIONS_MAX = 100;
+
+// The choice of a transport
+/** How long no socket is tried after the finding that none opens. */
+export const BLOCKED_MS = 60_000;
+/** A WebSocket cannot be paused. A subscription with so many unread messages leaves it, and resumes after them. */
+export const UNREAD_MAX = 32;
+
+// Optimistic writes
+/** The server sends no result that a commit has left unchanged. After this time it is asked for one. */
+export const CONFIRMATION_MS = 1_000;
+
+// Live lists
+export const PAGE_SIZE = 20;
+/** A page may grow to twice its size, and the server's limit is 1,000. */
+export const PAGE_SIZE_MAX = 500;
