@@ -215,7 +215,7 @@ impl Binder<'_> {
         let mut lists = Vec::with_capacity(slots.len());
         for (slot, order) in slots.iter().zip(orders) {
             let filter = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
-            let select = self.select(slot, Order { hash, ..order }, filter)?;
+            let select = self.select(slot, order.with_hash(hash), filter)?;
             lists.push(self.plan(select, &slot.name, warnings)?);
         }
         let window = lists.first().expect("a family has members").window.clone();

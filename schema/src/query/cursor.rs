@@ -38,7 +38,7 @@ impl Cursor {
     ) {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + position.len());
         bytes.push(if signature.is_some() { SIGNED_FORMAT } else { FORMAT });
-        bytes.extend_from_slice(&order.hash.to_be_bytes());
+        bytes.extend_from_slice(&order.hash().to_be_bytes());
         bytes.extend_from_slice(&version.0.to_be_bytes());
         bytes.extend(signature.iter().flatten());
         bytes.extend_from_slice(position);
@@ -64,7 +64,7 @@ impl Cursor {
             return Err(invalid("This is not a cursor of this server: use one returned with a page."));
         };
         let number = |at: usize| u64::from_be_bytes(*header[at..].first_chunk().expect("a header has 17 bytes"));
-        if number(1) != order.hash {
+        if number(1) != order.hash() {
             return Err(invalid("The cursor belongs to another orderBy: start again from the first page."));
         }
         let (signature, position) = match bytes[HEADER_BYTES..].split_first_chunk() {

@@ -7,7 +7,7 @@ use crate::search::Search;
 use crate::search::distance::Origin;
 use crate::view::IndexRef;
 use sha2::{Digest, Sha256};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value, ValueRef};
 
@@ -20,12 +20,13 @@ pub struct Order {
     pub(crate) keys: Vec<OrderKey>,
     /// The direction of the id, which breaks ties. Defaults to that of the first key.
     pub(crate) ids: Direction,
-    /// Identifies the order, so that cursors of another one are rejected.
-    pub(crate) hash: u64,
+    collection: CollectionId,
+    /// See [`Order::hash`].
+    hash: OnceLock<u64>,
 }
 
 /// One key.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct OrderKey {
     /// The path from the record to the leaf.
     pub(crate) steps: Vec<OrderStep>,
@@ -37,7 +38,7 @@ pub(crate) struct OrderKey {
 }
 
 /// The stored numbers of an enum in the order of its declaration, where that is not theirs. No index has this order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ReorderedEnum(Vec<i64>);
 
 impl ReorderedEnum {
@@ -95,7 +96,17 @@ impl Order {
             ids = keys[at].direction;
             keys.truncate(at);
         }
-        Order { hash: hash(collection, &keys, ids), keys, ids }
+        Order { keys, ids, collection: collection.id, hash: OnceLock::new() }
+    }
+
+    /// Ascending by id, for a read that has no cursors.
+    pub(crate) const fn without_cursors() -> Order {
+        Order { keys: Vec::new(), ids: Direction::Ascending, collection: CollectionId(0), hash: OnceLock::new() }
+    }
+
+    /// Identifies the order, so that cursors of another one are rejected. Most reads have no cursor, and never ask.
+    pub(crate) fn hash(&self) -> u64 {
+        *self.hash.get_or_init(|| hash(self.collection, &self.keys, self.ids))
     }
 
     /// Ascending by id: the default order.
@@ -108,10 +119,15 @@ impl Order {
         let order = given.unwrap_or_else(|| {
             let (leaf, direction, ids) = (OrderLeaf::Score, Direction::Descending, Direction::Ascending);
             let keys = vec![OrderKey { steps: Vec::new(), leaf, direction, natural_nulls: true, reordered: None }];
-            Order { hash: hash(collection, &keys, ids), keys, ids }
+            Order { keys, ids, collection: collection.id, hash: OnceLock::new() }
         });
-        let digest = Sha256::new().chain_update(order.hash.to_be_bytes()).chain_update(&search.identity).finalize();
-        Order { hash: u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")), ..order }
+        let digest = Sha256::new().chain_update(order.hash().to_be_bytes()).chain_update(&search.identity).finalize();
+        order.with_hash(u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
+    }
+
+    /// The same order, for cursors that have this hash.
+    pub(crate) fn with_hash(self, hash: u64) -> Order {
+        Order { hash: hash.into(), ..self }
     }
 
     /// The sort key of a record with this score, if the order is by score.
@@ -125,7 +141,7 @@ impl Order {
     /// The hash for cursors of a list that is merged from several orders.
     pub(crate) fn merged_hash<'o>(orders: impl Iterator<Item = &'o Order>) -> u64 {
         let mut hasher = Sha256::new();
-        orders.for_each(|order| hasher.update(order.hash.to_be_bytes()));
+        orders.for_each(|order| hasher.update(order.hash().to_be_bytes()));
         u64::from_be_bytes(*hasher.finalize().first_chunk().expect("a digest has 32 bytes"))
     }
 
@@ -234,9 +250,9 @@ impl OrderKey {
 }
 
 /// The same on every node and after every restart: cursors outlive both.
-fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
+fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction) -> u64 {
     let mut hasher = Sha256::new();
-    hasher.update(collection.id.0.to_be_bytes());
+    hasher.update(collection.0.to_be_bytes());
     hasher.update([u8::from(ids == Direction::Descending)]);
     for key in keys {
         for step in &key.steps {

@@ -97,7 +97,8 @@ impl SelectPlan {
                 keys.push(key(steps, OrderLeaf::Field(*field), element.direction));
             }
             keys.push(key(Vec::new(), OrderLeaf::Id, Direction::Ascending));
-            Some(Order::new(collection, keys)).filter(|order| order.hash != self.order.hash)
+            Some(Order::new(collection, keys))
+                .filter(|order| order.keys != self.order.keys || order.ids != self.order.ids)
         };
         collection.indexes.iter().filter(|index| index.ready && !index.is_text()).filter_map(continued).collect()
     }

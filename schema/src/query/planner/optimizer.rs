@@ -10,7 +10,6 @@ use crate::query::select::RelationPath;
 use crate::search::Search;
 use crate::view::EntryCount;
 use std::borrow::Cow;
-use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
@@ -31,7 +30,7 @@ pub(crate) struct Requirements<'a> {
 impl<'a> Requirements<'a> {
     /// All matching records, in any order.
     pub(super) fn unordered(filter: Option<&'a Filter>, via: Option<RelationPath>) -> Requirements<'a> {
-        static BY_ID: Order = Order { keys: Vec::new(), ids: Direction::Ascending, hash: 0 };
+        static BY_ID: Order = Order::without_cursors();
         Requirements { filter, order: &BY_ID, limit: None, passed: 0, counted: false, via }
     }
 }
