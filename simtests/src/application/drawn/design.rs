@@ -95,6 +95,10 @@ impl Design {
         let declarations = merged(&lines);
         for owner in BTreeSet::from_iter(declarations.iter().filter_map(|(name, _)| name.split('.').next())) {
             let head = declarations.iter().find(|(name, _)| *name == owner).map_or("", |(_, rest)| rest.as_str());
+            if owner == "schema" {
+                sdl += &format!("extend schema{head}\n");
+                continue;
+            }
             sdl += &format!("type {owner}{head} {{\n");
             for (name, rest) in &declarations {
                 let field = name.strip_prefix(owner).and_then(|name| name.strip_prefix('.'));
