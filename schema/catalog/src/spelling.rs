@@ -10,15 +10,20 @@ use vivarium_storage::{Document, DocumentBuilder, FieldId, Value, ValueRef};
 pub const MEMBER: &str = "$sql";
 /// The text in [`MEMBER`] that turns a null into JSON's `null`. Its path may have the indexes of lists.
 pub const JSON_NULL: &str = "null";
-/// Fields are numbered from 1.
-const SPELLINGS: FieldId = FieldId(0);
+/// Where a document keeps them. Fields are numbered from 1.
+pub const SPELLINGS: FieldId = FieldId(0);
 
 /// Sets the spelling of the field at a path, or with `None` removes all at and below it.
 pub type Change = (Vec<FieldId>, Option<String>);
 
 /// The spelling of the field at a path.
 pub fn get<'d>(document: Document<'d>, path: &[FieldId]) -> Option<&'d str> {
-    let ValueRef::Map(entries) = document.field(SPELLINGS) else { return None };
+    find(document.field(SPELLINGS), path)
+}
+
+/// As [`get`], in a document's value of [`SPELLINGS`].
+pub fn find<'d>(spellings: ValueRef<'d>, path: &[FieldId]) -> Option<&'d str> {
+    let ValueRef::Map(entries) = spellings else { return None };
     let wanted = key(path);
     match entries.iter().find(|(key, _)| *key == wanted)? {
         (_, ValueRef::String(text)) => Some(text),

@@ -4,6 +4,7 @@
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
 mod aggregate;
+mod columns;
 mod deferred;
 mod earlier;
 mod find;
@@ -20,6 +21,7 @@ pub use crate::database::schema_change::{SchemaEdit, SchemaRefusal};
 pub use crate::migrate::Violation;
 pub use crate::sequence::SequenceState;
 pub use aggregate::{Grouped, GroupedQuery};
+pub use columns::{ColumnQuery, ColumnRows, Columns};
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use locks::{AdvisoryLock, LockHolder, LockOwner};
 pub use scan::{Nearest, Query, Scan, SortKey};

@@ -8,6 +8,7 @@ use crate::plan::bind::Binder;
 use crate::plan::explain::SelectExplainer;
 use crate::plan::variables::Variables;
 use crate::query::order::{OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
+use crate::query::planner::access_path::AccessPath;
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
 use crate::search::distance::Origin;
@@ -73,6 +74,11 @@ impl Scan {
     /// Makes a scan without an order return its first records before it has found all: its caller may stop early.
     pub fn read_in_pieces(&mut self) {
         self.parts.iter_mut().for_each(Batches::read_in_pieces);
+    }
+
+    /// How its first part finds records.
+    pub(super) fn access_path(&self) -> &AccessPath {
+        &self.parts[0].plan.access_path
     }
 
     /// Whether it is known without a read that no records follow.

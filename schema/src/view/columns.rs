@@ -8,6 +8,8 @@ use crate::TransactionError;
 use crate::catalog::Field;
 use crate::compute;
 use crate::filter::{Filter, Predicate};
+use crate::spelling::SPELLINGS;
+use std::borrow::Cow;
 use std::sync::Arc;
 use vivarium_storage::document::{Column, Projection, Segment};
 use vivarium_storage::engine::ReadAhead;
@@ -18,7 +20,7 @@ use vivarium_storage::{CollectionId, DocumentId, FieldId};
 pub(crate) struct ColumnScan<'p> {
     collection: CollectionId,
     /// The rule, and then the filter.
-    predicates: Vec<&'p Predicate>,
+    predicates: Vec<Cow<'p, Predicate>>,
     fields: Vec<FieldId>,
     has_ids: bool,
     /// The first id that has not been read; `None` at the end.
@@ -66,11 +68,12 @@ impl<'a> View<'a> {
                 shown.contains(&field.id) && field.relation().is_some_and(|(target, _)| self.hides(target));
             !(is_masked || may_dangle || compute::is_virtual(field))
         };
-        let has_columns = fields.iter().all(|id| self.collection(collection).field(*id).is_some_and(is_as_stored));
+        let is_column = |id: &FieldId| *id == SPELLINGS || self.collection(collection).field(*id).is_some_and(is_as_stored);
+        let has_columns = fields.iter().all(is_column);
         Ok(has_columns.then_some(ColumnScan {
             collection,
             has_ids: predicates.iter().any(|predicate| predicate.reads_id()),
-            predicates,
+            predicates: predicates.into_iter().map(Cow::Borrowed).collect(),
             fields,
             next: Some(DocumentId::MIN),
             ahead: ReadAhead::default(),
@@ -96,6 +99,13 @@ impl ColumnScan<'_> {
         self
     }
 
+    /// Copies its conditions, so that it can go on in another view of the same transaction.
+    pub(crate) fn into_owned(self) -> ColumnScan<'static> {
+        let ColumnScan { collection, predicates, fields, has_ids, next, ahead } = self;
+        let predicates = predicates.into_iter().map(|predicate| Cow::Owned(predicate.into_owned())).collect();
+        ColumnScan { collection, predicates, fields, has_ids, next, ahead }
+    }
+
     /// Skips the records up to and including `id`.
     pub(crate) fn after(mut self, id: DocumentId) -> Self {
         self.next = u128::from_be_bytes(id.0).checked_add(1).map(|next| DocumentId(next.to_be_bytes()));
@@ -109,7 +119,8 @@ impl ColumnScan<'_> {
         let segment = view.transaction.segment((view.database, self.collection), from, wanted, &mut self.ahead).await?;
         self.next = segment.range().end;
         let first = segment.rows_before(from);
-        let mut rows = view.compute(|| Predicate::matching_rows(&self.predicates, &segment))?;
+        let predicates = Vec::from_iter(self.predicates.iter().map(|predicate| &**predicate));
+        let mut rows = view.compute(|| Predicate::matching_rows(&predicates, &segment))?;
         view.pause().await?;
         rows.drain(..rows.partition_point(|row| (*row as usize) < first));
         Ok(Some(ColumnBatch { scanned: segment.rows() - first, segment, rows }))

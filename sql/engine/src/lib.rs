@@ -4,6 +4,7 @@
 //! [`Prepared::execute`] streams its rows. A host that applies writes binds their parts with a [`Binder`]
 //! and runs them in an [`Execution`].
 
+mod batch;
 mod bind;
 mod error;
 mod execute;
@@ -18,6 +19,7 @@ mod summary;
 mod types;
 mod value;
 
+pub use batch::{BatchOrder, ColumnBatch, ColumnBatches, ColumnValues, Unit};
 pub use bind::{Binder, is_default};
 pub use error::{Error, Object, Result};
 pub use function::{is_distance, quote_identifier};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 
-use crate::{EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle, Type, Value};
+use crate::{BatchOrder, ColumnBatches, EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle, Type, Value};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
@@ -94,6 +94,11 @@ pub trait DataSource: Session + Send + Sync {
         0
     }
 
+    /// Whether the statement may read a table, drop that work, and read it again.
+    fn may_read_twice(&self, _table: &Table) -> bool {
+        true
+    }
+
     /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
 
@@ -105,6 +110,12 @@ pub trait DataSource: Session + Send + Sync {
     /// Aggregates rows of a table, if that is quicker than returning them.
     fn summarize(&self, _table: &Table, _summary: &Summary) -> Result<Summarized> {
         Ok(Summarized::Unsupported)
+    }
+
+    /// Begins to read the rows of a scan as columns, if that is quicker. The scan has no order and no limit, and the
+    /// statement writes nothing before the last batch.
+    fn batches(&self, _table: &Table, _scan: &Scan, _order: BatchOrder) -> Result<Option<ColumnBatches>> {
+        Ok(None)
     }
 
     /// Describes how [`DataSource::scan`] would read, for `EXPLAIN`.

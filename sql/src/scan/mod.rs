@@ -2,6 +2,7 @@
 //!
 //! Invariant: every record comes from the transaction, so the caller's rules have been applied to it.
 
+mod batches;
 mod distance;
 mod keys;
 mod pushdown;

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session,
+    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session,
     Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
 };
 use vivarium_storage::runtime::mutant;
@@ -208,6 +208,13 @@ impl DataSource for TableSource {
         self.before_statement(|| self.summary(table, summary))
     }
 
+    fn batches(&self, table: &Table, scan: &Scan, order: BatchOrder) -> Result<Option<ColumnBatches>> {
+        let found = self.schema.tables.table_in(&table.schema, &table.name).filter(|_| !self.context.limits_cost());
+        let Some(table) = found else { return Ok(None) };
+        self.check_row_security(table)?;
+        self.before_statement(|| self.column_batches(table, scan, order))
+    }
+
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {
         if is_system(table) || self.sequence_in(&table.schema, &table.name).is_some() {
             return Ok(Explained { ordered: scan.order.is_empty(), description: "system catalog".to_owned() });
@@ -251,6 +258,11 @@ impl DataSource for TableSource {
     fn estimate(&self, table: &Table) -> Option<u64> {
         let collection = self.schema.table(&[&table.schema, &table.name]).ok()?.collection;
         self.schema.size(collection, || self.with(|transaction| Ok(transaction.estimate(collection))).ok()?)
+    }
+
+    fn may_read_twice(&self, table: &Table) -> bool {
+        let rows_left = self.context.database.limits().rows_read_max.saturating_sub(self.rows_read());
+        self.estimate(table).is_some_and(|rows| rows < rows_left / 2)
     }
 
     fn refuses_scans(&self) -> bool {

@@ -136,7 +136,7 @@ fn own_field(column: &Column) -> Option<FieldId> {
     }
 }
 
-fn is_reference(column: &Column) -> bool {
+pub(super) fn is_reference(column: &Column) -> bool {
     !column.steps.is_empty() || matches!(column.content, Content::Id(_))
 }
 

@@ -89,6 +89,23 @@ impl Column {
         }
     }
 
+    /// For a sorted column, an integer for each of `rows`, which ascend: the digits of a decimal, the bits of a float, or the number
+    /// that another value holds. All have the type and the scale of code 1. That of a null is arbitrary.
+    pub fn integers(&self, rows: &[u32]) -> Option<Vec<i64>> {
+        let (unit, mut integers) = match &self.values {
+            Values::Span { unit, first, .. } if rows.len() == self.codes.len() => {
+                (unit, Vec::from_iter(self.codes.iter().map(|code| first.wrapping_add(i64::from(*code) - 1))))
+            }
+            Values::Span { unit, first, .. } => (unit, self.map_rows(rows, |nth| first + i64::from(nth))),
+            Values::Sorted(unit, sorted) => (unit, self.map_rows(rows, |nth| sorted[nth as usize])),
+            Values::Encoded(_) => return None,
+        };
+        if *unit == Unit::Float {
+            integers.iter_mut().for_each(|integer| *integer = in_float_order(*integer));
+        }
+        Some(integers)
+    }
+
     /// An origin and a scale, if each value is exactly `(origin + code) / 10^scale`. Codes can then be added up.
     pub fn origin(&self) -> Option<(i128, u32)> {
         match self.values {
@@ -127,6 +144,11 @@ impl Column {
                 out.end_value();
             }
         }
+    }
+
+    /// Applies a function to the position of each row's value, which is 0 for a null.
+    fn map_rows(&self, rows: &[u32], function: impl Fn(u32) -> i64) -> Vec<i64> {
+        rows.iter().map(|row| function(self.codes[*row as usize].saturating_sub(1))).collect()
     }
 
     /// Checks one row, since all would double the cost of a column.

@@ -18,6 +18,7 @@ mod points;
 mod protections;
 mod protocol;
 mod reads;
+mod reports;
 mod schema_transactions;
 mod schemas;
 mod search;

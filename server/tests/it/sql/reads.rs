@@ -228,6 +228,7 @@ fn pushed_aggregates_change_no_result() {
         "SELECT code, flag, count(free) FROM wide GROUP BY 1, 2".to_owned(),
         "SELECT code, sum(big), avg(big) FROM wide GROUP BY 1".to_owned(),
         "SELECT free::text, zero::text, count(*) FROM wide GROUP BY 1, 2".to_owned(),
+        "SELECT zero, flag, count(*) FROM wide GROUP BY 1, 2".to_owned(),
         "SELECT flag, sum(free), max(zero) FROM wide GROUP BY 1".to_owned(),
     ];
     for change in [

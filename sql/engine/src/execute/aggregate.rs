@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::{Env, Pushdown, Reservation, Stream, optional, sort::compare_rows};
+use super::{Context, Env, Pushdown, Reservation, Stream, optional, partial::Partial, sort::compare_rows};
 use crate::{
     Order, Result, Row, Value,
     function::{Accumulator, Body, Fold},
@@ -12,14 +12,23 @@ use crate::{
 /// The most scans with which `min` and `max` replace one.
 const EXTREMES_MAX: usize = 8;
 
-struct Group {
-    row: Row,
-    states: Vec<AggregateState>,
+/// The groups of an aggregation so far.
+pub(super) struct Groups<'p> {
+    pub plan: &'p Aggregation,
+    pub groups: Vec<Group>,
+    /// For each grouping set, the positions of its groups by their keys.
+    positions: Vec<HashMap<Row, usize>>,
+    pub memory: Reservation,
+}
+
+pub(super) struct Group {
+    pub row: Row,
+    pub states: Vec<AggregateState>,
 }
 
 #[derive(Default)]
-struct AggregateState {
-    accumulator: Accumulator,
+pub(super) struct AggregateState {
+    pub accumulator: Accumulator,
     /// The operands of an aggregate with `ORDER BY` or `DISTINCT`, which must be sorted first.
     pending: Vec<Row>,
     /// The length of `pending` after the last deduplication.
@@ -28,41 +37,7 @@ struct AggregateState {
 
 impl Env {
     pub(super) fn aggregate(&self, input: &Plan, plan: &Aggregation, seed: &[Value]) -> Result<Stream> {
-        let (mut groups, mut memory) = (Vec::<Group>::new(), self.context.reserve());
-        let mut positions = vec![HashMap::<Row, usize>::new(); plan.sets.len()];
-        let (mut keys, mut key, mut operands, mut own) = (Row::new(), Row::new(), Row::new(), Vec::new());
-        let partial = if extremes(input, plan).is_none() { self.partial(input, plan)? } else { None };
-        let mut rows = self.aggregated_rows(partial.as_ref().map_or(input, |partial| &partial.input), plan, seed)?;
-        rows = plan.aggregates.iter().fold(rows, |rows, aggregate| self.prefetching(rows, &aggregate.call.args));
-        for row in rows {
-            let row = row?;
-            self.evaluate_into(&plan.keys, &row, &mut keys)?;
-            own.clear();
-            for (number, (set, positions)) in plan.sets.iter().zip(&mut positions).enumerate() {
-                key.clear();
-                key.extend(set.iter().map(|at| keys[*at].clone()));
-                let at = positions.get(&key).copied().unwrap_or(groups.len());
-                if at == groups.len() {
-                    memory.grow(size_of::<Group>() + plan.aggregates.len() * size_of::<AggregateState>())?;
-                    memory.hold(&key).and_then(|()| memory.hold(&row))?;
-                    groups.push(Group::new(plan, number, &key, row.clone()));
-                    positions.insert(key.clone(), at);
-                }
-                own.push(at);
-            }
-            let measures = partial.as_ref().and_then(|partial| partial.measures(&row[plan.slot]));
-            for (number, aggregate) in plan.aggregates.iter().enumerate() {
-                if let Some(measures) = measures {
-                    for at in &own {
-                        let accumulator = &mut groups[*at].states[number].accumulator;
-                        accumulator.add_summary(&aggregate.call.callee, &measures[number], &mut memory)?;
-                    }
-                } else if self.holds(&aggregate.filter, &row)? {
-                    self.evaluate_into(&aggregate.call.args, &row, &mut operands)?;
-                    own.iter().try_for_each(|at| groups[*at].states[number].add(aggregate, &operands, &mut memory))?;
-                }
-            }
-        }
+        let Groups { mut groups, positions, memory, .. } = self.group(input, plan, seed)?;
         // An empty grouping set produces a group even if there are no rows.
         let missing = (0..plan.sets.len()).filter(|set| plan.sets[*set].is_empty() && positions[*set].is_empty());
         groups.extend(missing.map(|set| Group::new(plan, set, &[], seed.to_vec())));
@@ -79,6 +54,62 @@ impl Env {
             Ok(row)
         });
         Ok(Stream::new(rows.collect::<Result<Vec<Row>>>()?.into_iter().map(Ok)).holding(memory))
+    }
+
+    /// Groups in the quickest way that the source offers.
+    fn group<'p>(&self, input: &Plan, plan: &'p Aggregation, seed: &[Value]) -> Result<Groups<'p>> {
+        if extremes(input, plan).is_some() {
+            return self.group_rows(input, plan, seed, None);
+        }
+        // The source would group by the columns that a key reads, which may have a value for each row.
+        let computes_keys = plan.keys.iter().any(|key| key.as_slot().is_none());
+        if computes_keys && let Some(groups) = self.column_groups(input, plan, seed)? {
+            return Ok(groups);
+        }
+        if let Some(partial) = self.partial(input, plan)? {
+            return self.group_rows(&partial.input, plan, seed, Some(&partial));
+        }
+        if !computes_keys && let Some(groups) = self.column_groups(input, plan, seed)? {
+            return Ok(groups);
+        }
+        self.group_rows(input, plan, seed, None)
+    }
+
+    fn group_rows<'p>(
+        &self,
+        input: &Plan,
+        plan: &'p Aggregation,
+        seed: &[Value],
+        partial: Option<&Partial>,
+    ) -> Result<Groups<'p>> {
+        let mut found = Groups::new(plan, &self.context);
+        let (mut keys, mut key, mut operands, mut own) = (Row::new(), Row::new(), Row::new(), Vec::new());
+        let mut rows = self.aggregated_rows(input, plan, seed)?;
+        rows = plan.aggregates.iter().fold(rows, |rows, aggregate| self.prefetching(rows, &aggregate.call.args));
+        for row in rows {
+            let row = row?;
+            self.evaluate_into(&plan.keys, &row, &mut keys)?;
+            own.clear();
+            for (number, set) in plan.sets.iter().enumerate() {
+                key.clear();
+                key.extend(set.iter().map(|at| keys[*at].clone()));
+                own.push(found.place(number, &key, || row.clone())?);
+            }
+            let Groups { groups, memory, .. } = &mut found;
+            let measures = partial.and_then(|partial| partial.measures(&row[plan.slot]));
+            for (number, aggregate) in plan.aggregates.iter().enumerate() {
+                if let Some(measures) = measures {
+                    for at in &own {
+                        let accumulator = &mut groups[*at].states[number].accumulator;
+                        accumulator.add_summary(&aggregate.call.callee, &measures[number], memory)?;
+                    }
+                } else if self.holds(&aggregate.filter, &row)? {
+                    self.evaluate_into(&aggregate.call.args, &row, &mut operands)?;
+                    own.iter().try_for_each(|at| groups[*at].states[number].add(aggregate, &operands, memory))?;
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Returns all rows of `input`, or only those with the least and greatest values if nothing else is asked for.
@@ -144,6 +175,38 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
     is_whole.then(|| plan.aggregates.iter().map(request).collect()).flatten()
 }
 
+impl Aggregation {
+    /// Returns a plain `GROUP BY` of some slots. Those from `slot` on are free.
+    pub(super) fn by(keys: impl IntoIterator<Item = usize>, slot: usize, aggregates: Vec<Aggregate>) -> Self {
+        let keys = Vec::from_iter(keys.into_iter().map(Expr::slot));
+        Self { sets: vec![(0..keys.len()).collect()], keys, slot, aggregates }
+    }
+
+    /// Returns a row of nulls that ends with the slots of its keys.
+    pub(super) fn empty_row(&self) -> Row {
+        vec![Value::Null; self.slot + 1 + self.keys.len()]
+    }
+}
+
+impl<'p> Groups<'p> {
+    pub fn new(plan: &'p Aggregation, context: &Context) -> Self {
+        Self { plan, groups: Vec::new(), positions: vec![HashMap::new(); plan.sets.len()], memory: context.reserve() }
+    }
+
+    /// Returns the position of the group with this key in a grouping set. A new one begins with `first_row`.
+    pub fn place(&mut self, set: usize, key: &Row, first_row: impl FnOnce() -> Row) -> Result<usize> {
+        if let Some(at) = self.positions[set].get(key) {
+            return Ok(*at);
+        }
+        let row = first_row();
+        self.memory.grow(size_of::<Group>() + self.plan.aggregates.len() * size_of::<AggregateState>())?;
+        self.memory.hold(key).and_then(|()| self.memory.hold(&row))?;
+        self.positions[set].insert(key.clone(), self.groups.len());
+        self.groups.push(Group::new(self.plan, set, key, row));
+        Ok(self.groups.len() - 1)
+    }
+}
+
 impl Group {
     fn new(plan: &Aggregation, set: usize, key: &[Value], mut row: Row) -> Self {
         row[plan.slot] = Value::Int(set as i64);
@@ -153,7 +216,7 @@ impl Group {
 }
 
 impl AggregateState {
-    fn add(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut Reservation) -> Result<()> {
+    pub fn add(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut Reservation) -> Result<()> {
         if aggregate.distinct || !aggregate.order.is_empty() {
             self.defer(aggregate, operands, memory)
         } else {

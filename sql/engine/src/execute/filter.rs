@@ -59,7 +59,7 @@ impl Env {
     }
 
     /// Replaces the operations that do not depend on the row with their values. Returns whether `expr` is known.
-    fn fold(&self, expr: &mut Expr) -> Result<bool> {
+    pub(super) fn fold(&self, expr: &mut Expr) -> Result<bool> {
         let mut is_known = true;
         for arg in &mut expr.args {
             is_known &= deeper(|| self.fold(arg))?;

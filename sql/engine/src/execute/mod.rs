@@ -1,6 +1,7 @@
 //! Executes plans. Opening an operator returns an iterator that pulls from its inputs.
 
 mod aggregate;
+mod columnar;
 mod common;
 mod context;
 mod evaluate;
@@ -88,7 +89,10 @@ impl Env {
             }
             Node::Point(point) => self.point(point, pushdown),
             Node::Sort(input, order) => self.sort(input, order, &pushdown),
-            Node::Distinct(input, columns) => Ok(self.distinct(plain(input)?, columns.clone())),
+            Node::Distinct(input, columns) => match self.column_distinct(input, columns, &pushdown)? {
+                Some(rows) => Ok(rows),
+                None => Ok(self.distinct(plain(input)?, columns.clone())),
+            },
             Node::Limit(input, limit) => self.limit(input, limit),
             Node::Append(first, second) => {
                 let (second, pushdown) = (second.clone(), pushdown.unordered());

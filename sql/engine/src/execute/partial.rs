@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::{Env, Pushdown, Reservation, optional};
+use super::{Env, Pushdown, Reservation, aggregate::Group, columnar::Pipeline, optional};
 use crate::{
-    GroupSummary, MEMORY_BYTES_MAX, Measure, Result, Summarized, Summary, Table, Value, deeper,
+    BatchOrder, GroupSummary, MEMORY_BYTES_MAX, Measure, Result, Summarized, Summary, Table, Value, deeper,
     function::{Body, Fold},
     plan::{Aggregate, Aggregation, Expr, Join, JoinKind, JoinMethod, Node, Plan},
 };
@@ -33,6 +33,7 @@ pub(super) struct Partial {
 
 /// A scan of a table with the conditions on it.
 struct Leaf<'p> {
+    plan: &'p Plan,
     table: &'p Table,
     columns: &'p [usize],
     places: &'p [(usize, usize)],
@@ -52,13 +53,26 @@ impl Partial {
 
 impl Env {
     pub(super) fn partial(&self, input: &Plan, plan: &Aggregation) -> Result<Option<Partial>> {
-        with_slots(&Slots::new(), &plan.keys).map_or(Ok(None), |used| self.replace_table(input, plan, &used))
+        let Some(used) = with_slots(&Slots::new(), &plan.keys) else { return Ok(None) };
+        match Leaf::of(input) {
+            // Without a join, the caller groups the columns itself.
+            Some(leaf) => match self.summarize(&leaf, plan, &used)? {
+                Summarized::Groups(found) => self.stand_in(found, &leaf, plan, &used).map(Some),
+                Summarized::TooMany | Summarized::Unsupported => Ok(None),
+            },
+            None => self.replace_table(input, plan, &used),
+        }
     }
 
     /// Descends only into inputs that would be read completely. The operators above `input` read the `used` slots.
     fn replace_table(&self, input: &Plan, plan: &Aggregation, used: &Slots) -> Result<Option<Partial>> {
         if let Some(leaf) = Leaf::of(input) {
-            return self.summarize(&leaf, plan, used);
+            let found = match self.summarize(&leaf, plan, used)? {
+                Summarized::Groups(found) => Some(found),
+                Summarized::TooMany => None,
+                Summarized::Unsupported => self.summarize_columns(&leaf, plan, used)?,
+            };
+            return found.map(|found| self.stand_in(found, &leaf, plan, used)).transpose();
         }
         deeper(|| match &**input {
             Node::Filter(input, conditions) if !conditions.iter().any(Expr::is_fixed) => {
@@ -81,10 +95,45 @@ impl Env {
         })
     }
 
-    fn summarize(&self, leaf: &Leaf<'_>, plan: &Aggregation, used: &Slots) -> Result<Option<Partial>> {
-        let (slots, keys): (Vec<_>, Vec<_>) = used.iter().filter_map(|slot| Some((*slot, leaf.column(*slot)?))).unzip();
-        let Some(summary) = leaf.summary(self, keys, &plan.aggregates) else { return Ok(None) };
-        let Some(found) = self.groups(leaf.table, summary)? else { return Ok(None) };
+    fn summarize(&self, leaf: &Leaf<'_>, plan: &Aggregation, used: &Slots) -> Result<Summarized> {
+        let keys = used.iter().filter_map(|slot| leaf.column(*slot)).collect();
+        let summary = leaf.summary(self, keys, &plan.aggregates);
+        summary.map_or(Ok(Summarized::Unsupported), |summary| self.groups(leaf.table, summary))
+    }
+
+    /// Makes the groups that the source cannot, of expressions or under conditions, from its columns.
+    fn summarize_columns(&self, leaf: &Leaf<'_>, plan: &Aggregation, used: &Slots) -> Result<Option<Vec<GroupSummary>>> {
+        let is_measure = |aggregate: &Aggregate| {
+            let body = aggregate.call.callee.body;
+            matches!(body, Body::Aggregate(Fold::Count | Fold::Sum | Fold::Average | Fold::Least | Fold::Greatest))
+                && !aggregate.distinct
+                && aggregate.order.is_empty()
+        };
+        let operands = plan.aggregates.iter().flat_map(|aggregate| aggregate.call.args.iter().chain(&aggregate.filter));
+        let read = with_slots(&Slots::new(), operands.chain(leaf.conditions.iter().copied().flatten()));
+        if !plan.aggregates.iter().all(is_measure) || read.is_none_or(|read| leaf.own(&read).count() < read.len()) {
+            return Ok(None);
+        }
+        let width = leaf.places.iter().map(|place| place.1 + 1).max().unwrap_or(0);
+        let early = Aggregation::by(leaf.own(used), width, plan.aggregates.clone());
+        let pipeline = Pipeline::of(self, leaf.plan, &early.empty_row(), Pushdown::default())
+            .filter(|pipeline| !pipeline.has_key_in(&early.keys) && pipeline.order_for(&early) == BatchOrder::Any);
+        // Too many groups may show only at the end of the table.
+        let Some(pipeline) = pipeline.filter(|_| self.context.source.may_read_twice(leaf.table)) else {
+            return Ok(None);
+        };
+        let groups_max = self.useful_groups(leaf.table, plan.aggregates.len()).max(FEW_GROUPS);
+        let Some(found) = self.group_batches(&pipeline, &early, groups_max)? else { return Ok(None) };
+        let summary = |Group { mut row, states }: Group| {
+            let measures = states.iter().zip(&plan.aggregates);
+            let measures = measures.map(|(state, aggregate)| state.accumulator.summary(&aggregate.call.callee));
+            Some(GroupSummary { keys: row.split_off(width + 1), measures: measures.collect::<Option<_>>()? })
+        };
+        Ok(found.groups.into_iter().map(summary).collect())
+    }
+
+    /// Replaces a table with one row for each of its groups.
+    fn stand_in(&self, found: Vec<GroupSummary>, leaf: &Leaf<'_>, plan: &Aggregation, used: &Slots) -> Result<Partial> {
         let (mut rows, mut groups, mut memory) = (Vec::new(), Vec::new(), self.context.reserve());
         for (number, GroupSummary { keys, measures }) in (0..).zip(found) {
             let values = keys.iter().chain(measures.iter().map(|(_, value)| value));
@@ -92,46 +141,54 @@ impl Env {
             rows.push(keys.into_iter().chain([Value::Int(number)]).map(Expr::constant).collect());
             groups.push(measures);
         }
-        let places = slots.into_iter().chain([plan.slot]).enumerate().collect();
+        let places = leaf.own(used).chain([plan.slot]).enumerate().collect();
         let input = Node::Place(Node::Values(rows.into()).plan(), places, None).plan();
-        Ok(Some(Partial { input, groups, _memory: memory }))
+        Ok(Partial { input, groups, _memory: memory })
     }
 
-    fn groups(&self, table: &Table, mut summary: Summary) -> Result<Option<Vec<GroupSummary>>> {
-        let (source, group_bytes) = (&self.context.source, (1 + summary.measures.len()) * PART_BYTES);
+    fn groups(&self, table: &Table, mut summary: Summary) -> Result<Summarized> {
         loop {
             let mut memory = self.context.reserve();
-            if optional(memory.grow(summary.groups_max * group_bytes))?.is_none() {
-                return Ok(None);
+            if optional(memory.grow(summary.groups_max * group_bytes(summary.measures.len())))?.is_none() {
+                return Ok(Summarized::TooMany);
             }
-            let rows = match source.summarize(table, &summary)? {
-                Summarized::Groups(groups) => return Ok(Some(groups)),
-                Summarized::TooMany if !summary.keys.is_empty() => source.estimate(table).unwrap_or(0),
-                Summarized::TooMany | Summarized::Unsupported => return Ok(None),
+            let useful = match self.context.source.summarize(table, &summary)? {
+                Summarized::TooMany if !summary.keys.is_empty() => self.useful_groups(table, summary.measures.len()),
+                answer => return Ok(answer),
             };
-            let useful = (GROUPS_BYTES_MAX / group_bytes).min(rows as usize / GROUP_ROWS_MIN);
             if useful <= summary.groups_max {
-                return Ok(None);
+                return Ok(Summarized::TooMany);
             }
             summary.groups_max = useful.min(GROWTH * summary.groups_max);
         }
     }
+
+    /// Returns the most groups of a table that fit in memory and are worth making.
+    fn useful_groups(&self, table: &Table, measures: usize) -> usize {
+        let rows = self.context.source.estimate(table).unwrap_or(0);
+        (GROUPS_BYTES_MAX / group_bytes(measures)).min(rows as usize / GROUP_ROWS_MIN)
+    }
 }
 
 impl<'p> Leaf<'p> {
-    fn of(mut plan: &'p Plan) -> Option<Leaf<'p>> {
-        let mut conditions = Vec::new();
+    fn of(whole: &'p Plan) -> Option<Leaf<'p>> {
+        let (mut plan, mut conditions) = (whole, Vec::new());
         while let Node::Filter(input, own) = &**plan {
             conditions.push(&own[..]);
             plan = input;
         }
         let Node::Place(input, places, None) = &**plan else { return None };
         let Node::Scan(table, columns) = &**input else { return None };
-        Some(Leaf { table, columns, places, conditions })
+        Some(Leaf { plan: whole, table, columns, places, conditions })
     }
 
     fn column(&self, slot: usize) -> Option<usize> {
         Some(self.columns[self.places.iter().find(|place| place.1 == slot)?.0])
+    }
+
+    /// Returns those of `slots` that it fills.
+    fn own(&self, slots: &Slots) -> impl Iterator<Item = usize> {
+        slots.iter().copied().filter(|slot| self.column(*slot).is_some())
     }
 
     fn summary(&self, env: &Env, keys: Vec<usize>, aggregates: &[Aggregate]) -> Option<Summary> {
@@ -164,6 +221,10 @@ impl<'p> Leaf<'p> {
             Fold::Bits | Fold::Spread | Fold::Rows(_) => return None,
         })
     }
+}
+
+fn group_bytes(measures: usize) -> usize {
+    (1 + measures) * PART_BYTES
 }
 
 /// Returns `slots` and those that the expressions read, or `None` if one of these must be evaluated for each row.

@@ -110,6 +110,32 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Adds `count` integers by their sum.
+    pub fn add_integers(&mut self, count: i64, sum: i128) {
+        self.count += count;
+        self.integers += sum;
+    }
+
+    /// Returns the sum of its floats. Adding to -0 changes no number.
+    pub fn float_sum(&self) -> f64 {
+        if let Value::Float(sum) = self.value { sum } else { -0.0 }
+    }
+
+    /// Adds `count` floats, with which [`Accumulator::float_sum`] has become `sum`.
+    pub fn add_floats(&mut self, count: i64, sum: f64) {
+        self.count += count;
+        self.value = Value::Float(sum);
+    }
+
+    /// Returns its state for [`Accumulator::add_summary`]; `None` if a sum of integers is too large for that.
+    pub fn summary(&self, callee: &Callee) -> Option<(i64, Value)> {
+        let sums_integers = self.count > 0 && matches!(fold(callee), Ok(Fold::Sum | Fold::Average));
+        Some(match &self.value {
+            Value::Null if sums_integers => (self.count, Value::Int(self.integers.try_into().ok()?)),
+            value => (self.count, value.clone()),
+        })
+    }
+
     /// Whether [`Accumulator::merged`] equals adding the rows one by one. Sums of floats depend on their order.
     pub fn can_merge(callee: &Callee) -> bool {
         match fold(callee) {

@@ -198,13 +198,30 @@ impl Numeric {
     }
 
     pub(super) fn leading(&self) -> (i64, u16) {
+        if let Some(digits) = self.small().filter(|small| *small != 0).map(|small| small.unsigned_abs() as u64) {
+            let exponent = i64::from(digits.ilog10()) - i64::from(self.scale);
+            let (length, wanted) = (digits.ilog10(), exponent.rem_euclid(4) as u32);
+            let factor = 10u64.pow(length.abs_diff(wanted));
+            return (exponent.div_euclid(4), if length < wanted { digits * factor } else { digits / factor } as u16);
+        }
         let (groups, weight) = self.groups();
         (weight, groups.first().copied().unwrap_or(0))
     }
 
     pub(super) fn divide_to(&self, other: &Self, scale: u32) -> Result<Self> {
+        if let Some(quotient) = self.small_quotient(other.divisor()?, scale) {
+            return Ok(Self::scaled(quotient, scale));
+        }
         let dividend = &*self.big() * power_of_ten(scale + other.scale);
         Self::checked(divide_rounding(&dividend, &(&*other.divisor()?.big() * power_of_ten(self.scale))), scale)
+    }
+
+    /// Returns the digits of a quotient, if 128 bits are enough to compute them.
+    fn small_quotient(&self, divisor: &Self, scale: u32) -> Option<i128> {
+        let factor = 10i128.checked_pow((scale + divisor.scale).checked_sub(self.scale)?)?;
+        let (dividend, divisor) = (self.small()?.checked_mul(factor)?, divisor.small()?);
+        let magnitude = dividend.checked_abs()?.checked_add(divisor.abs() / 2)? / divisor.abs();
+        Some(magnitude * dividend.signum() * divisor.signum())
     }
 
     fn divisor(&self) -> Result<&Self> {
@@ -224,7 +241,8 @@ impl Numeric {
         &*self.big() * power_of_ten(scale - self.scale)
     }
 
-    fn small(&self) -> Option<i128> {
+    /// Returns its digits, if they fit in 64 bits.
+    pub(crate) fn small(&self) -> Option<i128> {
         if let Unscaled::Small(small) = self.unscaled { Some(small.into()) } else { None }
     }
 
