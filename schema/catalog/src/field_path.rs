@@ -5,7 +5,12 @@ use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
 /// The value at the end of a path through embedded values; null if any of them is null.
 pub fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
     let Some((first, rest)) = path.split_first() else { return ValueRef::Null };
-    rest.iter().fold(document.field(*first), |value, field| match value {
+    value_below(document.field(*first), rest)
+}
+
+/// As [`value_at`], from the value of the path's first field.
+pub(crate) fn value_below<'a>(value: ValueRef<'a>, rest: &[FieldId]) -> ValueRef<'a> {
+    rest.iter().fold(value, |value, field| match value {
         ValueRef::Record(record) => record.field(*field),
         _ => ValueRef::Null,
     })
@@ -16,6 +21,13 @@ pub fn collect<'a>(document: Document<'a>, path: &[FieldId], out: &mut Vec<Value
     if let Some((first, rest)) = path.split_first() {
         collect_below(document.field(*first), rest, Within::Value, out);
     }
+}
+
+/// As [`collect`], from the value of the path's first field.
+pub(crate) fn values_below<'a>(value: ValueRef<'a>, rest: &[FieldId]) -> Vec<ValueRef<'a>> {
+    let mut found = Vec::new();
+    collect_below(value, rest, Within::Value, &mut found);
+    found
 }
 
 /// The ids in the references at a path.

@@ -23,14 +23,16 @@ pub struct ColumnQuery {
     pub criteria: Vec<Criterion>,
     /// Fields of the records themselves, or [`crate::spelling::SPELLINGS`].
     pub fields: Vec<FieldId>,
-    /// Whether the caller asks for ids, by which it can also put the rows in the order of [`Interactive::scan`].
+    /// Whether the rows must come in the order of [`Interactive::scan`].
+    pub is_ordered: bool,
+    /// Whether the caller asks for the ids of rows.
     pub has_ids: bool,
 }
 
 /// A scan of columns and its position. Its transaction must not write before it has ended.
 pub struct Columns(ColumnScan<'static>);
 
-/// Some rows of columns. Their ids ascend, but may lie between those of the batch before.
+/// Some rows of columns.
 pub struct ColumnRows(ColumnBatch);
 
 impl ColumnRows {
@@ -106,6 +108,8 @@ impl Interactive {
         let records_max = if limits.refuse_scans { 0 } else { limits.rows_read_max / RECORDS_PER_FOUND_MAX };
         let records_max = records_max.min((path.rows as u64).saturating_mul(RECORDS_PER_FOUND_MAX));
         let view = self.view();
-        !query.has_ids && view.estimated_count(query.collection) <= records_max && view.prefers_columns(query.collection)
+        !query.is_ordered
+            && view.estimated_count(query.collection) <= records_max
+            && view.prefers_columns(query.collection)
     }
 }

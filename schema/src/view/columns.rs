@@ -5,16 +5,21 @@
 
 use super::{Record, View};
 use crate::TransactionError;
-use crate::catalog::Field;
+use crate::catalog::{Field, FieldKind};
 use crate::compute;
 use crate::filter::{Filter, Predicate};
+use crate::scalar::Representation;
 use crate::spelling::SPELLINGS;
 use std::borrow::Cow;
 use std::sync::Arc;
 use vivarium_storage::document::{Column, Projection, Segment};
 use vivarium_storage::engine::ReadAhead;
+use vivarium_storage::meter;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DocumentId, FieldId};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Value};
+
+/// What the meter is charged for one value of a computed field.
+const COMPUTED_STEPS: usize = 100;
 
 /// A scan in progress, in the order of the ids.
 pub(crate) struct ColumnScan<'p> {
@@ -22,6 +27,8 @@ pub(crate) struct ColumnScan<'p> {
     /// The rule, and then the filter.
     predicates: Vec<Cow<'p, Predicate>>,
     fields: Vec<FieldId>,
+    /// The shown fields that are not stored. `fields` has those that they read.
+    computed: Vec<Field>,
     has_ids: bool,
     /// The first id that has not been read; `None` at the end.
     next: Option<DocumentId>,
@@ -31,6 +38,8 @@ pub(crate) struct ColumnScan<'p> {
 /// The matching rows of one segment.
 pub(crate) struct ColumnBatch {
     segment: Arc<Segment>,
+    /// The columns of the scan's computed fields. They are null outside `rows`.
+    computed: Vec<(FieldId, Column)>,
     /// Ascending positions in the columns. All other rows may be hidden from the caller.
     pub(crate) rows: Vec<u32>,
     /// The rows that were examined.
@@ -58,23 +67,29 @@ impl<'a> View<'a> {
         if needs_records || self.screens(collection).await? {
             return Ok(None);
         }
-        let mut fields = shown.to_vec();
+        let is_masked = |field: &Field| policy.is_some_and(|policy| policy.masks.iter().any(|(id, _)| *id == field.id));
+        let is_computed = |field: &&Field| shown.contains(&field.id) && can_compute(field) && !is_masked(field);
+        let computed = Vec::from_iter(self.collection(collection).fields.iter().filter(is_computed).cloned());
+        let mut fields =
+            Vec::from_iter(shown.iter().copied().filter(|id| computed.iter().all(|field| field.id != *id)));
+        computed.iter().flat_map(|field| &field.computed).for_each(|each| each.expression.fields(&mut fields));
         predicates.iter().for_each(|predicate| predicate.add_fields(&mut fields));
         fields.sort_unstable();
         fields.dedup();
         let is_as_stored = |field: &Field| {
-            let is_masked = policy.is_some_and(|policy| policy.masks.iter().any(|(masked, _)| *masked == field.id));
             let may_dangle =
                 shown.contains(&field.id) && field.relation().is_some_and(|(target, _)| self.hides(target));
-            !(is_masked || may_dangle || compute::is_virtual(field))
+            !(is_masked(field) || may_dangle || compute::is_virtual(field))
         };
-        let is_column = |id: &FieldId| *id == SPELLINGS || self.collection(collection).field(*id).is_some_and(is_as_stored);
+        let is_column =
+            |id: &FieldId| *id == SPELLINGS || self.collection(collection).field(*id).is_some_and(is_as_stored);
         let has_columns = fields.iter().all(is_column);
         Ok(has_columns.then_some(ColumnScan {
             collection,
             has_ids: predicates.iter().any(|predicate| predicate.reads_id()),
             predicates: predicates.into_iter().map(Cow::Borrowed).collect(),
             fields,
+            computed,
             next: Some(DocumentId::MIN),
             ahead: ReadAhead::default(),
         }))
@@ -101,9 +116,9 @@ impl ColumnScan<'_> {
 
     /// Copies its conditions, so that it can go on in another view of the same transaction.
     pub(crate) fn into_owned(self) -> ColumnScan<'static> {
-        let ColumnScan { collection, predicates, fields, has_ids, next, ahead } = self;
+        let ColumnScan { collection, predicates, fields, computed, has_ids, next, ahead } = self;
         let predicates = predicates.into_iter().map(|predicate| Cow::Owned(predicate.into_owned())).collect();
-        ColumnScan { collection, predicates, fields, has_ids, next, ahead }
+        ColumnScan { collection, predicates, fields, computed, has_ids, next, ahead }
     }
 
     /// Skips the records up to and including `id`.
@@ -123,14 +138,29 @@ impl ColumnScan<'_> {
         let mut rows = view.compute(|| Predicate::matching_rows(&predicates, &segment))?;
         view.pause().await?;
         rows.drain(..rows.partition_point(|row| (*row as usize) < first));
-        Ok(Some(ColumnBatch { scanned: segment.rows() - first, segment, rows }))
+        let mut computed = Vec::new();
+        for field in &self.computed {
+            let mut values = vec![Value::Null; segment.rows()];
+            let evaluate = |at: usize| {
+                meter::charge(COMPUTED_STEPS);
+                let row = rows[if mutant("computed-column-repeats-a-row") { 0 } else { at }] as usize;
+                values[rows[at] as usize] = compute::virtual_value(field, &|id| {
+                    let column = segment.column(id);
+                    column.value(column.codes()[row])
+                });
+            };
+            view.repeat(rows.len(), evaluate).await?;
+            computed.push((field.id, Column::of_values(&values)));
+        }
+        Ok(Some(ColumnBatch { scanned: segment.rows() - first, segment, computed, rows }))
     }
 }
 
 impl ColumnBatch {
     /// The column of a field that the scan shows.
     pub(crate) fn column(&self, field: FieldId) -> &Column {
-        self.segment.column(field)
+        let computed = self.computed.iter().find(|(id, _)| *id == field);
+        computed.map_or_else(|| self.segment.column(field), |(_, column)| column)
     }
 
     /// Requires [`ColumnScan::with_ids`].
@@ -142,4 +172,12 @@ impl ColumnBatch {
     pub(crate) fn record(&self, row: u32) -> Record {
         Record::without_document(self.id(row))
     }
+}
+
+/// Whether a field is computed on read, and its values are so short that a segment's fit in memory.
+fn can_compute(field: &Field) -> bool {
+    use Representation::{Boolean, Date, DateTime, Decimal, Duration, Float, Int32, Int64};
+    let FieldKind::Scalar(scalar) = field.kind else { return false };
+    compute::is_virtual(field)
+        && matches!(scalar.representation(), Boolean | Int32 | Int64 | Float | Decimal | DateTime | Date | Duration)
 }

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 
-use crate::{BatchOrder, ColumnBatches, EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle, Type, Value};
+use crate::{
+    BatchOrder, ColumnBatches, EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle,
+    Type, Value,
+};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {

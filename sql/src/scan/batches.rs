@@ -29,19 +29,22 @@ const CODES_PER_ROW_MAX: usize = 16;
 struct BatchScan {
     source: TableSource,
     columns: Vec<Column>,
-    order: BatchOrder,
     scan: Columns,
-    /// The batch that was read to see whether its rows lie between those of the one before.
-    ahead: Option<ColumnRows>,
     /// The values of foreign keys, by the position of their column and the id that they store.
     resolved: BTreeMap<(usize, Option<DocumentId>), Value>,
     memory: Held,
 }
 
 impl TableSource {
-    pub(super) fn column_batches(&self, table: &Table, scan: &Scan, order: BatchOrder) -> Result<Option<ColumnBatches>> {
+    pub(super) fn column_batches(
+        &self,
+        table: &Table,
+        scan: &Scan,
+        order: BatchOrder,
+    ) -> Result<Option<ColumnBatches>> {
         let columns = || scan.columns.iter().map(|at| &table.columns[*at]);
-        let Some(fields) = columns().map(fields_of).collect::<Option<Vec<_>>>().filter(|_| table.links.is_none()) else {
+        let Some(fields) = columns().map(fields_of).collect::<Option<Vec<_>>>().filter(|_| table.links.is_none())
+        else {
             return Ok(None);
         };
         let queries = push_down(&self.schema.catalog, &*self.searchable(table)?, scan).queries;
@@ -50,11 +53,14 @@ impl TableSource {
             collection: table.collection,
             criteria: query.criteria,
             fields: fields.concat(),
-            has_ids: order == BatchOrder::OfScan || columns().any(|column| column.start == Start::Id),
+            is_ordered: order == BatchOrder::OfScan,
+            has_ids: columns().any(|column| column.start == Start::Id),
         };
-        let Some(scan) = self.wait(async |transaction| transaction.scan_columns(&query).await)? else { return Ok(None) };
+        let Some(scan) = self.wait(async |transaction| transaction.scan_columns(&query).await)? else {
+            return Ok(None);
+        };
         let (source, columns, memory) = (self.clone(), columns().cloned().collect(), self.context.hold());
-        let mut batches = BatchScan { source, columns, order, scan, ahead: None, resolved: BTreeMap::new(), memory };
+        let mut batches = BatchScan { source, columns, scan, resolved: BTreeMap::new(), memory };
         let source = self.clone();
         Ok(Some(Box::new(std::iter::from_fn(move || source.before_statement(|| batches.next_batch()).transpose()))))
     }
@@ -62,38 +68,9 @@ impl TableSource {
 
 impl BatchScan {
     fn next_batch(&mut self) -> Result<Option<ColumnBatch>> {
-        let Some(first) = self.read()? else { return Ok(None) };
-        if self.order == BatchOrder::OfScan && !mutant("changed-rows-are-added-last") {
-            let last_id = first.rows().last().map(|row| first.id(*row));
-            match self.read()? {
-                Some(changed) if Some(changed.id(changed.rows()[0])) < last_id => {
-                    return self.interleave(&first, &changed).map(Some);
-                }
-                next => self.ahead = next,
-            }
-        }
-        self.convert(&first).map(Some)
-    }
-
-    fn read(&mut self) -> Result<Option<ColumnRows>> {
         let scan = &mut self.scan;
-        match self.ahead.take() {
-            None => self.source.wait(async |transaction| transaction.next_columns(scan).await),
-            ahead => Ok(ahead),
-        }
-    }
-
-    /// Merges a segment's rows with its changed rows, in the order of their ids.
-    fn interleave(&mut self, kept: &ColumnRows, changed: &ColumnRows) -> Result<ColumnBatch> {
-        let rank = |(before, row): (usize, &u32)| {
-            (before + kept.rows().partition_point(|own| kept.id(*own) < changed.id(*row))) as u32
-        };
-        let changed_at = Vec::from_iter(changed.rows().iter().enumerate().map(rank));
-        let (rows, mut taken) = (kept.rows().len() + changed_at.len(), changed_at.iter().peekable());
-        let kept_at = Vec::from_iter((0..rows as u32).filter(|row| taken.next_if(|at| *at == row).is_none()));
-        let pairs = self.convert(kept)?.columns.into_iter().zip(self.convert(changed)?.columns);
-        let merge = |(kept, changed)| ColumnValues::merged(rows, vec![(kept_at.clone(), kept), (changed_at.clone(), changed)]);
-        Ok(ColumnBatch { rows, columns: pairs.map(merge).collect() })
+        let batch = self.source.wait(async |transaction| transaction.next_columns(scan).await)?;
+        batch.map(|batch| self.convert(&batch)).transpose()
     }
 
     fn convert(&mut self, batch: &ColumnRows) -> Result<ColumnBatch> {

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
-    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row, Rows, Scan, Scanned, Session,
-    Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
+    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row, Rows,
+    Scan, Scanned, Session, Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
 };
 use vivarium_storage::runtime::mutant;
 

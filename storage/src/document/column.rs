@@ -4,7 +4,7 @@
 //! their values, so a comparison is a range of codes.
 
 use super::{encode, view};
-use crate::ValueRef;
+use crate::{Value, ValueRef};
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
@@ -56,6 +56,18 @@ impl Column {
         let column = Column::of_integers(rows).unwrap_or_else(|| Column::of_any(rows));
         debug_assert!(column.decodes_last_of(rows), "a code gives back the stored value");
         column
+    }
+
+    /// The column of some numbers, times or booleans.
+    pub fn of_values(values: &[Value]) -> Column {
+        let mut rows = EncodedValues::default();
+        for value in values {
+            if !value.is_null() {
+                encode::push(value, 0, &mut rows.bytes).expect("a number is short and flat");
+            }
+            rows.end_value();
+        }
+        Column::of(&rows)
     }
 
     /// The code of each row.

@@ -2,20 +2,23 @@
 
 use super::{Expression, Function, ListAggregate, float};
 use crate::catalog::{Field, FieldKind, Scalar};
-use crate::field_path::{collect, value_at};
+use crate::field_path::{value_below, values_below};
 use crate::{Input, scalar};
 use std::cmp::Ordering;
 use vivarium_pattern::float_text;
 use vivarium_storage::value::Decimal;
-use vivarium_storage::{Document, Value};
+use vivarium_storage::{Document, FieldId, Value, ValueRef};
+
+/// The value of each field of one record.
+pub(super) type Fields<'f, 'v> = &'f dyn Fn(FieldId) -> ValueRef<'v>;
 
 /// The value of a computed field, as it is stored.
 ///
 /// # Errors
 /// A message fragment that says why the value is invalid.
-pub(super) fn value(field: &Field, expression: &Expression, document: Document<'_>) -> Result<Value, String> {
+pub(super) fn value(field: &Field, expression: &Expression, fields: Fields<'_, '_>) -> Result<Value, String> {
     let FieldKind::Scalar(scalar) = field.kind else { unreachable!("computed fields are scalars") };
-    let value = evaluate(expression, document)?;
+    let value = value_of(expression, fields)?;
     let value = match (scalar, value) {
         (Scalar::Int, Value::Int(number)) if i32::try_from(number).is_err() => {
             return Err(format!("{number} does not fit an Int: declare the field as BigInt"));
@@ -40,30 +43,33 @@ fn precise(field: &Field, number: Decimal) -> Result<Value, String> {
 /// # Errors
 /// A message fragment that names an overflow.
 pub fn evaluate(expression: &Expression, document: Document<'_>) -> Result<Value, String> {
+    value_of(expression, &|id| document.field(id))
+}
+
+fn value_of(expression: &Expression, fields: Fields<'_, '_>) -> Result<Value, String> {
     Ok(match expression {
         Expression::Null => Value::Null,
         Expression::Boolean(value) => Value::Bool(*value),
         Expression::Whole(number) => Value::Int(*number),
         Expression::Decimal { digits, scale } => Value::Decimal(Decimal::new(*digits, *scale)),
         Expression::Text(text) => Value::String(text.clone()),
-        Expression::Field(path) => value_at(document, path).to_value(),
+        Expression::Field(path) => value_below(fields(path[0]), &path[1..]).to_value(),
         Expression::ListAggregate(aggregate, path) => {
-            let mut found = Vec::new();
-            collect(document, path, &mut found);
+            let found = values_below(fields(path[0]), &path[1..]);
             let values = found.iter().filter(|value| !value.is_null()).map(|value| value.to_value());
             aggregated(aggregate, values.collect())?
         }
-        Expression::Apply(function, operands) => apply(*function, operands, document)?,
+        Expression::Apply(function, operands) => apply(*function, operands, fields)?,
     })
 }
 
-fn apply(function: Function, operands: &[Expression], document: Document<'_>) -> Result<Value, String> {
-    let at = |place: usize| evaluate(&operands[place], document);
+fn apply(function: Function, operands: &[Expression], fields: Fields<'_, '_>) -> Result<Value, String> {
+    let at = |place: usize| value_of(&operands[place], fields);
     match function {
         Function::If => return at(if at(0)? == Value::Bool(true) { 1 } else { 2 }),
         Function::Coalesce => {
             for operand in operands {
-                let value = evaluate(operand, document)?;
+                let value = value_of(operand, fields)?;
                 if !value.is_null() {
                     return Ok(value);
                 }
@@ -75,7 +81,7 @@ fn apply(function: Function, operands: &[Expression], document: Document<'_>) ->
             let decided = Value::Bool(function == Function::Or);
             let mut unknown = false;
             for operand in operands {
-                match evaluate(operand, document)? {
+                match value_of(operand, fields)? {
                     value if value == decided => return Ok(decided),
                     value => unknown |= value.is_null(),
                 }
@@ -86,7 +92,7 @@ fn apply(function: Function, operands: &[Expression], document: Document<'_>) ->
     }
     let mut values = Vec::with_capacity(operands.len());
     for operand in operands {
-        match evaluate(operand, document)? {
+        match value_of(operand, fields)? {
             Value::Null => return Ok(Value::Null),
             value => values.push(value),
         }

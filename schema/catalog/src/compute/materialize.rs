@@ -6,7 +6,7 @@ use super::evaluate;
 use crate::catalog::{Collection, Field, Index, IndexElement};
 use vivarium_storage::engine::Bytes;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value, Version};
+use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value, ValueRef, Version};
 
 /// Whether a field is computed on read.
 pub fn is_virtual(field: &Field) -> bool {
@@ -29,7 +29,8 @@ pub fn stored<'c>(
         if computed.stored && !document.field(field.id).is_null() && mutant("computed-field-not-updated") {
             continue;
         }
-        let value = evaluate::value(field, &computed.expression, document).map_err(|fragment| (field, fragment))?;
+        let value = evaluate::value(field, &computed.expression, &|id| document.field(id));
+        let value = value.map_err(|fragment| (field, fragment))?;
         let value = if computed.stored { value } else { Value::Null };
         if !is_kept(&document.field(field.id).to_value(), &value) {
             values.push((field.id, value));
@@ -64,12 +65,17 @@ pub fn read(collection: &Collection, document: Document<'_>) -> Option<Vec<u8>> 
     computed.peek()?;
     let mut fields = DocumentBuilder::from_document(document);
     for field in computed {
-        let expression = &field.computed.as_ref().expect("only computed fields are left").expression;
-        // Writes and schema changes reject evaluation errors; any that remain read as null.
-        fields.set(field.id, evaluate::value(field, expression, document).unwrap_or(Value::Null));
+        fields.set(field.id, virtual_value(field, &|id| document.field(id)));
     }
     // A document that would become too long was already rejected on write.
     fields.finish(document.schema(), document.created()).ok()
+}
+
+/// The value of a virtual field, given those of the fields that it reads.
+pub fn virtual_value<'v>(field: &Field, fields: &dyn Fn(FieldId) -> ValueRef<'v>) -> Value {
+    // Writes and schema changes reject evaluation errors; any that remain read as null.
+    let value = field.computed.as_ref().and_then(|computed| evaluate::value(field, &computed.expression, fields).ok());
+    value.unwrap_or(Value::Null)
 }
 
 /// Whether an index includes a virtual field.

@@ -9,7 +9,7 @@ mod parse;
 mod resolve;
 
 pub use evaluate::evaluate;
-pub use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, with_computed};
+pub use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, virtual_value, with_computed};
 pub use resolve::{PathTarget, ResolvedPath, infer, resolve};
 
 use crate::catalog::{Expression, Function, ListAggregate};

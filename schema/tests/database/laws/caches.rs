@@ -19,7 +19,7 @@ type Shelf @collection @access(to: [READ], role: "public", where: { number: { gt
   id: ID! number: Int! @unique items: [Item!]! @relation(inverse: "shelf") }
 type Item @collection @index(fields: ["kind", "price"]) @access(to: [READ], role: "public", where: { name: { ne: "b" } }) {
   id: ID! number: Int! @unique kind: Int size: Int name: String price: Decimal weight: Float tags: [String!]
-  shelf: Shelf @relation(inverse: "items") }"#;
+  shelf: Shelf @relation(inverse: "items") worth: Decimal @computed(expr: "price * kind") }"#;
 const FILTERS: [&str; 9] = [
     "{}",
     "{}",
@@ -34,7 +34,7 @@ const FILTERS: [&str; 9] = [
 const ORDERS: [&str; 5] = ["id: ASC", "size: DESC", "weight: ASC", "name: DESC", "price: ASC"];
 const STATISTICS: [&str; 4] = [
     "count",
-    "count price { count sum min max }",
+    "count price { count sum min max } worth { count sum max }",
     "size { sum avg max countDistinct } weight { sum min }",
     "name { count countDistinct } shelf { count }",
 ];
@@ -193,6 +193,7 @@ fn planted_bugs_are_detected() {
     {
         assert_killed(bug, "laws::caches::caches_change_no_answer");
     }
+    assert_killed("computed-column-repeats-a-row", "laws::caches::caches_change_no_answer");
     assert_killed("cached-select-keeps-variables", "laws::caches::a_nested_list_follows_its_variables_and_its_schema");
     assert_killed("replica-omits-a-field", "laws::caches::rules_apply_to_what_replicas_send");
 }

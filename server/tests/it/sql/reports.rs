@@ -18,9 +18,15 @@ fn a_report_reads_its_columns_once() {
     for (report, answer) in [
         ("SELECT sum(amount * price) FROM sales", "1125.00"),
         ("SELECT sum(6 / amount) FILTER (WHERE amount > 0) FROM sales", "2700"),
-        ("SELECT sum(CASE WHEN amount = 0 THEN 0 ELSE 6 / amount END), sum(6 / nullif(amount, 0)) FROM sales", "2700|2700"),
+        (
+            "SELECT sum(CASE WHEN amount = 0 THEN 0 ELSE 6 / amount END), sum(6 / nullif(amount, 0)) FROM sales",
+            "2700|2700",
+        ),
         ("SELECT count(*) FROM sales WHERE amount + 0 = 0 OR 6 / amount = 3", "600"),
-        ("SELECT amount, sum(CASE WHEN amount = 1 THEN price ELSE 0 END) FROM sales GROUP BY 1 ORDER BY 1", "0|0 1|375.00 2|0"),
+        (
+            "SELECT amount, sum(CASE WHEN amount = 1 THEN price ELSE 0 END) FROM sales GROUP BY 1 ORDER BY 1",
+            "0|0 1|375.00 2|0",
+        ),
         ("SELECT at::date, count(DISTINCT status) FROM sales GROUP BY 1 ORDER BY 1", "2024-03-30|2 2024-03-31|2"),
         ("SELECT DISTINCT extract(day FROM at) FROM sales ORDER BY 1", "30 31"),
         ("SELECT sum(twice) FROM (SELECT amount * 2 AS twice FROM sales) s", "1800"),

@@ -6,8 +6,8 @@ mod packed;
 
 use std::sync::Arc;
 
-pub(crate) use packed::{Packed, SCALE_MAX, power_of_ten};
 pub use packed::Unit;
+pub(crate) use packed::{Packed, SCALE_MAX, power_of_ten};
 
 use crate::{Result, Row, Value};
 

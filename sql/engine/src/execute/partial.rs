@@ -102,7 +102,12 @@ impl Env {
     }
 
     /// Makes the groups that the source cannot, of expressions or under conditions, from its columns.
-    fn summarize_columns(&self, leaf: &Leaf<'_>, plan: &Aggregation, used: &Slots) -> Result<Option<Vec<GroupSummary>>> {
+    fn summarize_columns(
+        &self,
+        leaf: &Leaf<'_>,
+        plan: &Aggregation,
+        used: &Slots,
+    ) -> Result<Option<Vec<GroupSummary>>> {
         let is_measure = |aggregate: &Aggregate| {
             let body = aggregate.call.callee.body;
             matches!(body, Body::Aggregate(Fold::Count | Fold::Sum | Fold::Average | Fold::Least | Fold::Greatest))

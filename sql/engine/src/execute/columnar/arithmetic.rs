@@ -22,7 +22,9 @@ pub(super) fn apply(op: &Op, args: &[ColumnValues], rows: usize) -> Option<Packe
     let flags = |flags: Vec<bool>| Packed::new(Unit::Bool, flags.into_iter().map(i64::from).collect(), Vec::new());
     match (op, args) {
         (Op::IsNull, [arg]) if arg.as_packed().is_some() => Some(flags(arg.nulls(rows))),
-        (Op::IsNotNull, [arg]) if arg.as_packed().is_some() => Some(flags(arg.nulls(rows)).map(Unit::Bool, |it| 1 - it)),
+        (Op::IsNotNull, [arg]) if arg.as_packed().is_some() => {
+            Some(flags(arg.nulls(rows)).map(Unit::Bool, |it| 1 - it))
+        }
         (Op::Not, [arg]) => Some(arg.as_packed()?.map(Unit::Bool, |truth| 1 - truth)),
         (Op::Compare(comparison), [left, right]) => {
             compare(*comparison, &*left.to_packed(rows)?, &*right.to_packed(rows)?)

@@ -221,7 +221,11 @@ impl Addition<'_, '_> {
             return vec![packed.numbers.iter().map(|number| i128::from(*number)).sum()];
         }
         let mut sums = vec![0; self.places.len()];
-        packed.numbers.iter().zip(self.of_rows).for_each(|(number, group)| sums[*group as usize] += i128::from(*number));
+        packed
+            .numbers
+            .iter()
+            .zip(self.of_rows)
+            .for_each(|(number, group)| sums[*group as usize] += i128::from(*number));
         sums
     }
 

@@ -10,11 +10,7 @@ mod pipeline;
 mod program;
 mod time;
 
-use super::{
-    Env, Pushdown, Stream,
-    aggregate::Groups,
-    optional,
-};
+use super::{Env, Pushdown, Stream, aggregate::Groups, optional};
 use crate::{
     BatchOrder, ColumnBatch, ColumnValues, Result, Row, Value,
     plan::{Aggregation, Expr, Node, Plan},
@@ -100,7 +96,8 @@ impl Pipeline<'_> {
 
 impl Grouper {
     fn of(env: &Env, plan: &Aggregation) -> Result<Option<Grouper>> {
-        let folders = plan.aggregates.iter().map(|aggregate| Folder::of(env, aggregate)).collect::<Result<Option<_>>>()?;
+        let folders =
+            plan.aggregates.iter().map(|aggregate| Folder::of(env, aggregate)).collect::<Result<Option<_>>>()?;
         let keys = Program::all(env, &plan.keys)?;
         Ok(keys.zip(folders).map(|(keys, folders)| Grouper { keys, folders, in_batch: Vec::new() }))
     }

@@ -19,9 +19,8 @@ const ORDINARY: std::ops::Range<i64> = 0..2_930_000 * DAY;
 /// The most changes of a zone's offset that are listed for a batch.
 const CHANGES_MAX: usize = 512;
 /// The units that depend only on the date.
-const DATE_UNITS: [&str; 12] = [
-    "day", "week", "month", "quarter", "year", "decade", "century", "millennium", "dow", "isodow", "doy", "isoyear",
-];
+const DATE_UNITS: [&str; 12] =
+    ["day", "week", "month", "quarter", "year", "decade", "century", "millennium", "dow", "isodow", "doy", "isoyear"];
 /// No pattern of `to_char` for a time of day can be written with these.
 const DATE_TEMPLATE: &str = "YMDQWONymdqwon-/. ";
 
