@@ -175,6 +175,11 @@ impl Engine {
         }
     }
 
+    /// Waits no longer than the call may take.
+    pub(super) async fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, Error> {
+        until(self.deadline, future).await
+    }
+
     /// As [`Engine::step`], for work that is not the call's own: it counts against `meter`.
     pub(super) async fn step_aside<T: Send + 'static>(
         &mut self,

@@ -11,6 +11,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use vivarium_script::{Instance, Module};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, Task, mutant};
 
@@ -52,6 +53,8 @@ pub(super) struct Program {
     number: u64,
     digest: String,
     pub(super) module: Module,
+    /// One load for each core. More would share the cores, so that all end late and none finds an engine that is back.
+    pub(super) loads: Semaphore,
 }
 
 /// The program that a database has called last, for as long as that has engines.
@@ -211,7 +214,8 @@ impl Database {
         }
         let pool = self.inner.shared.engines.pool.clone();
         let number = pool.numbers.fetch_add(1, Relaxed);
-        let program = Arc::new(Program { pool, number, digest: digest.to_owned(), module });
+        let loads = Semaphore::new(runtime::isolated_cores().min(Semaphore::MAX_PERMITS));
+        let program = Arc::new(Program { pool, number, digest: digest.to_owned(), module, loads });
         *current = Some(Current { program: program.clone(), _trimming: self.repeat(Trimming) });
         program
     }

@@ -122,6 +122,7 @@ impl Call {
             Ok(program.lease(Instance::new(&program.module, host, database.limits().function_heap_bytes_max)?))
         };
         let began = runtime::now();
+        let _turn = self.engine.wait(self.program.loads.acquire()).await?;
         let loaded = self.engine.step_aside(Meter::new(self.database.limits(), false), load).await;
         self.loading += runtime::now() - began;
         loaded
