@@ -1,13 +1,25 @@
-//! Reads records by whole keys of a unique index. That needs no plan, because the path does not depend on the values.
+//! Reads records by keys of an index. That needs no plan, because the path does not depend on the values.
 //!
 //! Invariant: it finds the records that a scan for the same values finds.
 
 use super::Interactive;
 use crate::catalog::{Index, IndexElement};
+use crate::filter::{Criterion, Filter};
+use crate::query::Reader;
+use crate::query::read::pieces::Pieces;
 use crate::view::{IndexRef, Record};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{CollectionId, IndexId, Key, Value, key};
+use vivarium_storage::{CollectionId, IndexId, KeyRange, Value, key};
+
+/// The records of one batch. Few, because a caller may stop after some for each key.
+const BATCH_RECORDS: usize = 256;
+
+/// A scan of the records with some keys, and its position. It belongs to the transaction that made it.
+pub struct KeyScan {
+    pieces: Pieces,
+    filter: Option<Filter>,
+}
 
 impl Interactive {
     /// The visible records that have one of some keys, in the order of their ids. `values` has those of each key in
@@ -22,7 +34,12 @@ impl Interactive {
         values: &'f [Value],
     ) -> BoxFuture<'f, Result<Vec<Record>, TransactionError>> {
         Box::pin(async move {
-            let keys = self.keys(self.unique_index(collection, index)?, values)?;
+            let unique = self.offered_index(collection, index, |index| index.unique.then_some(index.elements.len()))?;
+            let mut keys = Vec::new();
+            for values in values.chunks(unique.elements.len()) {
+                // No record has a key that is too long.
+                keys.extend(key::finish(self.encode(unique, values)?).ok());
+            }
             self.database.note_use(&[index]);
             // Between two calls all constraints hold, so even with own writes no two records share a key.
             let mut view = self.view();
@@ -34,27 +51,71 @@ impl Interactive {
         })
     }
 
-    fn unique_index(&self, collection: CollectionId, index: IndexId) -> Result<&Index, ApiError> {
+    /// Begins to read the records that satisfy `criteria`, and have one of some distinct keys in the first `width`
+    /// elements of an index. `values` has those of each key in turn, and no null.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` unless the caller may list the collection and filter by all these fields.
+    pub fn scan_keys(
+        &self,
+        (collection, index): (CollectionId, IndexId),
+        (values, width): (&[Value], usize),
+        criteria: Vec<Criterion>,
+    ) -> Result<KeyScan, ApiError> {
+        let declared = self.offered_index(collection, index, |_| Some(width))?;
+        let range = |values: &[Value]| self.encode(declared, values).map(|prefix| KeyRange::prefix(&prefix));
+        let mut ranges: Vec<KeyRange> = values.chunks(width).map(range).collect::<Result<_, _>>()?;
+        ranges.sort_by(|one, other| one.start.cmp(&other.start));
+        let offered = self.offering(collection, "list", |collection| collection.operations.list)?;
+        let filter = (!criteria.is_empty()).then(|| Criterion::All(criteria).compile(self.catalog(), offered));
+        self.database.note_use(&[index]);
+        Ok(KeyScan { pieces: Pieces::new(IndexRef::new(index, collection), ranges), filter: filter.transpose()? })
+    }
+
+    /// The next records of such a scan; `None` at its end. A batch may be empty even if more follow.
+    ///
+    /// # Errors
+    /// The deadline; transaction errors.
+    pub fn next_with_keys<'f>(
+        &'f mut self,
+        scan: &'f mut KeyScan,
+    ) -> BoxFuture<'f, Result<Option<Vec<Record>>, TransactionError>> {
+        Box::pin(async move {
+            let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
+            let mut reader = Reader::new(self.view(), deadline, memory_bytes_max);
+            reader.check_deadline()?;
+            scan.pieces.next(&mut reader, scan.filter.as_ref(), BATCH_RECORDS).await
+        })
+    }
+
+    /// An index with one entry for each record, if the caller may filter by as many of its elements as `width` gives.
+    fn offered_index(
+        &self,
+        collection: CollectionId,
+        index: IndexId,
+        width: impl Fn(&Index) -> Option<usize>,
+    ) -> Result<&Index, ApiError> {
         let offered = self.offering(collection, "list", |collection| collection.operations.list)?;
         let is_queryable = |element: &IndexElement| {
             element.kind.is_value()
                 && element.json.is_empty()
                 && offered.queryable_field(self.catalog(), &element.path).is_some()
         };
-        let index = offered.index(index).filter(|it| it.unique && it.ready && it.elements.iter().all(is_queryable));
+        let index = offered.index(index).filter(|index| {
+            let used = width(index).and_then(|width| index.elements.get(..width));
+            index.ready
+                && index.elements.iter().all(|element| !element.each)
+                && used.is_some_and(|used| used.iter().all(is_queryable))
+        });
         index.ok_or_else(|| ApiError::new(Code::Forbidden, format!("You may not find {} by this key.", offered.plural)))
     }
 
-    fn keys(&self, index: &Index, values: &[Value]) -> Result<Vec<Key>, ApiError> {
-        let mut keys = Vec::with_capacity(values.len() / index.elements.len());
-        for values in values.chunks(index.elements.len()) {
-            let mut bytes = key::index(self.database.id(), index.id);
-            for (value, element) in values.iter().zip(&index.elements) {
-                element.encoder()?.encode_value(value, &mut bytes);
-            }
-            // No record has a key that is too long.
-            keys.extend(key::finish(bytes).ok());
+    /// The start of the keys of the entries whose first elements have these values.
+    fn encode(&self, index: &Index, values: &[Value]) -> Result<Vec<u8>, ApiError> {
+        let mut bytes = key::index(self.database.id(), index.id);
+        for (value, element) in values.iter().zip(&index.elements) {
+            element.encoder()?.encode_value(value, &mut bytes);
         }
-        Ok(keys)
+        Ok(bytes)
     }
 }

@@ -23,6 +23,7 @@ pub use crate::sequence::SequenceState;
 pub use aggregate::{Grouped, GroupedQuery};
 pub use columns::{ColumnQuery, ColumnRows, Columns};
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
+pub use find::KeyScan;
 pub use locks::{AdvisoryLock, LockHolder, LockOwner};
 pub use scan::{Nearest, Query, Scan, SortKey};
 pub use write::Inserted;

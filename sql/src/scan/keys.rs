@@ -22,7 +22,7 @@ pub(super) struct Keys<'a> {
     /// How many of the columns have their values from the list, and not from an equality.
     listed: usize,
     /// The conditions that are left.
-    others: Vec<&'a Filter>,
+    pub others: Vec<&'a Filter>,
 }
 
 /// Where the values of a column come from.
@@ -41,10 +41,19 @@ impl<'a> Keys<'a> {
         })
     }
 
-    /// The stored values of all keys, one after the other, if they are whole unique keys and no condition is left.
-    pub fn unique(&self, catalog: &Catalog, table: &Table) -> Option<Vec<Stored>> {
-        let is_whole = self.rows.iter().all(|row| row.len() == self.index.columns.len());
-        if !self.index.is_key || !is_whole || !self.others.is_empty() {
+    /// The number of values in a key; 0 if there is no key.
+    pub fn width(&self) -> usize {
+        self.rows.first().map_or(0, Row::len)
+    }
+
+    /// Whether they are whole unique keys, and no condition is left.
+    pub fn are_unique(&self) -> bool {
+        self.index.is_key() && self.width() == self.index.columns.len() && self.others.is_empty()
+    }
+
+    /// The stored values of all keys, one after the other, if the index holds these and the planner could not do as well.
+    pub fn stored(&self, catalog: &Catalog, table: &Table) -> Option<Vec<Stored>> {
+        if !(1..=self.index.own_columns).contains(&self.width()) || self.listed == 1 && !self.are_unique() {
             return None;
         }
         let cells = self.rows.iter().flat_map(|row| self.index.columns.iter().zip(row));

@@ -92,12 +92,18 @@ pub(super) fn conjuncts(scan: &Scan) -> &[Filter] {
     }
 }
 
+/// Criteria that match each row that all of these filters do.
+pub(super) fn criteria(catalog: &Catalog, table: &Table, filters: &[&Filter]) -> Vec<Criterion> {
+    let mut translator = Translator { catalog, table, is_exact: true };
+    joined(filters.iter().filter_map(|filter| translator.criterion(filter)))
+}
+
 /// The queries for keys of several columns. `None` if a key has no criterion, since they would then share records.
 fn queries_of_keys(catalog: &Catalog, table: &Table, keys: &Keys<'_>) -> Option<Vec<Query>> {
     let query = |filter: Filter| {
         let Filter::And(parts) = filter else { return None };
         let mut translator = Translator { catalog, table, is_exact: true };
-        let (key, others) = parts.split_at(keys.rows[0].len());
+        let (key, others) = parts.split_at(keys.width());
         let mut criteria: Vec<Criterion> = key.iter().map(|part| translator.criterion(part)).collect::<Option<_>>()?;
         criteria.extend(others.iter().filter_map(|other| translator.criterion(other)));
         Some(Query { collection: table.collection, criteria: joined(criteria), order: Vec::new(), limit: None })

@@ -2,7 +2,7 @@
 
 use super::TableSource;
 use super::keys::Keys;
-use super::pushdown::{conjuncts, document_id, push_down, stored};
+use super::pushdown::{conjuncts, criteria, document_id, push_down, stored};
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table, spelling};
@@ -32,6 +32,8 @@ enum Part {
     Planned(interactive::Scan),
     /// The values of whole keys of a unique index, one after the other.
     Keys(IndexId, Vec<Stored>),
+    /// The records with given values in the first columns of an index.
+    Ranges(Box<interactive::KeyScan>),
 }
 
 /// The origin of a row: a record and, in a link table, the id at the other end.
@@ -45,7 +47,7 @@ impl TableScan {
 
     pub(super) fn explain(&self) -> Result<Explained> {
         let Some(Part::Planned(first)) = self.parts.front() else {
-            return Ok(Explained { ordered: self.is_ordered, description: "keys of a unique index".to_owned() });
+            return Ok(Explained { ordered: self.is_ordered, description: "keys of an index".to_owned() });
         };
         let lines = self.source.with(|transaction| transaction.explain(first).map_err(of_failure))?;
         let description = Vec::from_iter(lines.iter().map(|line| line.trim())).join("; ").replace(":;", ":");
@@ -57,6 +59,10 @@ impl TableScan {
         let table = source.schema.table(&self.table)?;
         let (records, has_ended) = match part {
             Part::Planned(scan) => (source.wait(async |open| open.next(scan).await)?, scan.has_ended()),
+            Part::Ranges(scan) => {
+                let records = source.wait(async |open| open.next_with_keys(scan).await)?;
+                records.map_or((Vec::new(), true), |records| (records, false))
+            }
             Part::Keys(index, values) => {
                 (source.wait(async |open| open.find(table.collection, *index, values).await)?, true)
             }
@@ -91,7 +97,7 @@ impl TableSource {
         {
             self.records(table.collection, &[document_id(table.collection, value)])?.into_iter().flatten().collect()
         } else {
-            let index = table.stored_indexes.iter().find(|index| index.is_key && index.columns == lookup.key);
+            let index = table.stored_indexes.iter().find(|index| index.is_key() && index.columns == lookup.key);
             let value = |(at, value): (&usize, &Value)| stored(&self.schema.catalog, &table.columns[*at], value);
             let values: Option<Vec<Stored>> = lookup.key.iter().zip(lookup.values).map(value).collect();
             let Some((index, values)) = index.zip(values) else { return Ok(None) };
@@ -104,13 +110,19 @@ impl TableSource {
     fn plan(&self, table: &Table, scan: &Scan) -> Result<(VecDeque<Part>, bool)> {
         let catalog = &self.schema.catalog;
         if let Some(keys) = Keys::of(table, conjuncts(scan))
-            && let Some(values) = keys.unique(catalog, table)
+            && let Some(values) = keys.stored(catalog, table)
         {
-            let batches = values.chunks(KEYS_AT_ONCE * keys.index.columns.len());
-            return Ok((
-                batches.map(|batch| Part::Keys(keys.index.id, batch.to_vec())).collect(),
-                scan.order.is_empty(),
-            ));
+            let (index, width) = (keys.index.id, keys.width());
+            let parts = if keys.are_unique() {
+                values.chunks(KEYS_AT_ONCE * width).map(|batch| Part::Keys(index, batch.to_vec())).collect()
+            } else {
+                let criteria = criteria(catalog, table, &keys.others);
+                let ranges = self.with(|open| {
+                    open.scan_keys((table.collection, index), (&values, width), criteria).map_err(of_failure)
+                })?;
+                VecDeque::from([Part::Ranges(Box::new(ranges))])
+            };
+            return Ok((parts, scan.order.is_empty()));
         }
         let pushdown = push_down(catalog, table, scan);
         let is_of_keys = conjuncts(scan).iter().any(|filter| matches!(filter, Filter::Among(..)));

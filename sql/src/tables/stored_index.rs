@@ -14,11 +14,16 @@ pub struct StoredIndex {
     pub columns: Vec<usize>,
     /// Whether the columns are all its elements, and it is unique.
     pub is_unique: bool,
-    /// Whether it is unique, and its keys hold the very values of the columns, not the ids that they lead to.
-    pub is_key: bool,
+    /// How many of the first columns have their very values in its keys, not the ids that they lead to.
+    pub own_columns: usize,
 }
 
 impl StoredIndex {
+    /// Whether the values of its columns are a whole unique key.
+    pub fn is_key(&self) -> bool {
+        self.is_unique && self.own_columns == self.columns.len()
+    }
+
     /// Those of a table of the role whose catalog this is.
     pub(super) fn all(catalog: &Catalog, table: &Table) -> Vec<StoredIndex> {
         let collection = catalog.collection(table.collection).filter(|_| table.links.is_none());
@@ -41,7 +46,7 @@ impl StoredIndex {
             let column = &table.columns[*at];
             column.steps.is_empty() && matches!(column.content, Content::Value(_))
         };
-        let is_key = is_unique && columns.len() == elements.len() && columns.iter().all(is_own);
-        (!columns.is_empty()).then_some(StoredIndex { id: index.id, columns, is_unique, is_key })
+        let own_columns = elements.iter().take_while(|columns| matches!(&columns[..], [at] if is_own(at))).count();
+        (!columns.is_empty()).then_some(StoredIndex { id: index.id, columns, is_unique, own_columns })
     }
 }

@@ -103,7 +103,9 @@ impl Batches {
                     Box::pin(Pieces::of(reader, &plan.access_path)).await?.map_or(State::Gathering, State::Divided);
                 Vec::new()
             }
-            State::Divided(pieces) => return Box::pin(pieces.next(reader, &plan.access_path, size)).await,
+            State::Divided(pieces) => {
+                return Box::pin(pieces.next(reader, plan.access_path.residual.as_ref(), size)).await;
+            }
             State::Gathering => {
                 let mut candidates = reader.all_candidate_ids(&plan.access_path).await?;
                 candidates.ids.reverse();

@@ -16,7 +16,7 @@ mod nearest;
 mod ordered_ids;
 mod ordered_range;
 pub(crate) mod page;
-mod pieces;
+pub(crate) mod pieces;
 mod postings;
 pub(crate) mod ranked;
 mod related_pages;

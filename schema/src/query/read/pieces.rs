@@ -4,9 +4,10 @@
 
 use super::{BATCH, Reader};
 use crate::TransactionError;
+use crate::filter::Filter;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::query::planner::key_ranges::key_ranges;
-use crate::view::Record;
+use crate::view::{IndexRef, Record};
 use std::collections::VecDeque;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
@@ -19,7 +20,8 @@ const GROWTH: usize = 4;
 const ENTRIES_MAX: usize = FIRST_ENTRIES * BATCH;
 
 /// What is left of an index access.
-pub(super) struct Pieces {
+pub(crate) struct Pieces {
+    index: IndexRef,
     ranges: VecDeque<KeyRange>,
     /// The entries of each range in the next piece.
     entries: usize,
@@ -28,6 +30,11 @@ pub(super) struct Pieces {
 }
 
 impl Pieces {
+    /// The ranges must be disjoint, and the index must have one entry for each record.
+    pub(crate) fn new(index: IndexRef, ranges: Vec<KeyRange>) -> Pieces {
+        Pieces { index, ranges: ranges.into(), entries: FIRST_ENTRIES, ids: Vec::new() }
+    }
+
     /// `None` unless the access reads ranges of an index that has one entry for each record.
     pub(super) async fn of(reader: &mut Reader<'_>, path: &AccessPath) -> Result<Option<Pieces>, TransactionError> {
         let Access::Index { index, unique, elements, rest, .. } = &path.access else { return Ok(None) };
@@ -36,34 +43,34 @@ impl Pieces {
             return Ok(None);
         }
         let elements = reader.resolve_subqueries(elements).await?;
-        let ranges = key_ranges(key::index(reader.view.database(), *index), &elements, None).into();
-        Ok(Some(Pieces { ranges, entries: FIRST_ENTRIES, ids: Vec::new() }))
+        let ranges = key_ranges(key::index(reader.view.database(), *index), &elements, None);
+        Ok(Some(Pieces::new(path.index(), ranges)))
     }
 
-    /// At most `count` more records; `None` at the end.
-    pub(super) async fn next(
+    /// Those of at most `count` more records that match a filter; `None` at the end.
+    pub(crate) async fn next(
         &mut self,
         reader: &mut Reader<'_>,
-        path: &AccessPath,
+        filter: Option<&Filter>,
         count: usize,
     ) -> Result<Option<Vec<Record>>, TransactionError> {
         if self.ids.is_empty() {
             if self.ranges.is_empty() {
                 return Ok(None);
             }
-            self.read_piece(reader, path).await?;
+            self.read_piece(reader).await?;
         }
         let ids: Vec<_> = self.ids.drain(self.ids.len().saturating_sub(count)..).rev().collect();
-        let records = reader.records(path.collection, &ids).await?;
-        reader.matching(path.residual.as_ref(), records).await.map(Some)
+        let records = reader.records(self.index.target, &ids).await?;
+        reader.matching(filter, records).await.map(Some)
     }
 
-    async fn read_piece(&mut self, reader: &mut Reader<'_>, path: &AccessPath) -> Result<(), TransactionError> {
+    async fn read_piece(&mut self, reader: &mut Reader<'_>) -> Result<(), TransactionError> {
         let count = self.ranges.len().min(BATCH);
         let limit = self.entries.min(ENTRIES_MAX / count);
         self.entries = GROWTH * limit;
         let scans: Vec<Scan> = self.ranges.drain(..count).map(|range| Scan { range, reverse: false, limit }).collect();
-        let found = reader.view.entries(path.index(), &scans).await?;
+        let found = reader.view.entries(self.index, &scans).await?;
         for (entries, Scan { range, .. }) in found.iter().zip(scans) {
             for entry in entries {
                 self.ids.push(entry.id()?);
