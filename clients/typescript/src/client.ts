@@ -1,6 +1,7 @@
 // The public client: a `fetch` for GraphQL libraries, and typed calls for programs that use none.
 
-import { type Auth, authOf } from './auth.js';
+import { authOf } from './auth.js';
+import type { Auth } from './auth-types.js';
 import { type Document, textOf } from './document.js';
 import { errorOf, parseResult } from './errors.js';
 import { post, retryingFetch } from './fetch.js';

@@ -3,7 +3,7 @@
 // The list is shown only while every page has a result, and none but the last is cut off by `first`.
 
 import { liveQuery, type Source } from './live-query.js';
-import type { ListResult } from './live-types.js';
+import { PAGED_FORM } from './paged.js';
 import type { Session } from './session.js';
 
 interface Edge {
@@ -14,14 +14,14 @@ interface Edge {
 /** Both cursors are exclusive. */
 type Page = [after: string | undefined, before: string | undefined, query: Source];
 
-export const PAGED_FORM = 'A live list needs `$first`, `$after`, `$before` and `edges { cursor node { id } }`.';
-
-export function isPaged(query: string): boolean {
-  return ['first', 'after', 'before'].every(name => new RegExp(`\\$${name}\\b`).test(query));
-}
-
-/** `bodyOf` makes the request of a page from its variables. */
-export function liveList(session: Session, bodyOf: (page: object) => string, pageSize: number, onChange: () => void) {
+/** Turns `list` into a live list. `bodyOf` makes the request of a page from its variables. */
+export function liveList(
+  list: Source,
+  session: Session,
+  bodyOf: (page: object) => string,
+  pageSize: number,
+  onChange: () => void,
+) {
   /** The `first` of a page that has an end. */
   const capacity = Math.max(2 * pageSize, 4);
   // The last page has one more record than it shows, which tells whether there are more.
@@ -71,8 +71,7 @@ export function liveList(session: Session, bodyOf: (page: object) => string, pag
   };
 
   const pages = [open()];
-  const list: Source<ListResult<unknown>> = {
-    snapshot: {},
+  Object.assign(list, {
     restart() {
       for (const [, , query] of pages) query.restart();
     },
@@ -85,8 +84,7 @@ export function liveList(session: Session, bodyOf: (page: object) => string, pag
       split(last, edges, pageSize);
       update();
     },
-  };
-  return list;
+  });
 }
 
 function areEdges(edges: Edge[] | undefined): edges is Edge[] {

@@ -5,10 +5,10 @@ import { type Document, textOf } from './document.js';
 import type { Progress } from './fetch.js';
 import { canonical, parse } from './json.js';
 import { PAGE_SIZE, PAGE_SIZE_MAX } from './limits.js';
-import { isPaged, liveList, PAGED_FORM } from './live-list.js';
 import { liveQuery, type Snapshot } from './live-query.js';
 import { type Change, type LiveResult, liveResult, type Start } from './live-result.js';
 import type { ListResult, LiveListOptions, LiveOptions, LiveState, LiveStore, Optimistic } from './live-types.js';
+import { isPaged, PAGED_FORM, pagedSource } from './paged.js';
 import type { Session } from './session.js';
 import { isolate } from './store.js';
 import { encodeSubscription } from './subscription.js';
@@ -84,7 +84,7 @@ export function listStore<Node>(stores: Stores, document: AnyDocument, given: un
   return store(stores, options, {
     key,
     target,
-    start: onChange => liveList(stores.session, bodyOf, pageSize, onChange),
+    start: onChange => pagedSource(stores.session, bodyOf, pageSize, onChange),
     stateOf: (value = { nodes: [], hasMore: false }, loadingMore) => ({ ...value, loadingMore, loadMore }),
   });
 }

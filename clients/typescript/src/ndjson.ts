@@ -1,18 +1,28 @@
-// One connection of a subscription, as a streamed HTTP response.
+// One connection of a subscription, as a streamed HTTP response. It is loaded on demand, since most pages have a socket.
 
 import type { Attempt } from './attempt.js';
 import { NetworkError, parseResult } from './errors.js';
 import { type Interruption, type Message, messageOf, refusalOf } from './message.js';
-import { decodeUtf8 } from './platform.js';
+import { decodeUtf8, hasStreamingFetch } from './platform.js';
+import type { Session } from './session.js';
 
 const NEWLINE = 0x0a;
-export const NO_STREAMS = 'A subscription needs a WebSocket, or a `fetch` that streams, such as `expo/fetch`.';
+const NO_STREAMS = 'A subscription needs a WebSocket, or a `fetch` that streams, such as `expo/fetch`.';
 
 export async function* overHttp<Data>(
+  session: Session,
   attempt: Attempt,
-  init: RequestInit,
+  body: string,
+  after: string | undefined,
+  headers: Headers,
 ): AsyncGenerator<Message<Data>, Interruption> {
-  const response = await attempt.timed(() => attempt.send('/graphql', init));
+  if (!session.options.fetch && !hasStreamingFetch()) throw new TypeError(NO_STREAMS);
+  headers.set('content-type', 'application/json');
+  headers.set('accept', 'application/x-ndjson');
+  // A subscription starts with a strong read, which needs no version.
+  headers.delete('prefer-version');
+  if (after !== undefined) headers.set('last-event-id', after);
+  const response = await attempt.timed(() => attempt.send('/graphql', { method: 'POST', headers, body }));
   const isStream = response.ok && /ndjson/.test(response.headers.get('content-type') ?? '');
   if (!isStream) return refusalOf(response, await attempt.timed(() => response.text()));
   if (!response.body) throw new TypeError(NO_STREAMS);

@@ -6,8 +6,7 @@ import { type Document, textOf } from './document.js';
 import { isUnauthenticated, NetworkError } from './errors.js';
 import { stringify } from './json.js';
 import { type Interruption, interruptionOf, type Message, NOT_A_SUBSCRIPTION } from './message.js';
-import { NO_STREAMS, overHttp } from './ndjson.js';
-import { hasStreamingFetch } from './platform.js';
+import { onDemand } from './on-demand.js';
 import type { Session, Token } from './session.js';
 import { overSocket } from './sockets.js';
 
@@ -119,11 +118,6 @@ async function* messages<Data>(
 ): AsyncGenerator<Message<Data>, Interruption | 'again'> {
   const end = token === false ? 'http' : yield* overSocket<Data>(session, attempt, token, body, after);
   if (end !== 'http') return end;
-  if (!session.options.fetch && !hasStreamingFetch()) throw new TypeError(NO_STREAMS);
-  headers.set('content-type', 'application/json');
-  headers.set('accept', 'application/x-ndjson');
-  // A subscription starts with a strong read, which needs no version.
-  headers.delete('prefer-version');
-  if (after !== undefined) headers.set('last-event-id', after);
-  return yield* overHttp<Data>(attempt, { method: 'POST', headers, body });
+  const { overHttp } = await onDemand(import('./ndjson.js'));
+  return yield* overHttp<Data>(session, attempt, body, after, headers);
 }
