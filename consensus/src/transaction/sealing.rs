@@ -142,10 +142,8 @@ impl Transaction {
         let (mut sealed, mut last) = (Vec::new(), None);
         for (key, value) in self.writes.puts(Space::Document) {
             let keyring = self.keyring_of(key, &mut last)?;
-            let Some(keyring) = keyring.filter(|it| it.stored().sealed.contains(&CollectionId(number_at(key, 4))))
-            else {
-                continue;
-            };
+            let collection = || CollectionId(number_at(key, 4)).owner();
+            let Some(keyring) = keyring.filter(|it| it.stored().sealed.contains(&collection())) else { continue };
             let (generation, document) = (keyring.stored().newest(), Document::trusted(value));
             let bytes = keyring.key(generation)?.seal_document(generation, key, document, &self.node.runtime);
             sealed.push((Space::Document, key.clone(), bytes));

@@ -294,6 +294,11 @@ impl Account {
         Marker::Revocation(self.user.database).touch(transaction);
     }
 
+    /// The digest of a session's current token, unless it was ended.
+    pub(super) fn session_digest(&self, id: u64) -> Option<Digest> {
+        self.session(id).map(|session| session.token)
+    }
+
     /// When a session expires unless it is used; 0 if it was ended.
     pub(super) fn session_expiry(&self, transaction: &Transaction, id: u64) -> Result<u64, Error> {
         let (Some(session), database) = (self.session(id), self.user.database) else { return Ok(0) };

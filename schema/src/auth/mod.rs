@@ -11,6 +11,7 @@ mod authenticator;
 pub(crate) mod cells;
 mod cluster;
 pub(crate) mod credential;
+pub(crate) mod file_token;
 pub(crate) mod garbage;
 mod identity;
 pub mod scram;

@@ -4,6 +4,7 @@
 use super::sql_texts;
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
 use crate::enum_value::enum_value;
+use crate::file::{File, Upload};
 use crate::input_path::InputPath;
 use crate::login::normalize_login;
 use crate::view::{IndexRef, LinkIndexes, View};
@@ -138,6 +139,9 @@ fn is_same_one(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &I
         }
         FieldKind::Enum(id) => enum_value(catalog, id, given, &InputPath::Root(&[]))
             .is_ok_and(|given| given.compare_ref(&stored) == Ordering::Equal),
+        FieldKind::Embedded(_) if field.is_file() => {
+            File::of(stored).is_some_and(|stored| Upload::parse(given).is_ok_and(|given| given.is(&stored)))
+        }
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a field's type is in the catalog");
             is_same_record(catalog, embedded, stored, given)

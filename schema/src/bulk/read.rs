@@ -10,8 +10,11 @@ use crate::commit::OpenTransaction;
 use crate::database::read_catalog;
 use crate::database::request::response;
 use crate::field_path::referenced_ids;
+use crate::file::{Content, File};
 use crate::view::{View, relation_prefix};
 use crate::{ApiError, Code, GlobalId, TransactionError, commit, scalar, spelling};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +23,7 @@ use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
-    Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
+    Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
 };
 
 /// Maximum records per read.
@@ -33,6 +36,7 @@ const LINKS_MAX: usize = 1_000;
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 type Expired = BTreeSet<(CollectionId, DocumentId)>;
+type Files = BTreeMap<FieldId, (File, Content)>;
 
 /// Export options.
 #[derive(Clone, Copy, Debug, Default)]
@@ -141,7 +145,8 @@ impl BulkRead {
             if let Some(linking) = self.linking.take() {
                 self.link(linking, out).await?;
             } else if let Some((id, cell)) = self.rows.pop_front() {
-                self.record(id, &cell, out);
+                let files = self.files(id, &cell).await?;
+                self.record(id, &cell, &files, out);
             } else if !self.read().await? {
                 return Ok(false);
             }
@@ -233,8 +238,22 @@ impl BulkRead {
         Ok(named)
     }
 
+    /// The files of a record, with their bytes.
+    async fn files(&mut self, id: DocumentId, cell: &Cell) -> Result<Files, TransactionError> {
+        let mut view = View::new(&self.node, self.database, &self.catalog, &mut self.transaction);
+        let (collection, mut files) = (view.collection(self.collection), Files::new());
+        for field in &collection.fields {
+            let stored = field.is_file().then(|| File::of(Document::trusted(&cell.value).field(field.id)));
+            let Some(file) = stored.flatten() else { continue };
+            let missing = || ApiError::new(Code::InternalServerError, format!("a file of {} lacks its bytes", collection.name));
+            let content = view.file((collection.id, id, field.id), &file).await?.ok_or_else(missing)?;
+            files.insert(field.id, (file, content));
+        }
+        Ok(files)
+    }
+
     /// Writes a record up to its links.
-    fn record(&mut self, id: DocumentId, cell: &Cell, out: &mut Vec<u8>) {
+    fn record(&mut self, id: DocumentId, cell: &Cell, files: &Files, out: &mut Vec<u8>) {
         let document = Document::trusted(&cell.value);
         let begin = out.len();
         if self.with_ids {
@@ -251,7 +270,10 @@ impl BulkRead {
                 (ValueRef::Uuid(id), Some((target, _))) => {
                     out.extend_from_slice(self.keys.get(&(target, id)).map_or(b"null", Vec::as_slice));
                 }
-                (value, _) => write_value(&self.catalog, &self.expired, field, value, out),
+                (value, _) => match files.get(&field.id) {
+                    Some((file, content)) => write_file(file, content, out),
+                    None => write_value(&self.catalog, &self.expired, field, value, out),
+                },
             }
         }
         if !texts.is_empty() {
@@ -402,6 +424,12 @@ fn write_one(catalog: &Catalog, expired: &Expired, field: &Field, value: ValueRe
         }
         _ => out.extend_from_slice(b"null"),
     }
+}
+
+/// Writes a file as the upload that brings it back.
+fn write_file(file: &File, content: &Content, out: &mut Vec<u8>) {
+    let upload = serde_json::json!({ "name": file.name, "type": file.media_type, "base64": BASE64_STANDARD.encode(content.bytes()) });
+    serde_json::to_writer(out, &upload).expect("a Vec takes every write");
 }
 
 fn comma(begin: usize, out: &mut Vec<u8>) {

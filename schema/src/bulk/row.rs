@@ -82,6 +82,7 @@ fn of_field(catalog: &Catalog, field: &Field, value: &Value, path: &InputPath<'_
     let connect = |target: Input| Input::Object(vec![("connect".to_owned(), target)]);
     Ok(Some(match field.kind {
         FieldKind::Scalar(_) | FieldKind::Enum(_) => plain(value),
+        FieldKind::Embedded(_) if field.is_file() => plain(value),
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
             let one = |value: &Value, path: &InputPath<'_>| match value {

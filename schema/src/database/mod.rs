@@ -11,6 +11,7 @@ mod counters;
 mod encryption;
 mod erasure;
 mod expiry;
+mod files;
 pub(crate) mod functions;
 mod index_usage;
 mod jobs;
@@ -61,6 +62,7 @@ pub use counters::Counters;
 pub use encryption::EncryptionStatus;
 pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
+pub use files::{Download, FileToken};
 pub use functions::{DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, Outgoing, SecretSlot};
 #[cfg(madsim)]
 pub use functions::{Exception, WitnessedCall, observe_exceptions};

@@ -188,6 +188,14 @@ impl<'c> Verification<'c> {
         for index in collection.indexes.iter().filter(|index| index.ready) {
             self.entries(collection, index).await?;
         }
+        for field in collection.file_fields() {
+            match super::files::problems(&mut self.transaction, self.database, (collection, field)).await {
+                Err(NodeError::Storage(error @ StorageError::Corrupt { .. })) => {
+                    self.problem(format!("The files of {} cannot be read: {error}.", collection.name));
+                }
+                problems => problems?.into_iter().for_each(|problem| self.problem(problem)),
+            }
+        }
         Ok(())
     }
 

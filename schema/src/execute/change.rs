@@ -322,7 +322,10 @@ impl State {
 impl JsonWriter<'_> {
     pub(super) fn history(&mut self, plan: &ChangePlan, level: &HistoryLevel) -> Written {
         level.warnings.iter().for_each(|warning| self.answer.warn(warning.clone()));
-        self.list(level.commits.iter(), |out, commit| out.change(plan, commit, &commit.changes[0]))
+        let was_past = std::mem::replace(&mut self.is_past, true);
+        let written = self.list(level.commits.iter(), |out, commit| out.change(plan, commit, &commit.changes[0]));
+        self.is_past = was_past;
+        written
     }
 
     fn change(&mut self, plan: &ChangePlan, level: &CommitLevel, change: &Change) -> Written {

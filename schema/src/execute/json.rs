@@ -65,6 +65,8 @@ pub(crate) struct JsonWriter<'a> {
     pub(crate) version: Version,
     /// The version that records are shown at: the snapshot's, or that of the upcoming commit.
     pub(crate) shown: Version,
+    /// Whether that is a version which the caller has asked for, by `@asOf` or in a history.
+    pub(crate) is_past: bool,
     /// The results of `__schema` and `__type`, by response key.
     pub(crate) introspection: &'a [(String, Vec<u8>)],
     pub(crate) bytes_max: usize,
@@ -468,6 +470,10 @@ impl JsonWriter<'_> {
                 let name = found.map_or(b"null".as_slice(), |at| &names[at].1);
                 self.answer.data.extend_from_slice(name);
             }
+            (Leaf::FileUrl, ValueRef::String(url)) if self.is_past => {
+                scalar::write_string(&format!("{url}?at={}", self.shown), &mut self.answer.data);
+            }
+            (Leaf::FileUrl, value) => scalar::write_json(crate::catalog::Scalar::String, value, &mut self.answer.data),
             (Leaf::Enum(_), _) => self.answer.data.extend_from_slice(b"null"),
         }
     }

@@ -38,6 +38,8 @@ pub struct Limits {
     pub plans_max: usize,
     /// Bytes of a response.
     pub answer_bytes_max: usize,
+    /// Bytes of the files of one mutation.
+    pub file_bytes_max: usize,
     /// Records and index entries that an operation reads.
     pub rows_read_max: u64,
     /// Bytes of read data that an operation holds in memory.
@@ -124,6 +126,7 @@ impl Default for Limits {
             timeout_ms: 30_000,
             plans_max: 1_000,
             answer_bytes_max: 64 << 20,
+            file_bytes_max: crate::file::FILE_BYTES_MAX,
             // Ten million records, plus the index entries that lead to them.
             rows_read_max: 30_000_000,
             // A million records of half a kilobyte.

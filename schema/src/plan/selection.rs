@@ -77,7 +77,10 @@ impl<'d> Builder<'d> {
                 let embedded = catalog.embedded(type_id).expect("a catalog resolves its own types");
                 let path = path();
                 let place = SelectionScope { type_name: &embedded.name, path: &path, collection: None };
-                let fields = self.fields_of(&place, &embedded.fields, &field.selections(), children)?;
+                let mut fields = self.fields_of(&place, &embedded.fields, &field.selections(), children)?;
+                if known.is_file() {
+                    mark_urls(&mut fields);
+                }
                 match list {
                     None => RecordField::Embedded { field: id, fields, required },
                     Some(list) => {
@@ -413,4 +416,12 @@ pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) 
 fn push<T>(list: &mut Vec<T>, item: T) -> usize {
     list.push(item);
     list.len() - 1
+}
+
+fn mark_urls(members_of_file: &mut [Selected<RecordField>]) {
+    for member in members_of_file {
+        if let RecordField::Leaf { field: crate::catalog::FileMember::URL, leaf, .. } = &mut member.kind {
+            *leaf = Leaf::FileUrl;
+        }
+    }
 }

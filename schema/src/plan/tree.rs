@@ -252,6 +252,8 @@ pub(crate) enum Leaf {
     Scalar(Scalar),
     /// Each number with its name as JSON, ascending.
     Enum(Vec<(i64, Box<[u8]>)>),
+    /// The `url` of a file, which names the version in an answer about the past.
+    FileUrl,
 }
 
 /// A field of `_meta`.

@@ -12,6 +12,7 @@ use crate::auth::user::User;
 use crate::catalog::{Collection, Owner, foreign_keys};
 use crate::database::transact::Attempt;
 use crate::field_path::referenced_ids;
+use crate::file::Content;
 use crate::view::{LinkIndexes, View};
 use crate::write::{Deferred, Origin, Rejection, Reviver, Writer};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError};
@@ -158,6 +159,7 @@ async fn write(
         users: Vec::new(),
     };
     copier.reviver.load(involved.into_iter().filter(|(id, _)| today.collection(*id).is_some()).collect()).await?;
+    kept.iter().flat_map(|row| &row.files).for_each(|file| copier.reviver.offer(Content::new(file.0.clone())));
     let types = plan.then.collection(near).zip(today.collection(near));
     match (task, types) {
         (Task::Records { is_cycle, .. }, Some(types)) => Box::pin(copier.records(types, *is_cycle, kept)).await?,

@@ -13,7 +13,7 @@ use vivarium_catalog::reinstate::{FieldKey, Object};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, MetaKind, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Key, KeyRange, MetaKind, Space, Version, key};
 
 /// Marks deleted per commit.
 const CLEANED_MAX: usize = 2_000;
@@ -72,6 +72,9 @@ pub(super) struct Position {
     range: Range,
     after: Option<Vec<u8>>,
     pub(super) round: Round,
+    /// The fields whose files it reads.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    files: Vec<FieldId>,
 }
 
 /// One pass over collections that refer to each other. Every second one begins at the newest records, so that a chain
@@ -184,7 +187,7 @@ impl Job {
 
     pub(super) fn cursor(&self, position: &Position) -> Cursor {
         let (after, reverse) = (position.after.clone(), position.round.number % 2 == 1);
-        Cursor { job: self.id, step: self.step, range: position.range, after, reverse }
+        Cursor { job: self.id, step: self.step, range: position.range, after, reverse, files: position.files.clone() }
     }
 
     pub(super) fn cancel(&mut self) {
@@ -233,7 +236,10 @@ impl Stage {
 
     fn at(plan: &Plan, task: usize, member: usize, round: Round) -> Stage {
         match plan.tasks.get(task) {
-            Some(each) => Stage::Copy(Position { task, member, range: plan.range(each, member), after: None, round }),
+            Some(each) => {
+                let (range, files) = (plan.range(each, member), plan.files(each, member));
+                Stage::Copy(Position { task, member, range, after: None, round, files })
+            }
             None => Stage::Decide,
         }
     }

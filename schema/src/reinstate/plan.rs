@@ -6,7 +6,7 @@ use super::job::{Part, cell_key};
 use super::report::RestoreReport;
 use super::source::{Origin, Range};
 use super::{Choice, dropped, ended, refusal};
-use crate::catalog::{Catalog, Field, FieldKind, ForeignKey, OnDelete, Owner, foreign_keys};
+use crate::catalog::{Catalog, FILE_TYPE, Field, FieldKind, ForeignKey, OnDelete, Owner, foreign_keys};
 use crate::database::schema_change::{full_disk, schema_version};
 use crate::database::transact::Attempt;
 use crate::sdl::redeclare::{Form, Redeclaration, declare_again, recompiled, reshaped_field};
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use vivarium_catalog::reinstate::{FieldKey, Selection, counterpart_of, exposures};
 use vivarium_consensus::{DiskSpace, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, IndexId};
+use vivarium_storage::{CollectionId, DatabaseId, FieldId, IndexId};
 
 /// The constant part of a job.
 #[derive(Serialize, Deserialize)]
@@ -44,6 +44,20 @@ pub(super) enum Task {
 }
 
 impl Plan {
+    /// The fields of the source whose files a task writes.
+    pub(super) fn files(&self, task: &Task, member: usize) -> Vec<FieldId> {
+        let id = match task {
+            Task::Records { collections, .. } => collections[member],
+            Task::Values(id) => *id,
+            Task::Links { .. } => return Vec::new(),
+        };
+        let fields = self.then.collection(id).into_iter().flat_map(|collection| collection.file_fields());
+        let is_written = |field: &FieldId| {
+            matches!(task, Task::Records { .. }) || self.selection.fields.contains(&(Owner::Collection(id), *field))
+        };
+        fields.map(|field| field.id).filter(is_written).collect()
+    }
+
     /// The plan, and the report that it begins with.
     pub(super) async fn make(
         attempt: &mut Attempt<'_>,
@@ -195,7 +209,7 @@ async fn own_catalog(attempt: &mut Attempt<'_>, origin: &Origin) -> Result<Catal
                 .iter()
                 .map(|each| each.id)
                 .chain(then.enums.iter().map(|each| each.id))
-                .all(|id| id < today.next_type)
+                .all(|id| id < today.next_type || id == FILE_TYPE)
     };
     let catalog = is_own.then(|| recompiled(origin.catalog.clone())).flatten().filter(is_known);
     catalog.ok_or_else(|| {

@@ -7,6 +7,8 @@ use crate::auth::user::User;
 use crate::commit::OpenTransaction;
 use crate::database::read_catalog;
 use crate::database::schema_change::{Archived, schema_version};
+use crate::file::chunks::Chunks;
+use crate::file::{FILE_BYTES_MAX, File};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, commit, sdl};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -15,7 +17,7 @@ use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::runtime::{self, BoxFuture};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Space, Version, key};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, Version, key};
 
 /// Records or links per page. A page is one transaction, which concurrent writes to its records make retry.
 pub(super) const ROWS_MAX: usize = 256;
@@ -57,6 +59,9 @@ pub struct Cursor {
     pub(super) after: Option<Vec<u8>>,
     /// The keys descend.
     pub(super) reverse: bool,
+    /// The fields whose files the records bring along.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) files: Vec<FieldId>,
 }
 
 /// The rows that one task reads.
@@ -96,7 +101,13 @@ pub(super) struct Row {
     #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
     pub(super) document: Vec<u8>,
     pub(super) is_blocked: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) files: Vec<FileBytes>,
 }
+
+/// The bytes of one of a record's files. Their digest tells which.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct FileBytes(#[serde(serialize_with = "to_base64", deserialize_with = "from_base64")] pub(super) Vec<u8>);
 
 impl Source {
     /// A database of a node that was opened on a restored backup of `version`.
@@ -182,11 +193,7 @@ impl Source {
             None => self.limit = if space == Space::Index { ROWS_MAX } else { 4 },
         }
         let limit = self.limit;
-        let transaction: &mut Transaction = match &mut self.past {
-            Some(past) => past,
-            None => &mut self.newest,
-        };
-        let rows = transaction.scan_many(space, &[Scan { range, reverse, limit }]).await?.concat();
+        let rows = self.transaction().scan_many(space, &[Scan { range, reverse, limit }]).await?.concat();
         let (mut bytes, mut taken) = (0, 0);
         for (key, cell) in &rows {
             let id = key::document_id(key)?;
@@ -199,6 +206,9 @@ impl Source {
                     page.records.push(row(id, cell, Account::of(&mut self.newest, user)?.state.blocked));
                 }
             }
+            if let (Range::Records(collection) | Range::Users(collection), Some(row)) = (page.cursor.range, page.records.last_mut()) {
+                bytes += self.add_files(collection, &page.cursor.files, row).await?;
+            }
             (bytes, taken) = (bytes + cell.value.len(), taken + 1);
             if taken == limit || bytes >= BYTES_WANTED {
                 page.rest = Rest::After(key[prefix..].to_vec());
@@ -208,10 +218,31 @@ impl Source {
         self.limit = (BYTES_WANTED * taken / bytes.max(1)).min(self.limit * 4).clamp(1, ROWS_MAX);
         Ok(())
     }
+
+    /// Adds as many of a record's files as one commit can take, and returns their size.
+    async fn add_files(&mut self, collection: CollectionId, fields: &[FieldId], row: &mut Row) -> Result<usize, Error> {
+        let mut bytes = 0;
+        for &field in fields {
+            let file = File::of(Document::trusted(&row.document).field(field));
+            let Some(file) = file.filter(|file| bytes + file.size <= FILE_BYTES_MAX) else { continue };
+            let chunks = Chunks { database: self.database, collection, field, id: row.id };
+            let content = chunks.read(self.transaction(), &file).await?;
+            row.files.extend(content.map(|content| FileBytes(content.bytes().to_vec())));
+            bytes += file.size;
+        }
+        Ok(bytes)
+    }
+
+    fn transaction(&mut self) -> &mut Transaction {
+        match &mut self.past {
+            Some(past) => past,
+            None => &mut self.newest,
+        }
+    }
 }
 
 fn row(id: DocumentId, cell: &Cell, is_blocked: bool) -> Row {
-    Row { id, written: cell.version, document: cell.value.to_vec(), is_blocked }
+    Row { id, written: cell.version, document: cell.value.to_vec(), is_blocked, files: Vec::new() }
 }
 
 fn to_base64<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {

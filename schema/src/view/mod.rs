@@ -9,6 +9,7 @@ mod any_relative;
 mod columns;
 mod erasure;
 mod expiry;
+mod file;
 mod filter_match;
 mod gate;
 mod horizon;

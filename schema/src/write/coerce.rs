@@ -2,12 +2,14 @@
 //!
 //! Nothing is read here: values that depend on other records are passed on as a [`Draft`]'s references.
 
+use super::file::GivenFile;
 use super::relation::{self, Action, One, Related};
 use super::{Origin, hidden};
 use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
 use crate::enum_value::enum_value;
 use crate::error::ApiErrorCollector;
+use crate::file::Upload;
 use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
 
@@ -28,6 +30,8 @@ pub(super) struct Draft {
     pub(super) given: Vec<FieldId>,
     /// Values as they are stored. Null clears.
     pub(super) values: Vec<(FieldId, Value)>,
+    /// The uploads among them. Only the record tells whether one is a new file, and gives that its URL.
+    pub(super) files: Vec<GivenFile>,
     /// The texts that SQL shows for some of them.
     pub(super) spellings: Vec<spelling::Change>,
     /// The inputs of those values that may stand for hidden ones, or omit hidden members.
@@ -216,6 +220,12 @@ impl<'a> Coercer<'a> {
             }
             FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {
                 draft.changes.push(relation::change(*self, field, is_new, input, path)?);
+            }
+            FieldKind::Embedded(_) if field.is_file() && *input != Input::Null => {
+                let fail = |sentence: String| path.fail(Code::BadUserInput, format!("{}.{}: {sentence}", collection.name, field.name));
+                let upload = Upload::parse(input).map_err(fail)?;
+                draft.values.push((field.id, upload.members().into_value()));
+                draft.files.push(GivenFile { field: field.id, upload, path: path.items() });
             }
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => {
                 let value = self.value(&collection.name, field, input, path, &mut draft.references)?;

@@ -144,10 +144,11 @@ impl Overwrite {
                     .as_ref()
                     .is_none_or(|fields| fields.contains(&id) || mutant("on-conflict-overwrites-all-fields"))
         };
-        let Draft { given, values, sources, connects, references, creates, changes, .. } = draft;
+        let Draft { given, values, files, sources, connects, references, creates, changes, .. } = draft;
         Draft {
             given: given.into_iter().filter(|field| is_given(*field)).collect(),
             values: values.into_iter().filter(|(field, _)| is_given(*field)).collect(),
+            files: files.into_iter().filter(|file| is_given(file.field)).collect(),
             sources: sources.into_iter().filter(|source| is_given(source.field)).collect(),
             connects: connects.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             creates: creates.into_iter().filter(|(field, _)| is_given(*field)).collect(),

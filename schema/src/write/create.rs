@@ -452,6 +452,9 @@ fn revise<'c>(
             fields.set(*field, Value::Uuid(id));
         }
     }
+    if !draft.files.is_empty() {
+        working_set.set_files((collection, id), &draft.files, None, &mut fields);
+    }
     spelling::apply(&mut fields, &draft.spellings);
     working_set.revise(collection, id, None, fields, path)
 }

@@ -30,6 +30,8 @@ pub struct Deferred {
     placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
     /// The last number that each `@autoIncrement` field was given.
     pub(crate) drawn: BTreeMap<(CollectionId, FieldId), i64>,
+    /// The uploads, and their limits.
+    pub(crate) files: super::file::MutationFiles,
 }
 
 /// A record that shares a key.
@@ -59,7 +61,7 @@ impl Deferred {
 
     /// The state for the next operation of a transaction, after this one has passed its checks.
     pub(crate) fn continued(&self) -> Deferred {
-        Deferred { erased: self.erased.clone(), ..Deferred::default() }
+        Deferred { erased: self.erased.clone(), files: self.files.clone(), ..Deferred::default() }
     }
 
     pub(super) fn is_for_sql(&self) -> bool {

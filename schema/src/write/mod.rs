@@ -17,6 +17,7 @@ mod edit;
 pub mod entries;
 mod erase;
 mod expired;
+mod file;
 mod hidden;
 mod key_change;
 mod links;

@@ -42,15 +42,20 @@ impl WorkingSet<'_> {
         Ok(Some(Revived { document: fields.finish(old.schema(), old.created())?, kept }))
     }
 
+    /// Where a deleted record was last: in the snapshot, or before the commit that last changed it.
+    pub(super) async fn last_versions(&mut self, collection: &Collection, id: DocumentId) -> Result<Vec<Version>, TransactionError> {
+        let newest = self.view.version();
+        let changes = self.view.versions(collection.id, id, newest, 1).await?;
+        Ok([newest].into_iter().chain(changes.first().map(|change| Version(change.version.0 - 1))).collect())
+    }
+
     /// A record just before its deletion, which may be one of this transaction.
     async fn last_version(
         &mut self,
         collection: &Collection,
         id: DocumentId,
     ) -> Result<Option<Record>, TransactionError> {
-        let newest = self.view.version();
-        let changes = self.view.versions(collection.id, id, newest, 1).await?;
-        for version in [newest].into_iter().chain(changes.first().map(|change| Version(change.version.0 - 1))) {
+        for version in self.last_versions(collection, id).await? {
             let mut fork = self.view.fork(version)?;
             let mut past = self.view.through(&mut fork);
             if let Some(record) =

@@ -1,6 +1,7 @@
 //! Writing one record: its next document, its checks, and the index entries that change with it.
 
 use super::deferred::{KeyRelease, suffixed_key};
+use super::file::{self, FileChange};
 use super::working_set::WorkingSet;
 use super::{Origin, entries, key_change, violation};
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind, Index};
@@ -29,6 +30,8 @@ pub(super) struct Revision<'c> {
     changed_keys: Vec<FieldId>,
     /// The references that it sets and that cannot show every key, with their targets.
     pub(super) connected: Vec<(&'c Field, CollectionId, DocumentId)>,
+    /// The files whose bytes it changes.
+    pub(super) files: Vec<FileChange>,
     /// The checks that it violates.
     pub(super) broken: Option<ApiError>,
 }
@@ -125,8 +128,9 @@ impl<'a> WorkingSet<'a> {
         self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, path, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
         let (changed_keys, connected) = (Vec::new(), Vec::new());
+        let files = if self.catalog.has_files() { file::changes(collection, before, Some(after)) } else { Vec::new() };
         let mut revision =
-            Revision { collection, id, document: Vec::new(), added, removed, changed_keys, connected, broken };
+            Revision { collection, id, document: Vec::new(), added, removed, changed_keys, connected, files, broken };
         for field in collection.fields.iter().filter(|field| key_change::is_selective(field)) {
             if let (FieldKind::ToOne { target, .. }, ValueRef::Uuid(to)) = (&field.kind, after.field(field.id))
                 && before.is_none_or(|before| !same(before, after, &[field.id]))
@@ -193,6 +197,9 @@ impl<'a> WorkingSet<'a> {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, path).await?;
+        }
+        if !revision.files.is_empty() {
+            self.write_files(revision.collection, revision.id, &revision.files)?;
         }
         let steps = revision.bytes();
         let Revision { collection, id, document, added, removed, broken, .. } = revision;
@@ -310,7 +317,7 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Removes a loaded document and its entries.
+    /// Removes a loaded document, its entries and its files.
     pub(super) async fn remove(&mut self, collection: &Collection, id: DocumentId) -> Result<(), TransactionError> {
         let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
         let mut steps = cell.value.len() + ENTRY_BYTES;
@@ -320,6 +327,9 @@ impl<'a> WorkingSet<'a> {
                 steps += ENTRY_BYTES;
                 if index.unique { self.release(key, id) } else { self.delete_entry(key) }
             }
+        }
+        if self.catalog.has_files() {
+            self.write_files(collection, id, &file::changes(collection, Some(Document::trusted(&cell.value)), None))?;
         }
         self.delete_document(collection.id, id);
         self.view.charge(steps).await

@@ -6,6 +6,7 @@ use super::revision::Revision;
 use super::working_set::WorkingSet;
 use super::{Writer, entries, links};
 use crate::catalog::Collection;
+use crate::file::Content;
 use crate::input_path::InputPath;
 use crate::view::{EntryKey, LinkIndexes};
 use crate::{GlobalId, TransactionError};
@@ -39,6 +40,11 @@ impl Reviver<'_> {
     /// Reads records in one batch.
     pub(crate) async fn load(&mut self, records: Vec<(CollectionId, DocumentId)>) -> Result<(), TransactionError> {
         self.working_set.load(records).await
+    }
+
+    /// Takes the bytes of a file that one of the documents may have.
+    pub(crate) fn offer(&mut self, content: Content) {
+        self.working_set.offer(content);
     }
 
     /// Reads the holders of the unique keys of new documents in one batch.
@@ -142,6 +148,10 @@ impl Reviver<'_> {
     async fn rejection(&mut self, revision: &Revision<'_>) -> Result<Option<Rejection>, TransactionError> {
         if let Some(broken) = &revision.broken {
             return Ok(Some(Rejection::Unfit(broken.message.clone())));
+        }
+        if let Some(field) = self.working_set.missing_file(revision) {
+            let message = format!("Its files are too large for one transaction, or {} lacks its bytes.", field.name);
+            return Ok(Some(Rejection::Unfit(message)));
         }
         let (working_set, collection) = (&mut self.working_set, revision.collection.id);
         working_set.load_entries(revision.unique_keys().collect()).await?;

@@ -132,6 +132,9 @@ pub(super) fn update_one<'f>(
                 Err(failure) => working_set.deferred.refuse(failure),
             }
         }
+        if !draft.files.is_empty() {
+            working_set.set_files((collection, id), &draft.files, Some((before, &hidden)), &mut fields);
+        }
         for (field, target) in &draft.connects {
             if let Some(id) = working_set.find_or_defer(target)? {
                 fields.set(*field, Value::Uuid(id));
@@ -180,7 +183,8 @@ async fn compare<'a>(
     id: DocumentId,
     changes: &Changes,
 ) -> Result<(Hidden<'a>, Vec<FieldId>), TransactionError> {
-    let fields = changes.compared_fields();
+    let mut fields = changes.compared_fields();
+    fields.extend(changes.draft.files.iter().map(|file| file.field));
     let hidden = working_set.hidden((collection, id), &fields, &[]).await?;
     let stored = if fields.is_empty() { None } else { working_set.document(collection.id, id).await? };
     let unwritten = stored.map(|cell| changes.null_over_null(collection, Document::trusted(&cell.value), &hidden));

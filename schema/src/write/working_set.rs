@@ -8,6 +8,7 @@ use super::coerce::{Coercer, Target};
 use super::deferred::Deferred;
 use super::{Origin, Sequences, Writer, violation};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind};
+use crate::file::Content;
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
@@ -46,6 +47,8 @@ pub(super) struct WorkingSet<'a> {
     expired: BTreeSet<(CollectionId, DocumentId)>,
     /// The expired records whose unique keys were taken: see [`WorkingSet::evict_superseded`].
     pub(super) superseded: BTreeSet<(CollectionId, DocumentId)>,
+    /// The bytes of the files that it may write, by their digests.
+    pub(super) offered: BTreeMap<String, Content>,
     documents: BTreeMap<(CollectionId, DocumentId), CachedDocument>,
     /// The record that each loaded entry points to.
     entries: BTreeMap<Key, Option<DocumentId>>,
@@ -79,6 +82,7 @@ impl<'a> WorkingSet<'a> {
             visible: BTreeSet::new(),
             expired: BTreeSet::new(),
             superseded: BTreeSet::new(),
+            offered: BTreeMap::new(),
             documents: BTreeMap::new(),
             entries: BTreeMap::new(),
         }

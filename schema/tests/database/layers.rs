@@ -13,10 +13,10 @@ const SCHEMA: &[&str] = &[
     "plan",
     "query write kv",
     "view",
-    "erasure sequence record_key",
+    "erasure file s3 sequence record_key",
     "auth",
     "commit",
-    "blind_keys cache feature_level hex login meta resume_token surrogate",
+    "blind_keys cache feature_level hex login meta percent_encode resume_token surrogate",
     "transaction_error",
 ];
 

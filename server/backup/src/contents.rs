@@ -177,7 +177,7 @@ impl ContentsBuilder {
             match rows.newest() {
                 Some(Space::Document) => {
                     for (key, _) in rows.cells() {
-                        if let Some(collection) = collection(key) {
+                        if let Some(collection) = collection(key).filter(|(_, id)| !id.has_chunks()) {
                             *self.records.entry(collection).or_default() += 1;
                         }
                     }

@@ -8,7 +8,7 @@ use crate::scan::{TableScan, document_id};
 use crate::tables::{Column, ForeignKey, Index, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use vivarium_schema::catalog::{Field, FieldKind, Scalar};
+use vivarium_schema::catalog::{Field, FieldKind, FileMember, Scalar};
 use vivarium_schema::spelling::{MEMBER, names};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
@@ -78,16 +78,40 @@ impl Target<'_> {
             return Err(Error::unsupported("changing the id of a record")
                 .with_hint("Insert a new row, and delete the old one."));
         }
+        let cells = &*self.with_whole_files(before, cells);
         let after: Vec<&Value> =
             cells.iter().zip(before).map(|(cell, before)| cell.as_ref().unwrap_or(before)).collect();
         let members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, Some(&after))?;
         let is_merged = |(name, input): &(String, Input)| {
-            *input != Input::Null && self.fields().iter().any(|field| field.name == *name && is_embedded(field))
+            let has_parts = |field: &Field| field.name == *name && is_embedded(field) && !field.is_file();
+            *input != Input::Null && self.fields().iter().any(has_parts)
         };
         let (merge, mut data): (Members, Members) = members.into_iter().partition(is_merged);
         data.extend(self.spellings(cells, Some(&Input::Null)));
         let merge = (!merge.is_empty()).then_some(Cow::Owned(Input::Object(merge)));
         Ok(Edit { merge, ..Edit::of(Input::Object(data)) })
+    }
+
+    /// A file has no parts that could change: a row that sets one of its columns gives them all. Null in its URL
+    /// removes it.
+    fn with_whole_files<'c>(&self, before: &[Value], cells: &'c Cells) -> Cow<'c, Cells> {
+        let mut whole = Cow::Borrowed(cells);
+        for file in self.fields().iter().filter(|field| field.is_file()) {
+            let member = |(at, column): (usize, &Column)| match &column.start {
+                Start::Field(path) if path[0] == file.id => Some((at, *path.get(1)?)),
+                _ => None,
+            };
+            let columns = Vec::from_iter(self.table.columns.iter().enumerate().filter_map(member));
+            if columns.iter().all(|(at, _)| cells[*at].is_none()) {
+                continue;
+            }
+            let is_null = |at: usize| cells[at].as_ref().is_some_and(Value::is_null);
+            let is_removed = columns.iter().any(|(at, member)| *member == FileMember::URL && is_null(*at));
+            for (at, _) in columns {
+                whole.to_mut()[at].get_or_insert_with(|| if is_removed { Value::Null } else { before[at].clone() });
+            }
+        }
+        whole
     }
 
     /// The field of the record itself in which a column begins.

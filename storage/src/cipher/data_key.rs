@@ -21,6 +21,14 @@ impl DataKey {
         DataKey::new(runtime.random_bytes())
     }
 
+    /// The key for one `purpose` of a random secret that may serve others too.
+    pub fn derived(secret: [u8; KEY_BYTES], purpose: &[u8]) -> DataKey {
+        let mut bytes = [0; KEY_BYTES];
+        let parent = DataKey::new(secret);
+        parent.derive(&[b"key", purpose], hkdf::HKDF_SHA256).fill(&mut bytes).expect("SHA-256 has 32 bytes");
+        DataKey::new(bytes)
+    }
+
     /// The key of the hashes for `purpose`.
     pub fn blinder(&self, purpose: &[u8]) -> Blinder {
         Blinder(Arc::new(self.derive(&[b"hash", purpose], hmac::HMAC_SHA256).into()))

@@ -2,6 +2,7 @@
 //!
 //! Numbers in a key are big-endian and fixed-width, except in tuple elements.
 
+mod chunk;
 mod meta;
 mod number;
 #[cfg(test)]
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
 
+pub use chunk::{CHUNK_BYTES, FILE_COLLECTION_MAX, FILE_FIELD_MAX, chunks, is_chunk};
 pub use meta::{AfterLostKey, InBackup, InCopy, InQuota, InReserve, MetaGuards, MetaKind, MetaOwner, Purge};
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
 pub(crate) use tuple::{leading_direction, leading_uuid};

@@ -27,6 +27,7 @@ pub fn argument_type(catalog: &Catalog, argument: &Argument) -> String {
         ArgumentKind::Scalar(scalar) => scalar.name(),
         ArgumentKind::Enum(id) => &catalog.enum_type(*id).expect("a catalog resolves its own types").name,
         ArgumentKind::Input(name) => name,
+        ArgumentKind::Upload => catalog.upload_name(),
     };
     wrapped(name, argument.list, argument.required)
 }

@@ -99,6 +99,13 @@ pub(super) fn patch(catalog: &Catalog, embedded: &Embedded) -> Definition {
     patch.described("Absent = unchanged, null = clear; a value in a value is merged.").by(&embedded.name)
 }
 
+/// `Upload`, which writes a `File`.
+pub(super) fn upload(catalog: &Catalog) -> Definition {
+    Definition::new(Form::Scalar(None), catalog.upload_name(), Vec::new()).described(
+        "A file of a multipart request, or `{ name, type, base64 }`. The file that a field has, as it was read, changes nothing.",
+    )
+}
+
 /// `AddressInput`.
 pub(super) fn embedded(catalog: &Catalog, embedded: &Embedded) -> Definition {
     let fields = embedded.fields.iter().filter(|field| field.is_written());
@@ -270,6 +277,7 @@ fn list_type(element: &str, field: &Field) -> String {
 /// The type of one value of a field in an input. A reference inside an embedded value is given as an id.
 fn written_type(catalog: &Catalog, field: &Field) -> String {
     match field.kind {
+        _ if field.is_file() => catalog.upload_name().to_owned(),
         FieldKind::Embedded(id) => catalog.embedded(id).expect("a catalog resolves its own types").input_type(),
         FieldKind::Scalar(_) | FieldKind::Enum(_) => value_type(catalog, field).to_owned(),
         _ => "ID".to_owned(),

@@ -19,6 +19,7 @@ mod spatial;
 mod typescript;
 
 use crate::Catalog;
+use crate::catalog::FILE_TYPE;
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{Schema, ast};
 use definition::{Definition, TypeNames};
@@ -201,8 +202,11 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
     for embedded in &catalog.embedded {
         definitions.extend(collection::embedded(catalog, embedded));
         definitions.extend(spatial::order(catalog, &embedded.name, &embedded.fields));
-        definitions.push(input::embedded(catalog, embedded));
-        definitions.push(input::patch(catalog, embedded));
+        if embedded.id == FILE_TYPE {
+            definitions.push(input::upload(catalog));
+        } else {
+            definitions.extend([input::embedded(catalog, embedded), input::patch(catalog, embedded)]);
+        }
     }
     for each in &catalog.enums {
         definitions.extend(collection::enumeration(each));

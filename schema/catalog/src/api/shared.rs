@@ -1,7 +1,7 @@
 //! Definitions common to every API: directives, scalars, the Relay types, and reserved names.
 
 use super::definition::{Definition, Form, Member};
-use crate::catalog::{Scalar, capitalize};
+use crate::catalog::{FILE_TYPE, Scalar, capitalize};
 use crate::{Catalog, scalar};
 use std::collections::BTreeMap;
 
@@ -148,7 +148,7 @@ pub(super) fn reserved(catalog: &Catalog) -> BTreeMap<String, String> {
         }
         names.insert(format!("{}DeletePayload", capitalize(&collection.plural)), collection.name.clone());
     }
-    for embedded in &catalog.embedded {
+    for embedded in catalog.embedded.iter().filter(|each| each.id != FILE_TYPE) {
         names.insert(format!("{}Patch", embedded.name), embedded.name.clone());
     }
     names

@@ -96,6 +96,7 @@ pub enum ArgumentKind {
     Scalar(Scalar),
     Enum(TypeId),
     Input(String),
+    Upload,
 }
 
 /// `@trigger`.

@@ -12,6 +12,7 @@ mod cron;
 mod encryption;
 mod expression;
 pub(crate) mod feature_level;
+mod file;
 mod foreign_key;
 mod lifetime;
 pub mod limits;
@@ -34,6 +35,7 @@ pub(crate) use cron::Cron;
 pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use feature_level::RequiredLevel;
+pub use file::{FILE_TYPE, FileMember};
 pub use foreign_key::{ForeignKey, foreign_keys, key_values};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
@@ -87,6 +89,9 @@ pub struct Catalog {
     /// `extend schema @sequence`: the names of the SQL sequences that wait for a column.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unowned_sequences: Vec<String>,
+    /// If a field is a `File`: the name of the scalar that writes one. It is `Upload` unless a declared type is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload_type: Option<String>,
     /// The generation of the data key that its blind indexes use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_generation: Option<Generation>,

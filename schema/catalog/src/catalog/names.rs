@@ -345,7 +345,7 @@ impl Field {
     /// Whether a merge patch means a part of the field, whether or not the caller may read it.
     pub fn is_updated_in_parts(&self) -> bool {
         let merged = matches!(self.kind, FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_));
-        merged && self.list.is_none() && self.is_updated()
+        merged && self.list.is_none() && !self.is_file() && self.is_updated()
     }
     /// Whether the document stores the field. False for the far side of a relation, links and virtual fields.
     pub fn is_stored(&self) -> bool {

@@ -78,6 +78,8 @@ fn write_one(
             let (Input::Enum(name) | Input::String(name)) = value else { unreachable!("it names a value") };
             scalar::write_string(name, out);
         }
+        // The writer checks it, when the function passes it on.
+        (ArgumentKind::Upload, value) => out.extend(scalar::json_text(value).map_err(refuse)?),
         (ArgumentKind::Input(name), value) => {
             write_object(catalog, &catalog.logic.input(name).fields, value, path, out)?
         }

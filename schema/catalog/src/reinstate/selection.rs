@@ -255,7 +255,7 @@ impl<'c> Selector<'c> {
         // A field that is declared today has a type, whichever it is.
         let is_needed = self.selection.declares((object.owner, field.id))
             || matches!(object.owner, Owner::Embedded(outer) if self.selection.dropped_types.contains(&outer));
-        if exists || !is_needed || self.selection.dropped_types.contains(&id) {
+        if exists || !is_needed || field.is_file() || self.selection.dropped_types.contains(&id) {
             return Ok(());
         }
         self.selection.dropped_types.push(id);

@@ -10,7 +10,7 @@ use super::report::Report;
 use super::search;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
 use super::{
-    access, account, bucket, caller_value, constraint, default, encryption, entry_point, function, key_conversion,
+    access, account, bucket, caller_value, constraint, default, encryption, entry_point, file, function, key_conversion,
     lifetime, table,
 };
 use crate::Input;
@@ -81,6 +81,7 @@ pub(super) fn catalog(
         next_type: numbers.next_type,
         next_index: builder.next_index,
         conversions: builder.conversions(),
+        upload_type: shapes.file_names.as_ref().map(|names| names.upload.clone()),
         key_generation: previous.and_then(|previous| previous.key_generation),
         ..Catalog::default()
     };
@@ -131,6 +132,7 @@ pub(super) fn catalog(
     if let Some(previous) = previous.filter(|_| report.count() == 0) {
         key_conversion::resolve(&mut catalog, (shapes, numbers), previous, report);
     }
+    file::check(&catalog, (shapes, numbers), previous, report);
     encryption::seal(&mut catalog, previous);
     encryption::check(&catalog, (shapes, numbers), previous, report);
     caller_value::check(&catalog, shapes, report);

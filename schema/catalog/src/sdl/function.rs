@@ -182,6 +182,7 @@ impl Resolver<'_> {
         let kind = match self.result_kind(type_name) {
             Some(FieldKind::Scalar(scalar)) => ArgumentKind::Scalar(scalar),
             Some(FieldKind::Enum(id)) => ArgumentKind::Enum(id),
+            _ if self.catalog.upload_type.as_deref() == Some(type_name.as_str()) => ArgumentKind::Upload,
             _ if self.inputs.iter().any(|input| input.name == *type_name) => ArgumentKind::Input(type_name.to_string()),
             _ => {
                 let message = format!(
@@ -211,6 +212,7 @@ impl Resolver<'_> {
             std::slice::from_ref(default)
         };
         match argument.kind {
+            ArgumentKind::Upload if *default != Input::Null => Err("An upload has no default.".to_owned()),
             // Defaults within defaults could multiply without bound.
             ArgumentKind::Input(_) if elements.iter().any(|element| *element != Input::Null) => {
                 Err("Give the defaults to the fields of the input instead.".to_owned())

@@ -9,7 +9,7 @@ use super::previous::carried;
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, Shape, Shapes};
-use crate::catalog::{self, Catalog, Computed, Conversion, FieldKind, Owner};
+use crate::catalog::{self, Catalog, Computed, Conversion, FILE_TYPE, FieldKind, Owner};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, FieldId};
@@ -69,14 +69,17 @@ pub(super) fn assign(
         computed: BTreeMap::new(),
         conversions: Vec::new(),
     };
-    for shape in &shapes.objects {
+    for (at, shape) in shapes.objects.iter().enumerate() {
         let (known, next) = if shape.collection.is_some() {
             (
                 carried(shape.name, &shape.object.uses, |name| previous.collection_named(name).map(|each| each.id.0)),
                 &mut numbers.next_collection,
             )
+        } else if shapes.is_file(at) {
+            (Some(FILE_TYPE), &mut numbers.next_type)
         } else {
-            let find = |name: &str| previous.embedded.iter().find(|each| each.name == name).map(|each| each.id);
+            let declared = || previous.embedded.iter().filter(|each| each.id != FILE_TYPE);
+            let find = |name: &str| declared().find(|each| each.name == name).map(|each| each.id);
             (carried(shape.name, &shape.object.uses, find), &mut numbers.next_type)
         };
         let id = known.unwrap_or_else(|| take(next));

@@ -23,6 +23,7 @@ pub mod edit;
 mod encryption;
 mod entry_point;
 pub(crate) mod extension;
+mod file;
 mod function;
 mod ids;
 mod index;
@@ -132,8 +133,9 @@ fn compile(
     let mut report = Report::new(&sources);
     extension::merge(&mut parsed);
     condition::inline(&mut parsed, &mut report);
+    let file_names = file::declare(&mut parsed);
     let document = document::sort(&parsed, &mut report);
-    let shapes = shape::resolve(&document, &mut report);
+    let shapes = shape::resolve(&document, file_names, &mut report);
     let relations = relation::resolve(&shapes, previous::PreviousCatalog(previous), &mut report);
     report.stop_on_errors()?;
     let carry = carry_over::resolve(&shapes, &relations, previous::PreviousCatalog(previous));

@@ -3,6 +3,7 @@
 use super::abstract_type::{self, AbstractTypeShape};
 use super::directive::{DirectiveUse, Directives};
 use super::document::{Document, Enum, Object, RESERVED_SCALARS, RootType};
+use super::file::FileNames;
 use super::report::Report;
 use super::{default, plural};
 use crate::catalog::{List, Operations, Scalar};
@@ -30,6 +31,8 @@ pub(super) struct Shapes<'a> {
     pub(super) schedules: &'a [DirectiveUse<'a>],
     pub(super) roots: &'a [RootType<'a>],
     pub(super) inputs: &'a [&'a Node<InputObjectTypeDefinition>],
+    /// Set if a field is a `File`.
+    pub(super) file_names: Option<FileNames>,
 }
 
 /// An object type.
@@ -80,6 +83,10 @@ impl<'a> Shapes<'a> {
         let uses = |name| self.objects.iter().any(|shape| shape.object.uses.one(name).is_some());
         uses("access") || uses("account")
     }
+    /// Whether a type is the built-in `File`.
+    pub(super) fn is_file(&self, object: ObjectAt) -> bool {
+        self.file_names.as_ref().is_some_and(|names| names.file == self.objects[object].name.as_str())
+    }
     /// `Customer.email`.
     pub(super) fn coordinate(&self, at: FieldAt) -> String {
         format!("{}.{}", self.objects[at.0].name, self.field(at).name)
@@ -97,7 +104,7 @@ impl<'a> Shapes<'a> {
 }
 
 /// Resolves the type of every field.
-pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -> Shapes<'a> {
+pub(super) fn resolve<'a>(document: &'a Document<'a>, file_names: Option<FileNames>, report: &mut Report<'_>) -> Shapes<'a> {
     let objects: BTreeMap<&str, ObjectAt> =
         document.objects.iter().enumerate().map(|(at, object)| (object.definition.name.as_str(), at)).collect();
     let enums: BTreeMap<&str, usize> =
@@ -113,6 +120,7 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         schedules: &document.schedules,
         roots: &document.roots,
         inputs: &document.inputs,
+        file_names,
     };
     for object in &document.objects {
         let name = &object.definition.name;

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a secret has a place only where the call has put a `tx.secret`. No value or name is read as syntax.
 
+use crate::percent_encode::percent_encode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vivarium_storage::runtime::mutant;
@@ -93,7 +94,7 @@ impl Part {
     /// A secret, as it stands in this part.
     pub(super) fn escape(self, secret: &str) -> String {
         match self {
-            Part::Query | Part::Form => percent_encode(secret),
+            Part::Query | Part::Form => percent_encode(secret.as_bytes()),
             Part::Header(_) => secret.to_owned(),
             Part::Json => {
                 let quoted = json!(secret).to_string();
@@ -137,7 +138,7 @@ impl<'a> Encoder<'a> {
         let usual = if form.0.iter().any(|field| is_nested(&field.value)) { Arrays::Indexed } else { Arrays::Repeated };
         self.text = start;
         for Field { step, name, value } in &form.0 {
-            self.below(step, |it| it.write_pairs(&mut percent_encode(name), value, arrays.unwrap_or(usual)))?;
+            self.below(step, |it| it.write_pairs(&mut percent_encode(name.as_bytes()), value, arrays.unwrap_or(usual)))?;
         }
         Ok(self.text)
     }
@@ -196,14 +197,14 @@ impl<'a> Encoder<'a> {
                         self.at.join(".")
                     ));
                 }
-                key.push_str(&format!("[{}]", percent_encode(name)));
+                key.push_str(&format!("[{}]", percent_encode(name.as_bytes())));
                 let written = self.below(name, |it| it.write_pairs(key, member, arrays));
                 key.truncate(length);
                 written
             }),
             scalar => {
                 let separator = if self.text.is_empty() || self.text.ends_with(['?', '&']) { "" } else { "&" };
-                self.text.extend([separator, key.as_str(), "=", &percent_encode(&text(scalar).unwrap_or_default())]);
+                self.text.extend([separator, key.as_str(), "=", &percent_encode(text(scalar).unwrap_or_default().as_bytes())]);
                 self.note_secret();
                 if self.text.len() > FORM_BYTES_MAX {
                     return Err(format!("{} has more than {FORM_BYTES_MAX} bytes", self.at[0]));
@@ -235,15 +236,4 @@ pub(super) fn text(value: &Value) -> Option<String> {
         Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
         _ => None,
     }
-}
-
-fn percent_encode(text: &str) -> String {
-    let mut encoded = String::new();
-    for byte in text.bytes() {
-        match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            true => encoded.push(char::from(byte)),
-            false => encoded.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    encoded
 }

@@ -24,22 +24,12 @@ pub(in crate::database) async fn begin_as_of(
     deadline: Instant,
 ) -> Result<Begun, TransactionError> {
     let (Moment::Time(version) | Moment::Commit(version)) = moment;
-    let (mut caller, mut transaction) = authorize(database, session, version, deadline).await?;
+    let (caller, mut transaction) = authorize(database, session, version, deadline).await?;
     if let Moment::Time(time) = moment {
         check_unambiguous(time, &transaction)?;
     }
-    if version < caller.schema.version {
-        check_existed(database, version, &mut transaction).await?;
-    }
     let today = caller.schema.catalog.version;
-    if caller.policy().is_some() {
-        caller = database.reach_back(caller, (request, &[]), version, &mut transaction).await?;
-        caller.upgrades.as_ref().map_or(Ok(()), |upgrades| upgrades.check(version))?;
-    } else if version < caller.schema.version && !mutant("past-query-uses-current-catalog") {
-        sometimes("a query is planned with an earlier catalog");
-        caller.schema = schema_at(database, &caller.schema, version, &mut transaction).await?;
-    }
-    caller.move_to(version, &database.inner.limits);
+    let caller = move_back(database, (caller, request), version, &mut transaction).await?;
     let then = caller.schema.catalog.version;
     let ready = match PreparedOperation::new(database, caller, request).await {
         Ok(ready) => ready,
@@ -56,6 +46,39 @@ pub(in crate::database) async fn begin_as_of(
     };
     check(&ready)?;
     Ok(Ok((ready, transaction)))
+}
+
+/// The caller of a read as of `version` that has no operation, and a transaction at the newest snapshot.
+pub(in crate::database) async fn authorize_as_of(
+    database: &Database,
+    session: &Session,
+    version: Version,
+    deadline: Instant,
+) -> Result<(Authorization, OpenTransaction), TransactionError> {
+    let (caller, mut transaction) = authorize(database, session, version, deadline).await?;
+    let caller = move_back(database, (caller, &Request::default()), version, &mut transaction).await?;
+    Ok((caller, transaction))
+}
+
+/// Gives a caller the schema in which it reads `version`.
+async fn move_back(
+    database: &Database,
+    (mut caller, request): (Authorization, &Request),
+    version: Version,
+    transaction: &mut Transaction,
+) -> Result<Authorization, TransactionError> {
+    if version < caller.schema.version {
+        check_existed(database, version, transaction).await?;
+    }
+    if caller.policy().is_some() {
+        caller = database.reach_back(caller, (request, &[]), version, transaction).await?;
+        caller.upgrades.as_ref().map_or(Ok(()), |upgrades| upgrades.check(version))?;
+    } else if version < caller.schema.version && !mutant("past-query-uses-current-catalog") {
+        sometimes("a query is planned with an earlier catalog");
+        caller.schema = schema_at(database, &caller.schema, version, transaction).await?;
+    }
+    caller.move_to(version, &database.inner.limits);
+    Ok(caller)
 }
 
 /// Authorizes the caller in a snapshot that is the newest and includes `version`.

@@ -7,7 +7,7 @@ mod as_of;
 mod execute_at;
 mod timeline;
 
-pub(super) use as_of::begin_as_of;
+pub(super) use as_of::{authorize_as_of, begin_as_of};
 
 use super::authorize::Authorization;
 use super::compiled_schema::CompiledSchema;

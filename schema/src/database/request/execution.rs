@@ -33,6 +33,8 @@ pub(crate) struct Execution<'a> {
 impl<'a> Execution<'a> {
     pub(crate) fn new(database: &'a Database, caller: Authorization, deadline: Instant) -> Execution<'a> {
         let runtime = database.node().runtime().clone();
+        let mut deferred = Deferred::default();
+        deferred.files.bytes_max = database.limits().file_bytes_max;
         Execution {
             database,
             has_diagnostics: caller.has_diagnostics(),
@@ -41,7 +43,7 @@ impl<'a> Execution<'a> {
             runtime,
             sequences: database.inner.sequences.clone(),
             deadline,
-            deferred: Deferred::default(),
+            deferred,
             lineage: None,
             request_id: "",
             party: None,
@@ -59,8 +61,10 @@ impl<'a> Execution<'a> {
         Execution { party: Some(Party::background(database.id())), ..Execution::new(database, caller, deadline) }
     }
 
-    pub(super) fn of_request(self, request: &'a Request) -> Execution<'a> {
-        Execution { request_id: &request.request_id, ..self }
+    pub(in crate::database) fn of_request(mut self, request: &'a Request) -> Execution<'a> {
+        self.request_id = &request.request_id;
+        self.deferred.files.uploads = request.uploads.clone();
+        self
     }
 
     pub(in crate::database) fn meter(&mut self) -> Arc<Meter> {

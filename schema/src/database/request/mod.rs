@@ -41,6 +41,8 @@ pub struct Request {
     pub operation_name: Option<String>,
     /// The variables as the JSON text of an object, if any.
     pub variables: Option<String>,
+    /// The files that its variables name by their digests.
+    pub uploads: crate::file::Uploads,
     /// Set for GET requests: mutations are rejected.
     pub read_only: bool,
     /// The timeout. Defaults to the configured limit.

@@ -176,6 +176,7 @@ pub(in crate::database) async fn read(
         None => newest.reborrow(),
     };
     let mut out = new_json_writer(bound, view.version(), &introspection, limits);
+    out.is_past = caller.as_of.is_some();
     let mut resolver = Resolver::new(Reader::new(view, deadline, limits.memory_bytes_max), bound);
     let levels = read_roots(&mut resolver, &plan.roots, returned)
         .await
@@ -214,6 +215,7 @@ pub(in crate::database) fn new_json_writer<'a>(
         bound,
         version,
         shown: version,
+        is_past: false,
         introspection,
         bytes_max: limits.answer_bytes_max,
         too_large: false,

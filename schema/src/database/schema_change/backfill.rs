@@ -23,6 +23,8 @@ use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version
 
 /// Rows processed before yielding to other tasks.
 const SCAN_ROWS: usize = 256;
+/// The same for the chunks of files.
+const SCAN_CHUNKS: usize = BATCH_BYTES / key::CHUNK_BYTES;
 /// A batch ends at this many bytes, regardless of its row count.
 const BATCH_BYTES: usize = 1 << 20;
 /// Attempts per batch. Each conflict halves the batch, down to a single document.
@@ -86,6 +88,8 @@ pub(super) enum Task<'a> {
     Index(&'a RecordMigrator<'a>, &'a Collection),
     /// Create links from one source of related pairs.
     Link(&'a Conversion, &'a Pairs),
+    /// Write the chunks of files again, so that the commit seals them as their records, or leaves them plain.
+    Reseal,
     /// Delete the rows of a dropped collection or index.
     Clear(Space),
 }
@@ -93,7 +97,7 @@ pub(super) enum Task<'a> {
 impl Task<'_> {
     fn space(&self) -> Space {
         match self {
-            Task::Migrate(..) | Task::Index(..) => Space::Document,
+            Task::Migrate(..) | Task::Index(..) | Task::Reseal => Space::Document,
             Task::Link(..) => Space::Index,
             Task::Clear(space) => *space,
         }
@@ -218,7 +222,7 @@ impl<'a> Backfill<'a> {
     async fn prefetch(&self, task: Task<'_>, rest: &KeyRange) -> Option<Batch> {
         let is_independent = match task {
             Task::Migrate(migrator, collection) => migrator.has_independent_records(collection),
-            Task::Index(..) | Task::Link(..) | Task::Clear(_) => true,
+            Task::Index(..) | Task::Link(..) | Task::Reseal | Task::Clear(_) => true,
         };
         if self.throttle.is_shared() || rest.is_empty() || !is_independent {
             return None;
@@ -269,8 +273,10 @@ impl<'a> Backfill<'a> {
             }
             let (mut rows, mut changed, mut bytes) = (0, 0, 0);
             let mut rest = range.clone();
+            let has_chunks = task.space() == Space::Document && key::is_chunk(&range.start);
+            let at_once = if has_chunks { SCAN_CHUNKS } else { SCAN_ROWS };
             loop {
-                let scan = Scan { range: rest.clone(), reverse: false, limit: SCAN_ROWS.min(rows_max - rows) };
+                let scan = Scan { range: rest.clone(), reverse: false, limit: at_once.min(rows_max - rows) };
                 let found = transaction.scan_rows(task.space(), &scan).await?;
                 rows += found.len();
                 bytes += found.iter().map(|(key, cell)| key.len() + cell.value.len()).sum::<usize>();
@@ -298,6 +304,10 @@ impl<'a> Backfill<'a> {
             }
             Task::Index(migrator, collection) => Ok(migrator.entries(transaction, collection, &records(rows)?).await?),
             Task::Link(links, from) => Ok(link(self.database, (links, from), transaction, rows).await.map(|()| 0)?),
+            Task::Reseal => {
+                rows.iter().for_each(|(row, cell)| transaction.put(Space::Document, (**row).into(), cell.value.to_vec()));
+                Ok(0)
+            }
             Task::Clear(space) => {
                 rows.iter().for_each(|(row, _)| transaction.delete(space, (**row).into()));
                 Ok(0)

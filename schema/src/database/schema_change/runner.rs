@@ -8,14 +8,14 @@ use super::catalog_store::{self, Build, PendingChange};
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, stage, transition, validate};
-use crate::catalog::{Catalog, Conversion};
+use crate::catalog::{Catalog, Collection, Conversion};
 use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
 use crate::sdl::SchemaError;
 use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
 pub(super) const TRIES_MAX: u32 = 8;
@@ -159,6 +159,11 @@ async fn run_backfill(
             }
         }
     }
+    let resealed = build.target.collections.iter().filter(|collection| build.migration().reseals(collection));
+    let first_chunks = Vec::from_iter(resealed.flat_map(Collection::first_chunks));
+    for (first, number) in first_chunks.into_iter().zip(&mut numbers) {
+        backfill.run_task(number, Task::Reseal, key::chunks(database, first)).await?;
+    }
     Ok(backfill.changed())
 }
 
@@ -181,7 +186,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
     let mut drop_indexes = transition::dropped_indexes(target, previous);
     // What an earlier stage has dropped stays so.
     let kept = transition::entry_owners(previous);
-    drop_collections.extend(pending.drop_collections.iter().filter(|id| previous.collection(**id).is_none()));
+    drop_collections.extend(pending.drop_collections.iter().filter(|id| !transition::stores(previous, **id)));
     drop_indexes.extend(pending.drop_indexes.iter().filter(|id| !kept.contains(*id)));
     if build.dual_writes || compatibility::is_additive(previous, target) {
         let pending = PendingChange { build: None, drop_collections, drop_indexes, runner: pending.runner };
@@ -256,7 +261,8 @@ async fn delete_dropped(
     database: DatabaseId,
     pending: &PendingChange,
 ) -> Result<(), BackfillError> {
-    let documents = pending.drop_collections.iter().map(|id| (Space::Document, key::documents(database, *id)));
+    let range = |id: CollectionId| if id.has_chunks() { key::chunks(database, id) } else { key::documents(database, id) };
+    let documents = pending.drop_collections.iter().map(|id| (Space::Document, range(*id)));
     let entries = pending.drop_indexes.iter().map(|id| (Space::Index, KeyRange::prefix(&key::index(database, *id))));
     for (number, (space, range)) in (0..).zip(documents.chain(entries)) {
         backfill.run_task(number, Task::Clear(space), range).await?;

@@ -117,9 +117,18 @@ fn embedded_tighter(previous: &Catalog, target: &Catalog, id: TypeId, seen: &mut
     tighter
 }
 
-/// The collections that the target drops.
+/// The collections that the target drops, and the first chunks of the `File` fields that it drops.
 pub(super) fn dropped_collections(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
-    previous.collections.iter().map(|known| known.id).filter(|id| target.collection(*id).is_none()).collect()
+    previous.collections.iter().flat_map(document_owners).filter(|id| !stores(target, *id)).collect()
+}
+
+/// Whether a catalog has a collection, or the field of these first chunks.
+pub(super) fn stores(catalog: &Catalog, id: CollectionId) -> bool {
+    catalog.collection(id.owner()).is_some_and(|owner| document_owners(owner).any(|each| each == id))
+}
+
+fn document_owners(collection: &Collection) -> impl Iterator<Item = CollectionId> {
+    std::iter::once(collection.id).chain(collection.first_chunks())
 }
 
 /// The indexes and links that the target drops.

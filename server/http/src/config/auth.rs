@@ -56,6 +56,8 @@ pub struct RateLimitSettings {
     pub public_requests_per_second: u32,
     /// Requests of one user.
     pub user_requests_per_second: u32,
+    /// Uploads in progress of one user, or without a credential from one address.
+    pub uploads_max: u32,
     /// Open sockets and subscriptions of one user.
     pub user_subscriptions_max: u32,
     /// The same without a credential, from one address.
@@ -91,6 +93,7 @@ impl Default for RateLimitSettings {
             account_sign_ins_per_minute: 5,
             public_requests_per_second: 50,
             user_requests_per_second: 200,
+            uploads_max: 4,
             user_subscriptions_max: 500,
             address_subscriptions_max: 200,
             public_subscriptions_max: 10_000,

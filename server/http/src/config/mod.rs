@@ -365,6 +365,11 @@ impl Settings {
             let message = format!("The setting storage.stall_ms_max must be at least {}.", STALL_TIME.as_millis());
             return Err(SettingsError::invalid(message));
         }
+        if self.limits.file_bytes_max > vivarium_schema::file::FILE_BYTES_MAX {
+            let most = vivarium_schema::file::FILE_BYTES_MAX;
+            let message = format!("The setting limits.file_bytes_max must be at most {most}: a commit has 16 MiB.");
+            return Err(SettingsError::invalid(message));
+        }
         if self.limits.page_default > self.limits.page_max {
             let message = format!(
                 "The setting limits.page_default ({}) is larger than limits.page_max ({}).",

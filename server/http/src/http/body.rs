@@ -80,7 +80,11 @@ pub fn sender(caller: &Caller, allowance: &Allowance) -> Sender {
     }
 }
 
-fn announced_bytes(request: &Request, bytes_max: usize) -> Result<Option<usize>, BodyError> {
+/// The `Content-Length`, if there is one.
+///
+/// # Errors
+/// `TooLarge` beyond `bytes_max`.
+pub fn announced_bytes(request: &Request, bytes_max: usize) -> Result<Option<usize>, BodyError> {
     match request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok()) {
         Some(bytes) if bytes > bytes_max => Err(BodyError::TooLarge),
         announced => Ok(announced),

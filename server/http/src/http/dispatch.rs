@@ -9,7 +9,7 @@ use super::response::{self, HttpError};
 use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
-    access, account, admin, backup, bulk, cors, graphql, guard, health, hook, host, kv, path_prefix, playground,
+    access, account, admin, backup, bulk, cors, files, graphql, guard, health, hook, host, kv, path_prefix, playground,
     response_memory, rest, schema, simulation, sql, stream, websocket,
 };
 use crate::auth::Caller;
@@ -118,10 +118,10 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
         headers.append(header::VARY, HeaderValue::from_static("Accept-Encoding"));
         headers.append(header::VARY, HeaderValue::from_static("Authorization, Vivarium-As"));
     }
-    // A browser may keep a caller's schema for revalidation, but no data that outlasts a sign-out.
+    // A browser may keep a caller's schema for revalidation, and its files, but no other data.
     if has_credential && route.handler == Handler::Schema {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
-    } else if has_credential || !headers.contains_key(header::CACHE_CONTROL) {
+    } else if has_credential && route.handler != Handler::File || !headers.contains_key(header::CACHE_CONTROL) {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     }
     response
@@ -142,6 +142,8 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
     match context.route.handler {
         Handler::Graphql | Handler::Kv => unreachable!("`respond` runs operations"),
         Handler::Hook => hook::handle(context, &caller, request).await,
+        Handler::File => files::download::handle(context, &caller, &request).await,
+        Handler::FileToken => files::token::issue(context, &caller, &request).await,
         Handler::Rest(resource) => rest::handle(context, caller, resource, request).await,
         Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
         Handler::Session => account::session(context, &caller).await,

@@ -8,7 +8,7 @@ use super::body::{self, BodyError};
 use super::context::RequestContext;
 use super::operation::Operation;
 use super::response::{self, HttpError, TIMING, VERSION};
-use super::{action, batch, execution, stream};
+use super::{action, batch, execution, files, stream};
 use crate::auth::Caller;
 use bytes::Bytes;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
@@ -36,6 +36,11 @@ pub async fn handle(
     if media == Some(ResponseMediaType::Html) && is_get(request) && request.uri().query().is_none() {
         return Ok(super::playground::home(context.service));
     }
+    if files::upload::is_upload(request) {
+        let media = media.filter(|media| *media != ResponseMediaType::Html).unwrap_or(ResponseMediaType::Json);
+        let answer = Box::pin(files::upload::handle(context, caller, request)).await?;
+        return respond(context, answer, request, media);
+    }
     let operation = match (read_body(context, caller, request).await?, media) {
         (Some(body), Some(media)) if batch::is_batch(&body) => {
             let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
@@ -53,6 +58,15 @@ pub async fn handle(
     if answer.pending_action.is_some() && action::prefers_async(request.headers()) {
         return Ok(action::accepted(answer, media, context.request_id));
     }
+    respond(context, answer, request, media)
+}
+
+fn respond(
+    context: &RequestContext<'_>,
+    answer: vivarium_schema::Response,
+    request: &Request,
+    media: ResponseMediaType,
+) -> Result<Response, HttpError> {
     let reservation = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
     let mut response = into_response(answer, is_get(request), media, context.request_id);
     if let Some(reservation) = reservation {
@@ -124,13 +138,7 @@ pub(super) fn prepare(
 /// Prevents cross-site requests: browsers send JSON across origins only after a preflight, which only allowed
 /// origins pass.
 pub(super) fn require_json(headers: &HeaderMap) -> Result<(), HttpError> {
-    let encoding =
-        headers.get(header::CONTENT_ENCODING).filter(|name| !name.as_bytes().eq_ignore_ascii_case(b"identity"));
-    if encoding.is_some() {
-        let message = "The body is compressed. Send it uncompressed, without Content-Encoding.";
-        let refusal = HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message);
-        return Err(refusal.with_header(header::ACCEPT_ENCODING, HeaderValue::from_static("identity")));
-    }
+    require_uncompressed(headers)?;
     let given = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     if given == "application/json" {
         return Ok(());
@@ -152,6 +160,17 @@ pub(super) fn require_json(headers: &HeaderMap) -> Result<(), HttpError> {
         "The body must be JSON in UTF-8. Send it with Content-Type: application/json.",
     );
     Err(refusal.with_header(HeaderName::from_static("accept-post"), HeaderValue::from_static("application/json")))
+}
+
+pub(super) fn require_uncompressed(headers: &HeaderMap) -> Result<(), HttpError> {
+    let encoding =
+        headers.get(header::CONTENT_ENCODING).filter(|name| !name.as_bytes().eq_ignore_ascii_case(b"identity"));
+    if encoding.is_some() {
+        let message = "The body is compressed. Send it uncompressed, without Content-Encoding.";
+        let refusal = HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message);
+        return Err(refusal.with_header(header::ACCEPT_ENCODING, HeaderValue::from_static("identity")));
+    }
+    Ok(())
 }
 
 pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> HttpError {

@@ -40,7 +40,12 @@ pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Ca
     if request.headers().contains_key(&credential::FORWARDED) {
         Box::pin(forward(context, &database, request)).await?;
     }
-    let mut session = session(context, &database, credential).await?;
+    let mut session = match credential {
+        Credential::Absent if context.route.handler == Handler::File => {
+            Box::pin(super::files::token::session(context, &database, request)).await?
+        }
+        _ => session(context, &database, credential).await?,
+    };
     session.diagnostics = context.is_development();
     let (principal, cluster_wide) = if is_keyless_operation(context, &session) {
         (Arc::clone(&KEYLESS_ADMIN), true)

@@ -20,6 +20,7 @@ mod drain;
 mod encoding;
 mod execution;
 mod export;
+mod files;
 mod graphql;
 mod guard;
 pub mod handlers;

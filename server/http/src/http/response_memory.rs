@@ -53,6 +53,11 @@ impl ResponseMemory {
         (bytes >= COUNTED_MESSAGE_BYTES_MIN).then(|| self.take(bytes, self.0.bytes_max())).transpose()
     }
 
+    /// Reserves memory for what a response can do without, while half of the budget is free.
+    pub fn reserve_spare(&self, bytes: usize) -> Option<SharedReservation> {
+        self.take(bytes, self.0.bytes_max() / 2).ok()
+    }
+
     fn take(&self, bytes: usize, total_max: usize) -> Result<SharedReservation, HttpError> {
         let mut part = self.0.reserve();
         part.set(bytes);

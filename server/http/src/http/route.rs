@@ -8,21 +8,24 @@ use vivarium_storage::runtime::mutant;
 
 const KV: &str = "/kv";
 const HOOKS: &str = "/hooks";
+const FILES: &str = "/files";
 const DATABASES: &str = "/db";
 /// The routes with paths below them.
-const PREFIXES: [&str; 5] = [KV, HOOKS, "/rest", "/collections", DATABASES];
+const PREFIXES: [&str; 6] = [KV, HOOKS, FILES, "/rest", "/collections", DATABASES];
 
 const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/graphql", Privilege::Any, Handler::Graphql),
     (KV, Privilege::Any, Handler::Kv),
     // The function checks the signature of the request.
     (HOOKS, Privilege::Any, Handler::Hook),
+    (FILES, Privilege::Any, Handler::File),
     ("/schema.graphql", Privilege::Any, Handler::Schema),
     ("/rest", Privilege::Any, Handler::Rest(Resource::Records)),
     ("/openapi.json", Privilege::Any, Handler::Rest(Resource::OpenApi)),
     ("/collections", Privilege::Admin, Handler::Rest(Resource::Collections)),
     (DATABASES, Privilege::ClusterAdmin, Handler::Rest(Resource::Databases)),
     ("/auth/session", Privilege::Any, Handler::Session),
+    ("/auth/file-token", Privilege::Any, Handler::FileToken),
     ("/auth/sign-up", Privilege::Any, Handler::Account(AccountAction::SignUp)),
     ("/auth/sign-in", Privilege::Any, Handler::Account(AccountAction::SignIn)),
     ("/auth/refresh", Privilege::Any, Handler::Account(AccountAction::Refresh)),
@@ -64,6 +67,8 @@ pub enum Handler {
     Graphql,
     Kv,
     Hook,
+    File,
+    FileToken,
     Rest(Resource),
     Schema,
     Session,
@@ -171,6 +176,7 @@ impl Route {
         matches!(
             self.handler,
             Handler::Schema
+                | Handler::File
                 | Handler::Session
                 | Handler::Export
                 | Handler::Backup
@@ -186,7 +192,7 @@ impl Route {
 
     /// Whether the guard applies `Vivarium-As`. The routes of admins do that themselves, once they have their body.
     pub fn takes_view_as(self) -> bool {
-        matches!(self.handler, Handler::Graphql | Handler::Kv | Handler::Schema | Handler::Session)
+        matches!(self.handler, Handler::Graphql | Handler::Kv | Handler::File | Handler::Schema | Handler::Session)
             || matches!(self.handler, Handler::Rest(Resource::Records | Resource::OpenApi))
     }
 

@@ -69,7 +69,7 @@ impl CellType {
                 let values = catalog.enum_type(*id).map(|declared| declared.values.as_slice()).unwrap_or_default();
                 CellType::Enum(Labels::of(values))
             }
-            FieldKind::Embedded(_) if depth == DEPTH_MAX => CellType::Json,
+            FieldKind::Embedded(_) if depth == DEPTH_MAX || field.is_file() => CellType::Json,
             FieldKind::Embedded(id) => {
                 let members = catalog.embedded(*id).map(|embedded| embedded.fields.as_slice()).unwrap_or_default();
                 let member = |member: &Field| (member.name.clone(), CellType::within(catalog, member, depth + 1));

@@ -220,7 +220,7 @@ fn below(catalog: &Catalog, fields: &[Field], path: &mut Vec<String>, all: &mut 
         path.push(field.name.clone());
         all.push(Target { path: path.clone(), kind: CellType::of(catalog, field) });
         match field.kind {
-            FieldKind::Embedded(id) if field.list.is_none() && path.len() < DEPTH_MAX => {
+            FieldKind::Embedded(id) if field.list.is_none() && !field.is_file() && path.len() < DEPTH_MAX => {
                 if let Some(embedded) = catalog.embedded(id) {
                     below(catalog, &embedded.fields, path, all);
                 }

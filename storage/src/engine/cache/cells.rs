@@ -27,7 +27,10 @@ impl Snapshot {
     /// Caches a validated document or a unique entry that was read as of `at`, here or by a replica. Returns a copy of
     /// such a cell: a slice would pin its whole block.
     pub fn cache_cell(&self, space: Space, key: &[u8], cell: Cell, at: Version) -> Cell {
-        let is_kept = space == Space::Document || cell.value.len() == size_of::<DocumentId>();
+        let is_kept = match space {
+            Space::Document => !crate::key::is_chunk(key),
+            _ => cell.value.len() == size_of::<DocumentId>(),
+        };
         let Some(cache) = self.cell_cache(space).filter(|_| is_kept) else { return cell };
         let bytes = Bytes::concat(key, &cell.value);
         let owned = Cell { version: cell.version, value: bytes.skip(key.len()) };

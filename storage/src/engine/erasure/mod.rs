@@ -176,7 +176,7 @@ impl Erasures {
         KeptRows { stored, table, erasures: (at < self.through).then(|| self.clone()) }
     }
 
-    /// Whether a row is an earlier document, index entry or link of a record that was erased after it was written.
+    /// Whether a row is an earlier document, chunk, index entry or link of a record that was erased after it was written.
     pub fn covers(&self, table: Table, row_key: &[u8], row: &[u8]) -> bool {
         let Some((written, value)) = split_row(row).filter(|(written, _)| *written < self.through) else {
             return false;
@@ -190,7 +190,9 @@ impl Erasures {
         let markers = self.markers();
         let is_erased = |record: Option<ErasedRecord>| record.and_then(|it| self.of(&markers, it)) > Some(written);
         if space == Space::Document {
-            return is_erased(ErasedRecord::of_document(&key));
+            let owner = |record: ErasedRecord| ErasedRecord { collection: record.collection.owner(), ..record };
+            let record = ErasedRecord::of_document(&key);
+            return is_erased(if mutant("replaced-file-outlives-erasure") { record } else { record.map(owner) });
         }
         let Some(index @ &[a, b, c, d, ..]) = key.first_chunk::<8>() else { return false };
         let database = DatabaseId(u32::from_be_bytes([a, b, c, d]));

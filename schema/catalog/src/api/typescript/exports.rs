@@ -42,6 +42,7 @@ impl Types<'_> {
             let one = match &argument.kind {
                 ArgumentKind::Scalar(kind) => scalar(Some(*kind), Direction::Gets).to_owned(),
                 ArgumentKind::Enum(id) => self.enumeration(*id),
+                ArgumentKind::Upload => super::UPLOAD.to_owned(),
                 ArgumentKind::Input(name) => self.arguments(&self.catalog.logic.input(name).fields),
             };
             (

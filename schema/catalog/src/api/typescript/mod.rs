@@ -19,6 +19,14 @@ const TX: &str = concat!(include_str!("tx.d.ts"), "\n", include_str!("ctx.d.ts")
 const SHAPE: &str =
     r#"{ type: "Polygon"; coordinates: number[][][] } | { type: "MultiPolygon"; coordinates: number[][][][] }"#;
 
+/// The scalar `Upload` in a function: the bytes, or the digest of those that came with the request.
+const UPLOAD: &str = "{ name: string; type: string; base64?: string; size?: number; sha256?: string }";
+
+/// Whether a custom scalar of a generated API is `Upload`. Declared types have no scalars.
+fn is_upload(scalar: &str) -> bool {
+    scalar.trim_end_matches('_') == "Upload"
+}
+
 /// Whether JavaScript gets a value or gives it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Direction {

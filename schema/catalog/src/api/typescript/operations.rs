@@ -102,6 +102,7 @@ impl<'a> Types<'a> {
         match self.schema.types.get(name) {
             Some(ExtendedType::Enum(each)) => enumeration(name, each.values.keys().map(Name::as_str), self.named),
             _ if name == "GeoShape" => SHAPE.to_owned(),
+            _ if super::is_upload(name) => super::UPLOAD.to_owned(),
             _ => scalar(Scalar::named(name), direction).to_owned(),
         }
     }

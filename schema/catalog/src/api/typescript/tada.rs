@@ -44,6 +44,7 @@ fn json_type(name: &str) -> &'static str {
     match name {
         "JSON" | "_Any" => "unknown",
         "GeoShape" => SHAPE,
+        _ if super::is_upload(name) => "Blob | { name: string; type: string; base64: string } | { url: string }",
         _ => scalar(Scalar::named(name), Direction::Gets),
     }
 }

@@ -106,8 +106,8 @@ macro_rules! leaves {
 structs! {
     Catalog @ 0 {
         version, sdl, collections, embedded, enums, abstract_types, account @ 2, buckets @ 3, logic @ 7,
-        sql_schemas @ 5, unowned_sequences @ 5, key_generation, next_collection, next_type, next_index, conversions,
-        pending, is_restricted
+        sql_schemas @ 5, unowned_sequences @ 5, upload_type @ 9, key_generation, next_collection, next_type,
+        next_index, conversions, pending, is_restricted
     }
     Collection @ 0 {
         id, name, singular, plural, description, operations, read_only_id, fields, indexes, index_mappings, checks,
@@ -202,7 +202,7 @@ enums! {
     ReferentialAction @ 0 { NoAction, Restrict, Cascade, SetNull @ 5 }
     AccessOperation @ 2 { Read, Create, Update, Delete, Link, Subscribe, History }
     KeyDirection @ 5 { ToReference, ToValues }
-    ArgumentKind @ 7 { Scalar(scalar), Enum(id), Input(name) }
+    ArgumentKind @ 7 { Scalar(scalar), Enum(id), Input(name), Upload }
     ChangeKind @ 7 { Created, Updated, Deleted, Entered, Left, Expired }
     Metric @ 8 { Cosine, Euclidean, Dot }
 }

@@ -96,6 +96,11 @@ const FEATURES: &[Feature] = &[
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases give a query no clock.",
     },
+    Feature {
+        is_used: Catalog::has_files,
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases would write and delete a File without its bytes.",
+    },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
         is_used: is_extended,

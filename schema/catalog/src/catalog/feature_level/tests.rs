@@ -54,6 +54,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`methods` of a hook", r#"{ } extend schema @hook(name: "a", run: "a", secret: "a", methods: [GET])"#),
     ("`@action`", r#"{ } type Query { a(b: Int): Int @action(role: "a") }"#),
     ("`@search`", "{ a: String @search }"),
+    ("`File`", "{ a: File }"),
     ("an index of trigrams", "{ a: String @index(kind: TRIGRAM) }"),
     ("`GeoPoint`", "{ a: GeoPoint }"),
     ("`GeoPoint`", "{ a: GeoPoint @index(kind: GEO) }"),

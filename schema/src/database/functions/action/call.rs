@@ -57,8 +57,7 @@ impl Transactional {
         request.cancellation.begin_attempt()?;
         let caller = database.authorize_under(attempt.schema.clone(), session, &mut attempt.transaction).await?;
         attempt.has_diagnostics = caller.has_diagnostics();
-        let mut execution = Execution::new(database, caller, until);
-        execution.request_id = &request.request_id;
+        let mut execution = Execution::new(database, caller, until).of_request(request);
         *lock(meter) = Some(execution.meter());
         let purpose = if self.is_mutation { Purpose::Write } else { Purpose::Query };
         let invocation = Invocation { export: &self.export, argument: self.argument.clone(), purpose };

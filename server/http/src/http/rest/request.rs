@@ -2,7 +2,7 @@
 
 use super::parameters::{Parameters, SEARCH};
 use crate::auth::Caller;
-use crate::http::body;
+use crate::http::body::{self, BodyError};
 use crate::http::context::RequestContext;
 use crate::http::credential::percent_decode;
 use crate::http::encoding::Encoding;
@@ -13,6 +13,7 @@ use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use vivarium_consensus::Consistency;
 use vivarium_schema::{Code, untrusted_json};
 use vivarium_storage::Version;
 
@@ -153,12 +154,45 @@ pub async fn read_body(
         require_json(request.headers())?;
     }
     let bytes_max = context.service.options().http.body_bytes_max;
-    let body = body::read_counted(context, caller, request, bytes_max).await;
-    let body = body.map_err(|error| body_refusal(error, bytes_max))?;
+    let is_large = body::announced_bytes(request, bytes_max).is_err();
+    let with_files = bytes_max.saturating_add(if is_large { base64_bytes_max(context, caller).await? } else { 0 });
+    let body = body::read_counted(context, caller, request, with_files).await;
+    let body = body.map_err(|error| match error {
+        BodyError::TooLarge if with_files > bytes_max => {
+            let message = format!("The body is larger than {with_files} bytes (limits.file_bytes_max in base64, and http.body_bytes_max).");
+            HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BadUserInput, message)
+        }
+        error => body_refusal(error, bytes_max),
+    })?;
+    if is_large && body.len() - base64_bytes(&body) > bytes_max {
+        return Err(body_refusal(BodyError::TooLarge, bytes_max));
+    }
     if request.method() == Method::DELETE && !body.is_empty() {
         return Err(HttpError::bad_request("DELETE takes no body. Filters go into the query string."));
     }
     Ok(body)
+}
+
+/// What the files of one write take in base64; 0 for a caller that may write none.
+async fn base64_bytes_max(context: &RequestContext<'_>, caller: &Caller) -> Result<usize, HttpError> {
+    let database = context.service.database(caller)?;
+    let catalog = database.catalog_for(&caller.session, Consistency::Strong).await?;
+    let mut fields = catalog.collections.iter().flat_map(|collection| collection.file_fields());
+    let may_write = fields.any(|field| field.is_created() || field.is_updated());
+    Ok(if may_write { database.limits().file_bytes_max.div_ceil(3) * 4 } else { 0 })
+}
+
+/// The bytes in the strings of members named `base64`. They cost no more to parse than to copy.
+fn base64_bytes(json: &[u8]) -> usize {
+    let (mut bytes, mut before) = (0, [&b""[..]; 2]);
+    for text in json.split(|byte| *byte == b'"') {
+        let is_value = before[0] == b"base64" && before[1].trim_ascii() == b":";
+        if is_value && text.iter().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\\".contains(byte)) {
+            bytes += text.len();
+        }
+        before = [before[1], text];
+    }
+    bytes
 }
 
 /// Parses a body.

@@ -211,6 +211,7 @@ impl<'a> Schemas<'a> {
     fn input(&mut self, field: &'a Field, write: Write) -> Value {
         let one = match Shape::of(self.catalog, field) {
             Shape::Plain => self.plain_input(field),
+            Shape::Embedded(file) if field.is_file() => json!({ "anyOf": [upload(), self.refer(Component::Value(file))] }),
             Shape::Embedded(embedded) => self.refer(Component::ValueInput(embedded)),
             Shape::Record(target) => self.relation(field, target, write),
         };
@@ -331,6 +332,13 @@ pub fn reference(name: &str) -> Value {
 
 fn must_be_given(field: &Field) -> bool {
     field.required && !field.is_to_many() && field.default.is_none() && field.auto_increment.is_none()
+}
+
+/// A new file. The one that was read is valid input too, and changes nothing.
+fn upload() -> Value {
+    let bytes = json!({ "type": "string", "contentEncoding": "base64" });
+    let properties = json!({ "name": { "type": "string" }, "type": { "type": "string" }, "base64": bytes });
+    json!({ "type": "object", "properties": properties, "required": ["name", "base64"] })
 }
 
 fn repeated(field: &Field, one: Value) -> Value {

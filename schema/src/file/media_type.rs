@@ -1,0 +1,58 @@
+//! Media types: their stored form, and those that a browser may show in place.
+
+/// The type of a file that names none.
+const UNKNOWN: &str = "application/octet-stream";
+/// RFC 6838, section 4.2.
+const PART_BYTES_MAX: usize = 127;
+
+/// Whether a file's first bytes are those of a type.
+type Signature = fn(&[u8]) -> bool;
+
+/// The types that run no script in the origin that serves them.
+const INLINE: [(&str, Signature); 8] = [
+    ("image/png", |bytes| bytes.starts_with(b"\x89PNG\r\n\x1a\n")),
+    ("image/jpeg", |bytes| bytes.starts_with(b"\xff\xd8\xff")),
+    ("image/gif", |bytes| bytes.starts_with(b"GIF87a") || bytes.starts_with(b"GIF89a")),
+    ("image/webp", |bytes| bytes.starts_with(b"RIFF") && has_at(bytes, 8, b"WEBP")),
+    ("image/avif", |bytes| brands(bytes).any(|brand| brand == b"avif" || brand == b"avis")),
+    // Readers accept the header anywhere in the first kilobyte.
+    ("application/pdf", |bytes| (0..1024).any(|at| has_at(bytes, at, b"%PDF-"))),
+    // A tag, or the eleven bits that begin a frame.
+    ("audio/mpeg", |bytes| bytes.starts_with(b"ID3") || matches!(bytes, [0xff, 0xe0..=0xff, ..])),
+    ("video/mp4", |bytes| brands(bytes).next().is_some()),
+];
+
+/// Whether a browser may show a file of this type in place. Any other is served as an attachment.
+pub fn is_inline(media_type: &str) -> bool {
+    INLINE.iter().any(|(name, _)| *name == media_type)
+}
+
+/// Whether the bytes belie a type that is shown in place.
+pub(super) fn is_belied(media_type: &str, bytes: &[u8]) -> bool {
+    INLINE.iter().any(|(name, has_signature)| *name == media_type && !has_signature(bytes))
+}
+
+/// A type in lower case and without parameters; `None` if it is malformed.
+pub(super) fn normalize(given: &str) -> Option<String> {
+    let essence = given.split(';').next().unwrap_or_default().trim();
+    if essence.is_empty() {
+        return Some(UNKNOWN.to_owned());
+    }
+    let is_part = |part: &str| {
+        (1..=PART_BYTES_MAX).contains(&part.len())
+            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"!#$&-^_.+".contains(&byte))
+    };
+    let (kind, subtype) = essence.split_once('/')?;
+    (is_part(kind) && is_part(subtype)).then(|| essence.to_ascii_lowercase())
+}
+
+fn has_at(bytes: &[u8], at: usize, wanted: &[u8]) -> bool {
+    bytes.get(at..).is_some_and(|rest| rest.starts_with(wanted))
+}
+
+/// The words of the box `ftyp`, with which an ISO media file begins.
+fn brands(bytes: &[u8]) -> impl Iterator<Item = &[u8; 4]> {
+    let length = bytes.first_chunk().map_or(0, |length| u32::from_be_bytes(*length) as usize);
+    let content = bytes.get(8..length).filter(|_| has_at(bytes, 4, b"ftyp")).unwrap_or_default();
+    content.as_chunks::<4>().0.iter()
+}

@@ -1,0 +1,172 @@
+//! The scalar `Upload`, and the bytes that a request brings for it.
+//!
+//! An upload has its bytes in base64, or names them by their digest. So variables, idempotency keys and functions carry
+//! a file of a multipart request without holding it.
+
+use super::{File, FileAddress, media_type};
+use crate::{Input, hex, scalar};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use sha2::{Digest, Sha256};
+use std::fmt;
+use std::sync::Arc;
+use vivarium_storage::meter::BodyClaim;
+
+/// What file systems allow.
+const NAME_BYTES_MAX: usize = 255;
+
+/// The bytes of a file with their digest. Cheap to clone.
+#[derive(Clone)]
+pub struct Content(Arc<(String, Vec<u8>)>);
+
+/// The files of a multipart request, with the memory that they have in the node's budget. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Uploads(Option<Arc<(Vec<Content>, Option<BodyClaim>)>>);
+
+/// An input of the type `Upload`: a new file, or some members of one that was read.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Upload {
+    url: Option<String>,
+    name: Option<String>,
+    media_type: Option<String>,
+    size: Option<usize>,
+    sha256: Option<String>,
+    content: Option<Content>,
+}
+
+impl Content {
+    /// Computes the digest.
+    pub fn new(bytes: Vec<u8>) -> Content {
+        Content(Arc::new((hex(&Sha256::digest(&bytes)), bytes)))
+    }
+
+    /// The digest, in hexadecimal.
+    pub fn sha256(&self) -> &str {
+        &self.0.0
+    }
+
+    /// The bytes.
+    pub fn bytes(&self) -> &[u8] {
+        &self.0.1
+    }
+}
+
+impl Uploads {
+    /// The claim ends when nothing has the files any more.
+    pub fn new(files: Vec<Content>, claim: Option<BodyClaim>) -> Uploads {
+        Uploads(Some(Arc::new((files, claim))))
+    }
+
+    fn files(&self) -> &[Content] {
+        self.0.as_ref().map_or(&[][..], |held| held.0.as_slice())
+    }
+}
+
+impl fmt::Debug for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes", self.bytes().len())
+    }
+}
+
+impl fmt::Debug for Uploads {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.files().fmt(f)
+    }
+}
+
+impl Upload {
+    /// The error is a sentence.
+    pub(crate) fn parse(input: &Input) -> Result<Upload, String> {
+        let Input::Object(members) = input.source() else {
+            return Err(format!(
+                "An upload is a file of a multipart request, or {{ name, type, base64 }}, not {}.",
+                scalar::found(input)
+            ));
+        };
+        let mut upload = Upload::default();
+        for (member, value) in members {
+            match (member.as_str(), value.source()) {
+                ("__typename", _) => {}
+                ("url", Input::String(url)) => upload.url = Some(url.clone()),
+                ("name", Input::String(name)) => upload.name = Some(checked_name(name)?),
+                ("type", Input::String(given)) => {
+                    let malformed = "The type of a file is a media type, such as image/png.";
+                    upload.media_type = Some(media_type::normalize(given).ok_or(malformed)?);
+                }
+                ("size", Input::Int(size)) => upload.size = Some(usize::try_from(*size).unwrap_or(usize::MAX)),
+                ("sha256", Input::String(digest)) => upload.sha256 = Some(digest.clone()),
+                ("base64", Input::String(text)) => {
+                    let bytes = BASE64_STANDARD.decode(text).map_err(|_| "base64 is not base64 with padding.")?;
+                    upload.content = Some(Content::new(bytes));
+                }
+                ("url" | "name" | "type" | "size" | "sha256" | "base64", other) => {
+                    return Err(format!("The {member} of an upload cannot be {}.", scalar::found(other)));
+                }
+                _ => return Err(format!("An upload has no {member:.40}: it has name, type and base64.")),
+            }
+        }
+        if let Some(content) = &upload.content {
+            upload.check_against(content)?;
+            upload.size = Some(content.bytes().len());
+            upload.sha256 = Some(content.sha256().to_owned());
+        }
+        Ok(upload)
+    }
+
+    /// Whether it identifies a stored file, and contradicts it in nothing.
+    pub(crate) fn is(&self, stored: &File) -> bool {
+        let agrees = |given: &Option<String>, stored: &str| given.as_deref().is_none_or(|given| given == stored);
+        (self.url.is_some() || self.sha256.is_some())
+            && self.url.as_deref().is_none_or(|url| FileAddress::of_url(url) == FileAddress::of_url(&stored.url))
+            && agrees(&self.name, &stored.name)
+            && agrees(&self.media_type, &stored.media_type)
+            && agrees(&self.sha256, &stored.sha256)
+            && self.size.is_none_or(|size| size == stored.size)
+    }
+
+    /// The members that it gives.
+    pub(crate) fn members(&self) -> File {
+        File {
+            url: self.url.clone().unwrap_or_default(),
+            name: self.name.clone().unwrap_or_default(),
+            media_type: self.media_type.clone().or_else(|| media_type::normalize("")).unwrap_or_default(),
+            size: self.size.unwrap_or_default(),
+            sha256: self.sha256.clone().unwrap_or_default(),
+        }
+    }
+
+    /// The new file that it stands for, without a URL. The error is a sentence.
+    pub(crate) fn resolve(&self, uploads: &Uploads) -> Result<(File, Content), String> {
+        let attached = || uploads.files().iter().find(|content| self.sha256.as_deref() == Some(content.sha256()));
+        let content = self.content.as_ref().or_else(attached).ok_or(
+            "The upload has no bytes in this request, and is not the file that the field has. Send a file in a \
+             multipart request, or { name, type, base64 }: a stored file cannot be changed or copied.",
+        )?;
+        self.check_against(content)?;
+        let file = File { size: content.bytes().len(), ..self.members() };
+        if self.name.is_none() {
+            return Err("The file needs a name.".to_owned());
+        }
+        if media_type::is_belied(&file.media_type, content.bytes()) {
+            return Err(format!("The file does not begin as {} does: upload it with its real type.", file.media_type));
+        }
+        Ok((file, content.clone()))
+    }
+
+    fn check_against(&self, content: &Content) -> Result<(), String> {
+        let is_right = self.size.is_none_or(|size| size == content.bytes().len())
+            && self.sha256.as_deref().is_none_or(|digest| digest == content.sha256());
+        if is_right { Ok(()) } else { Err("The size or the sha256 of the upload is not that of its bytes.".to_owned()) }
+    }
+}
+
+fn checked_name(name: &str) -> Result<String, String> {
+    // The marks that turn text around can disguise an extension.
+    let is_refused = |each: char| {
+        each.is_control() || matches!(each, '/' | '\\' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    if matches!(name, "" | "." | "..") || name.len() > NAME_BYTES_MAX || name.contains(is_refused) {
+        return Err(format!("The name of a file has 1 to {NAME_BYTES_MAX} bytes, and no path or control character."));
+    }
+    Ok(name.to_owned())
+}

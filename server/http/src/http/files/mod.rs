@@ -1,0 +1,8 @@
+//! Files over HTTP: multipart uploads to `/graphql`, downloads from `/files`, and the tokens that those may carry.
+
+pub(super) mod download;
+mod file_map;
+mod pieces;
+mod range;
+pub(super) mod token;
+pub(super) mod upload;
