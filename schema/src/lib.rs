@@ -27,6 +27,7 @@ pub mod query;
 mod record_key;
 pub mod reinstate;
 mod resume_token;
+pub mod s3;
 mod sequence;
 pub mod surrogate;
 mod transaction_error;

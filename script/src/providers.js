@@ -1,7 +1,7 @@
 // @ts-check
 // The methods of `tx` that use secrets or answer a hook. This file is appended to the prelude.
 //
-// It asks the questions { sign }, { verify }, { verifyWith } and { respond }. A secret in a request is an instance of a
+// It asks the questions { sign }, { signUrl }, { verify }, { verifyWith } and { respond }. A secret in a request is an instance of a
 // private class, which no JSON can be, and its place travels beside the request.
 
 /** @param {(question: unknown) => any} ask */
@@ -70,6 +70,7 @@ function providerMethods(ask) {
       return new Secret(name, prefix);
     },
     sign: (/** @type {unknown} */ name, /** @type {unknown} */ text, options = {}) => ask({ sign: { name, text, options } }),
+    signUrl: (/** @type {unknown} */ destination, request = {}) => ask({ signUrl: { destination, request } }),
     /** @param {unknown} text @param {unknown} signature */
     verify(text, signature, options = {}) {
       const signatures = [signature].flat().filter((each) => typeof each === "string");

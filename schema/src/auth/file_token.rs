@@ -28,9 +28,19 @@ pub(crate) struct Grant {
 #[derive(Serialize, Deserialize)]
 enum Holder {
     /// By its id, which outlasts the refreshes of its token.
-    Session { user: String, id: u64 },
+    Session {
+        user: String,
+        id: u64,
+    },
     Key(Digest),
-    Jwt { digest: Digest, subject: String, roles: BTreeSet<String>, claims: Claims, issued_at: Option<u64>, expires_at: u64 },
+    Jwt {
+        digest: Digest,
+        subject: String,
+        roles: BTreeSet<String>,
+        claims: Claims,
+        issued_at: Option<u64>,
+        expires_at: u64,
+    },
 }
 
 impl Grant {
@@ -61,7 +71,8 @@ impl Grant {
                 }
             }
             Claim::Assumed(_) | Claim::Anonymous(_) | Claim::Development(_) => {
-                let message = "A file token stands for a session, a key or a JWT: send one as Authorization: Bearer TOKEN.";
+                let message =
+                    "A file token stands for a session, a key or a JWT: send one as Authorization: Bearer TOKEN.";
                 return Err(ApiError::new(Code::Unauthenticated, message).into());
             }
         };
@@ -81,7 +92,11 @@ impl Grant {
     }
 
     /// `None` if it stands for a session that has ended.
-    pub(crate) async fn into_session(self, transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Session>, Error> {
+    pub(crate) async fn into_session(
+        self,
+        transaction: &mut Transaction,
+        database: DatabaseId,
+    ) -> Result<Option<Session>, Error> {
         Ok(match self.holder {
             Holder::Key(digest) => Some(Session::token(Token { kind: TokenKind::Key, digest })),
             Holder::Session { user, id } => {

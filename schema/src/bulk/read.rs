@@ -23,7 +23,8 @@ use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
-    Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
+    Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, Key, KeyRange, Space, ValueRef, Version,
+    runtime,
 };
 
 /// Maximum records per read.
@@ -245,7 +246,8 @@ impl BulkRead {
         for field in &collection.fields {
             let stored = field.is_file().then(|| File::of(Document::trusted(&cell.value).field(field.id)));
             let Some(file) = stored.flatten() else { continue };
-            let missing = || ApiError::new(Code::InternalServerError, format!("a file of {} lacks its bytes", collection.name));
+            let missing =
+                || ApiError::new(Code::InternalServerError, format!("a file of {} lacks its bytes", collection.name));
             let content = view.file((collection.id, id, field.id), &file).await?.ok_or_else(missing)?;
             files.insert(field.id, (file, content));
         }

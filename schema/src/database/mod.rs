@@ -63,7 +63,9 @@ pub use encryption::EncryptionStatus;
 pub use erasure::ErasureCount;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use files::{Download, FileToken};
-pub use functions::{DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, Outgoing, SecretSlot};
+pub use functions::{
+    DestinationLimits, Endpoints, HookRequest, HookResponse, NamedSecret, ObjectStore, Outgoing, SecretSlot,
+};
 #[cfg(madsim)]
 pub use functions::{Exception, WitnessedCall, observe_exceptions};
 pub use functions::{LogLevel, LogLine, ModuleSource, PAYLOAD_BYTES_MAX, PendingAction};

@@ -31,7 +31,12 @@ impl FileAddress {
     }
 
     /// The URL of a new file.
-    pub(crate) fn draw_url((collection, field): (&Collection, &Field), id: DocumentId, name: &str, runtime: &Runtime) -> String {
+    pub(crate) fn draw_url(
+        (collection, field): (&Collection, &Field),
+        id: DocumentId,
+        name: &str,
+        runtime: &Runtime,
+    ) -> String {
         let record = GlobalId { collection: collection.id, document: id };
         let file = u128::from_be_bytes(runtime.random_bytes());
         format!("{ROUTE}{}/{record}/{}/{file:032x}/{}", collection.name, field.name, percent_encode(name.as_bytes()))

@@ -4,7 +4,9 @@
 use super::{Content, File};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::key::{self, CHUNK_BYTES};
-use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, Key, Space, Value, ValueRef};
+use vivarium_storage::{
+    CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, FieldId, Key, Space, Value, ValueRef,
+};
 
 const DIGEST: FieldId = FieldId(1);
 const BYTES: FieldId = FieldId(2);
@@ -25,7 +27,12 @@ pub(crate) fn count(size: usize) -> usize {
 
 impl Chunks {
     /// Replaces those of a file of `old_size`, or deletes them.
-    pub(crate) fn replace(self, transaction: &mut Transaction, old_size: usize, new: Option<&Content>) -> Result<(), Error> {
+    pub(crate) fn replace(
+        self,
+        transaction: &mut Transaction,
+        old_size: usize,
+        new: Option<&Content>,
+    ) -> Result<(), Error> {
         let (digest, bytes) = new.map_or(("", &[][..]), |content| (content.sha256(), content.bytes()));
         for (number, part) in bytes.chunks(CHUNK_BYTES).enumerate() {
             let mut chunk = DocumentBuilder::new();
@@ -40,7 +47,12 @@ impl Chunks {
     }
 
     /// The bytes of one chunk of `file`; `None` if the transaction sees another file there, or none.
-    pub(crate) async fn read_one(self, transaction: &mut Transaction, file: &File, number: usize) -> Result<Option<Vec<u8>>, Error> {
+    pub(crate) async fn read_one(
+        self,
+        transaction: &mut Transaction,
+        file: &File,
+        number: usize,
+    ) -> Result<Option<Vec<u8>>, Error> {
         let cell = transaction.get_many(Space::Document, &[self.key(number)]).await?.pop().flatten();
         let Some(chunk) = cell.as_ref().map(|cell| Document::trusted(&cell.value)) else { return Ok(None) };
         let length = file.size.saturating_sub(number * CHUNK_BYTES).min(CHUNK_BYTES);

@@ -17,7 +17,9 @@ use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Node, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::runtime::{self, BoxFuture};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, Version, key};
+use vivarium_storage::{
+    Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, Version, key,
+};
 
 /// Records or links per page. A page is one transaction, which concurrent writes to its records make retry.
 pub(super) const ROWS_MAX: usize = 256;
@@ -107,7 +109,9 @@ pub(super) struct Row {
 
 /// The bytes of one of a record's files. Their digest tells which.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct FileBytes(#[serde(serialize_with = "to_base64", deserialize_with = "from_base64")] pub(super) Vec<u8>);
+pub(super) struct FileBytes(
+    #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")] pub(super) Vec<u8>,
+);
 
 impl Source {
     /// A database of a node that was opened on a restored backup of `version`.
@@ -206,7 +210,9 @@ impl Source {
                     page.records.push(row(id, cell, Account::of(&mut self.newest, user)?.state.blocked));
                 }
             }
-            if let (Range::Records(collection) | Range::Users(collection), Some(row)) = (page.cursor.range, page.records.last_mut()) {
+            if let (Range::Records(collection) | Range::Users(collection), Some(row)) =
+                (page.cursor.range, page.records.last_mut())
+            {
                 bytes += self.add_files(collection, &page.cursor.files, row).await?;
             }
             (bytes, taken) = (bytes + cell.value.len(), taken + 1);

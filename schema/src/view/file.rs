@@ -19,7 +19,12 @@ impl View<'_> {
     ///
     /// # Errors
     /// `TooLarge` as soon as the transaction is: one upload may be written to any number of records.
-    pub(crate) fn put_file(&mut self, place: FilePlace, old_size: usize, new: Option<&Content>) -> Result<(), TransactionError> {
+    pub(crate) fn put_file(
+        &mut self,
+        place: FilePlace,
+        old_size: usize,
+        new: Option<&Content>,
+    ) -> Result<(), TransactionError> {
         self.chunks(place).replace(self.transaction, old_size, new)?;
         if new.is_some() {
             self.transaction.check_size()?;

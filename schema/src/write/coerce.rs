@@ -222,7 +222,9 @@ impl<'a> Coercer<'a> {
                 draft.changes.push(relation::change(*self, field, is_new, input, path)?);
             }
             FieldKind::Embedded(_) if field.is_file() && *input != Input::Null => {
-                let fail = |sentence: String| path.fail(Code::BadUserInput, format!("{}.{}: {sentence}", collection.name, field.name));
+                let fail = |sentence: String| {
+                    path.fail(Code::BadUserInput, format!("{}.{}: {sentence}", collection.name, field.name))
+                };
                 let upload = Upload::parse(input).map_err(fail)?;
                 draft.values.push((field.id, upload.members().into_value()));
                 draft.files.push(GivenFile { field: field.id, upload, path: path.items() });

@@ -2,10 +2,10 @@
 //!
 //! Invariant: whatever writes a revision with another file has offered its bytes to the working set.
 
+use super::Origin;
 use super::hidden::Hidden;
 use super::revision::Revision;
 use super::working_set::WorkingSet;
-use super::Origin;
 use crate::catalog::{Collection, Field};
 use crate::file::{Content, FILE_BYTES_MAX, FILES_MAX, File, FileAddress, Upload, Uploads};
 use crate::input_path::InputPath;
@@ -54,7 +54,10 @@ impl MutationFiles {
             return Err(format!("One mutation has at most {FILES_MAX} files: send the others in another."));
         }
         if self.written.iter().map(|(_, size)| size).sum::<usize>() + file.size > self.bytes_max {
-            return Err(format!("The files of one mutation have at most {} bytes (limits.file_bytes_max).", self.bytes_max));
+            return Err(format!(
+                "The files of one mutation have at most {} bytes (limits.file_bytes_max).",
+                self.bytes_max
+            ));
         }
         self.written.push((file.sha256.clone(), file.size));
         Ok(())
@@ -62,7 +65,11 @@ impl MutationFiles {
 }
 
 /// The files that differ between two versions of a record.
-pub(super) fn changes(collection: &Collection, before: Option<Document<'_>>, after: Option<Document<'_>>) -> Vec<FileChange> {
+pub(super) fn changes(
+    collection: &Collection,
+    before: Option<Document<'_>>,
+    after: Option<Document<'_>>,
+) -> Vec<FileChange> {
     let change = |field: &Field| {
         let [old, new] = [before, after].map(|document| File::of(document?.field(field.id)));
         let is_changed = old.as_ref().map(|file| &file.sha256) != new.as_ref().map(|file| &file.sha256);
@@ -89,10 +96,14 @@ impl WorkingSet<'_> {
             let file = match old {
                 Some(old) if is_readable && upload.is(&old) => Some(old),
                 old => match self.accept(upload) {
-                    Ok(new) => Some(File { url: FileAddress::draw_url((collection, field), id, &new.name, self.runtime), ..new }),
+                    Ok(new) => Some(File {
+                        url: FileAddress::draw_url((collection, field), id, &new.name, self.runtime),
+                        ..new
+                    }),
                     Err(sentence) => {
                         let message = format!("{}.{}: {sentence}", collection.name, field.name);
-                        self.deferred.refuse(InputPath::Root(path).fail(Code::BadUserInput, message).of_field(&field.name));
+                        self.deferred
+                            .refuse(InputPath::Root(path).fail(Code::BadUserInput, message).of_field(&field.name));
                         old
                     }
                 },
@@ -107,7 +118,11 @@ impl WorkingSet<'_> {
     }
 
     /// Offers the bytes of a revision's new files, from the first of some earlier versions that has them.
-    pub(super) async fn offer_earlier(&mut self, revision: &Revision<'_>, versions: &[Version]) -> Result<(), TransactionError> {
+    pub(super) async fn offer_earlier(
+        &mut self,
+        revision: &Revision<'_>,
+        versions: &[Version],
+    ) -> Result<(), TransactionError> {
         for change in &revision.files {
             let Some(file) = &change.new else { continue };
             let place = (revision.collection.id, revision.id, change.field);
@@ -125,14 +140,25 @@ impl WorkingSet<'_> {
 
     /// The field of a revision whose new bytes were not offered, if any.
     pub(super) fn missing_file<'c>(&self, revision: &Revision<'c>) -> Option<&'c Field> {
-        let is_missing = |change: &&FileChange| change.new.as_ref().is_some_and(|file| !self.offered.contains_key(&file.sha256));
+        let is_missing =
+            |change: &&FileChange| change.new.as_ref().is_some_and(|file| !self.offered.contains_key(&file.sha256));
         revision.collection.field(revision.files.iter().find(is_missing)?.field)
     }
 
     /// Writes and deletes the chunks of a record's changed files.
-    pub(super) fn write_files(&mut self, collection: &Collection, id: DocumentId, changes: &[FileChange]) -> Result<(), TransactionError> {
+    pub(super) fn write_files(
+        &mut self,
+        collection: &Collection,
+        id: DocumentId,
+        changes: &[FileChange],
+    ) -> Result<(), TransactionError> {
         for FileChange { field, old_size, new } in changes {
-            let missing = || ApiError::new(Code::InternalServerError, format!("the bytes of a file of {} are missing", collection.name));
+            let missing = || {
+                ApiError::new(
+                    Code::InternalServerError,
+                    format!("the bytes of a file of {} are missing", collection.name),
+                )
+            };
             let content = new.as_ref().map(|file| self.offered.get(&file.sha256).ok_or_else(missing)).transpose()?;
             if new.is_some() && *old_size > 0 {
                 sometimes("a file is replaced");

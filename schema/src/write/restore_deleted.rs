@@ -43,7 +43,11 @@ impl WorkingSet<'_> {
     }
 
     /// Where a deleted record was last: in the snapshot, or before the commit that last changed it.
-    pub(super) async fn last_versions(&mut self, collection: &Collection, id: DocumentId) -> Result<Vec<Version>, TransactionError> {
+    pub(super) async fn last_versions(
+        &mut self,
+        collection: &Collection,
+        id: DocumentId,
+    ) -> Result<Vec<Version>, TransactionError> {
         let newest = self.view.version();
         let changes = self.view.versions(collection.id, id, newest, 1).await?;
         Ok([newest].into_iter().chain(changes.first().map(|change| Version(change.version.0 - 1))).collect())

@@ -34,7 +34,9 @@ impl Transfer<'_> {
     pub fn value(self, old: &Field, new: &Field, value: ValueRef<'_>) -> Result<Value, String> {
         let has_same_shape = old.list.is_some() == new.list.is_some();
         match (old.kind, new.kind) {
-            _ if old.is_file() != new.is_file() => Err("A File cannot be converted to or from another type.".to_owned()),
+            _ if old.is_file() != new.is_file() => {
+                Err("A File cannot be converted to or from another type.".to_owned())
+            }
             (FieldKind::Embedded(from), FieldKind::Embedded(to)) if has_same_shape => {
                 let types =
                     Object::of(self.then, Owner::Embedded(from)).zip(Object::of(self.today, Owner::Embedded(to)));

@@ -10,8 +10,8 @@ use super::report::Report;
 use super::search;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
 use super::{
-    access, account, bucket, caller_value, constraint, default, encryption, entry_point, file, function, key_conversion,
-    lifetime, table,
+    access, account, bucket, caller_value, constraint, default, encryption, entry_point, file, function,
+    key_conversion, lifetime, table,
 };
 use crate::Input;
 use crate::catalog::{

@@ -28,7 +28,8 @@ pub(super) struct FileNames {
 /// Adds the type to a document in which a field has it.
 pub(super) fn declare(document: &mut ast::Document) -> Option<FileNames> {
     let file = free_name(document, "File");
-    let mut fields = document.definitions.iter().filter_map(Definition::as_object_type_definition).flat_map(|it| &it.fields);
+    let mut fields =
+        document.definitions.iter().filter_map(Definition::as_object_type_definition).flat_map(|it| &it.fields);
     if !fields.any(|field| field.ty.inner_named_type().as_str() == file) {
         return None;
     }
@@ -47,7 +48,12 @@ fn free_name(document: &ast::Document, wanted: &str) -> String {
 }
 
 /// Reports the fields that cannot hold a file, and those that would be converted to or from one.
-pub(super) fn check(catalog: &Catalog, (shapes, ids): (&Shapes<'_>, &Ids), previous: Option<&Catalog>, report: &mut Report<'_>) {
+pub(super) fn check(
+    catalog: &Catalog,
+    (shapes, ids): (&Shapes<'_>, &Ids),
+    previous: Option<&Catalog>,
+    report: &mut Report<'_>,
+) {
     if !catalog.has_files() && !previous.is_some_and(Catalog::has_files) {
         return;
     }

@@ -104,7 +104,11 @@ impl<'a> Shapes<'a> {
 }
 
 /// Resolves the type of every field.
-pub(super) fn resolve<'a>(document: &'a Document<'a>, file_names: Option<FileNames>, report: &mut Report<'_>) -> Shapes<'a> {
+pub(super) fn resolve<'a>(
+    document: &'a Document<'a>,
+    file_names: Option<FileNames>,
+    report: &mut Report<'_>,
+) -> Shapes<'a> {
     let objects: BTreeMap<&str, ObjectAt> =
         document.objects.iter().enumerate().map(|(at, object)| (object.definition.name.as_str(), at)).collect();
     let enums: BTreeMap<&str, usize> =

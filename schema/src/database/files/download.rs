@@ -72,7 +72,8 @@ impl Download {
     pub fn chunk(&self, number: usize) -> BoxFuture<'_, Result<Vec<u8>, TransactionError>> {
         Box::pin(async move {
             let deadline = self.database.default_deadline();
-            let mut transaction = commit::begin(self.database.node(), Consistency::AtLeast(self.newest), deadline).await?;
+            let mut transaction =
+                commit::begin(self.database.node(), Consistency::AtLeast(self.newest), deadline).await?;
             transaction.read_only();
             if let Some(bytes) = self.chunks.read_one(&mut transaction, &self.file, number).await? {
                 return Ok(bytes);

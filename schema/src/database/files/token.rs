@@ -26,7 +26,8 @@ impl Database {
                 let grant = file_token::Grant::of(session, &mut attempt.transaction, database, attempt.now).await?;
                 // A database that only knows JWTs may have none yet.
                 auth::create_cursor_key(&mut attempt.transaction, database, runtime)?;
-                let key = auth::cursor_key(&mut attempt.transaction, database).await?.ok_or_else(auth::invalid_token)?;
+                let key =
+                    auth::cursor_key(&mut attempt.transaction, database).await?.ok_or_else(auth::invalid_token)?;
                 Ok(FileToken { token: grant.seal(key, runtime), expires_at: grant.expires_at })
             })
         });

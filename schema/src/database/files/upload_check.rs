@@ -24,7 +24,10 @@ impl Database {
             };
             let message = match places.iter().find(|place| !takes_upload(&ready, place)) {
                 _ if !ready.plan.mutation => "Only a mutation can have files: send this operation as JSON.".to_owned(),
-                Some(place) => format!("A file is mapped to the variable at {}, whose type is not Upload.", serde_json::json!(place)),
+                Some(place) => format!(
+                    "A file is mapped to the variable at {}, whose type is not Upload.",
+                    serde_json::json!(place)
+                ),
                 None => return None,
             };
             Some(response::refused(request, ready.plan.mutation, vec![ApiError::new(Code::BadUserInput, message)]))

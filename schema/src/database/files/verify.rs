@@ -32,7 +32,10 @@ pub(in crate::database) async fn problems(
             let chunks = Chunks { database, collection: collection.id, field: field.id, id };
             if problems.len() < PROBLEMS_MAX && chunks.read(transaction, &file).await?.is_none() {
                 let id = GlobalId { collection: collection.id, document: id };
-                problems.push(format!("{} {id} lacks the bytes of its {}, or they are damaged.", collection.name, field.name));
+                problems.push(format!(
+                    "{} {id} lacks the bytes of its {}, or they are damaged.",
+                    collection.name, field.name
+                ));
             }
         }
     }
@@ -42,7 +45,8 @@ pub(in crate::database) async fn problems(
         scan.range.start = key::successor(&last);
     }
     if stored > expected {
-        problems.push(format!("{}.{} has {stored} chunks, and its files have {expected}.", collection.name, field.name));
+        problems
+            .push(format!("{}.{} has {stored} chunks, and its files have {expected}.", collection.name, field.name));
     }
     Ok(problems)
 }

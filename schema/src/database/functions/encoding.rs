@@ -138,7 +138,9 @@ impl<'a> Encoder<'a> {
         let usual = if form.0.iter().any(|field| is_nested(&field.value)) { Arrays::Indexed } else { Arrays::Repeated };
         self.text = start;
         for Field { step, name, value } in &form.0 {
-            self.below(step, |it| it.write_pairs(&mut percent_encode(name.as_bytes()), value, arrays.unwrap_or(usual)))?;
+            self.below(step, |it| {
+                it.write_pairs(&mut percent_encode(name.as_bytes()), value, arrays.unwrap_or(usual))
+            })?;
         }
         Ok(self.text)
     }
@@ -204,7 +206,12 @@ impl<'a> Encoder<'a> {
             }),
             scalar => {
                 let separator = if self.text.is_empty() || self.text.ends_with(['?', '&']) { "" } else { "&" };
-                self.text.extend([separator, key.as_str(), "=", &percent_encode(text(scalar).unwrap_or_default().as_bytes())]);
+                self.text.extend([
+                    separator,
+                    key.as_str(),
+                    "=",
+                    &percent_encode(text(scalar).unwrap_or_default().as_bytes()),
+                ]);
                 self.note_secret();
                 if self.text.len() > FORM_BYTES_MAX {
                     return Err(format!("{} has more than {FORM_BYTES_MAX} bytes", self.at[0]));

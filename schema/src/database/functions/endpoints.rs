@@ -1,6 +1,7 @@
 //! What a node's configuration offers to the functions of one database: destinations, secrets and public values.
 
 use super::secret::NamedSecret;
+use super::signed_url::ObjectStore;
 use crate::did_you_mean;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,6 +11,8 @@ use std::time::Duration;
 pub struct Endpoints {
     /// By the names that `tx.send` accepts.
     pub destinations: BTreeMap<String, DestinationLimits>,
+    /// Those of them that `tx.signUrl` accepts.
+    pub stores: BTreeMap<String, ObjectStore>,
     /// By the names that `@hook(secret:)` and `tx` use.
     pub secrets: BTreeMap<String, NamedSecret>,
     /// `tx.env`.

@@ -26,6 +26,7 @@ mod pool;
 mod root;
 mod scheduler;
 mod secret;
+mod signed_url;
 mod steps;
 mod trigger;
 mod tx;
@@ -54,6 +55,7 @@ pub(super) use meter::Meter;
 pub use module::ModuleSource;
 pub use outgoing::Outgoing;
 pub use secret::NamedSecret;
+pub use signed_url::ObjectStore;
 pub(super) use tx::date_time;
 
 /// The largest job or request that a function adds. Each is kept on every node.

@@ -161,7 +161,7 @@ impl SendQuestion<'_> {
     }
 
     fn path(&self, slots: &mut Vec<SecretSlot>) -> Result<String, String> {
-        let mut path = path(self.request.path.as_deref().unwrap_or_default())?;
+        let mut path = checked_path(self.request.path.as_deref().unwrap_or_default())?;
         let Some(query) = self.request.query.as_ref().filter(|query| !query.0.is_empty()) else { return Ok(path) };
         if !path.contains('?') {
             path.push('?');
@@ -214,7 +214,8 @@ pub(super) fn checked_headers<'h>(given: impl Iterator<Item = &'h Field>) -> Res
     Ok(headers)
 }
 
-fn path(given: &str) -> Result<String, String> {
+/// A path that stays below a URL. The error is a message fragment.
+pub(super) fn checked_path(given: &str) -> Result<String, String> {
     if given.len() > HEAD_BYTES_MAX {
         return Err(format!("path has more than {HEAD_BYTES_MAX} bytes"));
     }
@@ -274,10 +275,10 @@ mod tests {
             "/#",
             "/\n",
         ];
-        assert_eq!(Vec::from_iter(leaving.into_iter().filter(|given| path(given).is_ok())), [""; 0]);
+        assert_eq!(Vec::from_iter(leaving.into_iter().filter(|given| checked_path(given).is_ok())), [""; 0]);
         let staying =
             [("", ""), ("a/b..c", "/a/b..c"), ("@host", "/@host"), (".host", "/.host"), ("?to=../a", "?to=../a")];
-        assert_eq!(staying.map(|(given, _)| path(given).unwrap()), staying.map(|(_, sent)| sent));
+        assert_eq!(staying.map(|(given, _)| checked_path(given).unwrap()), staying.map(|(_, sent)| sent));
     }
 
     #[test]

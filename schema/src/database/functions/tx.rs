@@ -8,6 +8,7 @@ use super::log::{Log, LogLevel, LogLine};
 use super::meter::Meter;
 use super::outgoing::SendQuestion;
 use super::secret::{SignQuestion, VerifyOptions, VerifyQuestion};
+use super::signed_url::UrlQuestion;
 use crate::database::jobs::{Later, QueueChange, Retries, Work};
 use crate::database::request::execution::Execution;
 use crate::scalar;
@@ -89,6 +90,8 @@ enum Question<'a> {
     },
     Env,
     Sign(SignQuestion),
+    #[serde(rename = "signUrl")]
+    SignUrl(UrlQuestion),
     Verify(VerifyQuestion),
     #[serde(rename = "verifyWith")]
     VerifyWith(VerifyOptions),
@@ -147,7 +150,10 @@ impl Tx {
 
     fn value(&mut self, question: Question<'_>, meter: &Meter) -> Result<String, Refusal> {
         if matches!(question, Question::Token | Question::Fail { .. } | Question::Later { .. } | Question::Send { .. })
-            || matches!(question, Question::Cancel { .. } | Question::Sign(_) | Question::Respond(_))
+            || matches!(
+                question,
+                Question::Cancel { .. } | Question::Sign(_) | Question::SignUrl(_) | Question::Respond(_)
+            )
         {
             self.require_verified()?;
         }
@@ -177,6 +183,10 @@ impl Tx {
             }
             (Question::Env, _) => Ok(json!(self.endpoints.env).to_string()),
             (Question::Sign(question), _) => answer_of("sign", question.answer(&self.endpoints)),
+            (Question::SignUrl(question), purpose) => {
+                let now = if matches!(purpose, Purpose::Query) { self.rounded_time()? } else { self.line.time_micros };
+                answer_of("signUrl", question.answer(&self.endpoints, now))
+            }
             (Question::Verify(question), purpose) => {
                 let verdict = question.answer(&self.endpoints, purpose.credentials());
                 self.is_verified |= verdict == Ok(true);
@@ -187,7 +197,7 @@ impl Tx {
             }
             (Question::Respond(options), Purpose::Hook(hook)) => answer_of("respond", hook.respond(options)),
             (Question::Respond(_), _) => throw("tx.respond works only in a hook"),
-            (Question::Now, Purpose::Query) => self.rounded_time(),
+            (Question::Now, Purpose::Query) => Ok(date_time(self.rounded_time()?).to_string()),
             (Question::Token | Question::Seed, Purpose::Query) => {
                 throw("a query has no random numbers, because its result may depend only on data")
             }
@@ -263,14 +273,14 @@ impl Tx {
     }
 
     /// The time of a query.
-    fn rounded_time(&self) -> Result<String, Refusal> {
+    fn rounded_time(&self) -> Result<i64, Refusal> {
         // Any other export is called by an action, whose result is neither live nor shared.
         let Some(step) = self.catalog.logic.function(&self.line.function).map_or(Some(1), |it| it.clock_micros) else {
             let message = "this query has no clock: add clock: \"PT1M\" to its @function, for the time to the minute";
             return Err(Refusal::Throw(message.to_owned()));
         };
         let now = self.line.time_micros;
-        Ok(date_time(now - now.rem_euclid(step)).to_string())
+        Ok(now - now.rem_euclid(step))
     }
 }
 

@@ -305,7 +305,8 @@ impl<'a> Backfill<'a> {
             Task::Index(migrator, collection) => Ok(migrator.entries(transaction, collection, &records(rows)?).await?),
             Task::Link(links, from) => Ok(link(self.database, (links, from), transaction, rows).await.map(|()| 0)?),
             Task::Reseal => {
-                rows.iter().for_each(|(row, cell)| transaction.put(Space::Document, (**row).into(), cell.value.to_vec()));
+                rows.iter()
+                    .for_each(|(row, cell)| transaction.put(Space::Document, (**row).into(), cell.value.to_vec()));
                 Ok(0)
             }
             Task::Clear(space) => {

@@ -261,7 +261,8 @@ async fn delete_dropped(
     database: DatabaseId,
     pending: &PendingChange,
 ) -> Result<(), BackfillError> {
-    let range = |id: CollectionId| if id.has_chunks() { key::chunks(database, id) } else { key::documents(database, id) };
+    let range =
+        |id: CollectionId| if id.has_chunks() { key::chunks(database, id) } else { key::documents(database, id) };
     let documents = pending.drop_collections.iter().map(|id| (Space::Document, range(*id)));
     let entries = pending.drop_indexes.iter().map(|id| (Space::Index, KeyRange::prefix(&key::index(database, *id))));
     for (number, (space, range)) in (0..).zip(documents.chain(entries)) {

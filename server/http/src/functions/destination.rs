@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::time::timeout;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Uri, header};
-use vivarium_schema::database::{DestinationLimits, NamedSecret, Outgoing, Reply};
-use vivarium_schema::hex;
+use vivarium_schema::database::{DestinationLimits, NamedSecret, ObjectStore, Outgoing, Reply};
+use vivarium_schema::{hex, s3};
 use vivarium_storage::meter::RequestMemory;
 
 const SIGNATURE: HeaderName = HeaderName::from_static("vivarium-signature");
@@ -38,6 +38,8 @@ pub(crate) struct Credentials {
     pub webhook_secret: Option<NamedSecret>,
     /// The values of the secrets that they may carry.
     pub secrets: BTreeMap<String, String>,
+    /// It signs each attempt as S3 wants it.
+    pub store: Option<ObjectStore>,
 }
 
 /// One attempt at a request.
@@ -64,6 +66,10 @@ impl Destination {
     ) -> Result<Destination, String> {
         let client = Client::new(url.clone(), ca_file, limits.concurrency)?;
         Ok(Destination { url, credentials, limits, client })
+    }
+
+    pub(super) fn store(&self) -> Option<&ObjectStore> {
+        self.credentials.store.as_ref()
     }
 
     /// Sends a request once. An error means that there is no complete reply; the request may have arrived.
@@ -131,8 +137,41 @@ impl Destination {
             headers.insert(WEBHOOK_TIMESTAMP, HeaderValue::from(seconds));
             headers.insert(WEBHOOK_SIGNATURE, HeaderValue::try_from(signed)?);
         }
+        if let Some(store) = self.store() {
+            sign_for_store(store, &mut request, body, seconds)?;
+        }
         Ok(request)
     }
+}
+
+/// Signs the type and all `x-amz-` headers of a request, as a store demands.
+fn sign_for_store(
+    store: &ObjectStore,
+    request: &mut Request<()>,
+    body: &str,
+    seconds: u64,
+) -> Result<(), ureq::http::Error> {
+    for own in ["x-amz-date", "x-amz-content-sha256"] {
+        request.headers_mut().remove(own);
+    }
+    let is_signed = |name: &str| name.starts_with("x-amz-") || matches!(name, "content-type" | "content-md5");
+    let headers = request.headers().iter().filter(|(name, _)| is_signed(name.as_str()));
+    let headers =
+        headers.map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()));
+    let unsigned = s3::Request {
+        method: request.method().as_str(),
+        host: &store.host,
+        target: request.uri().path_and_query().map_or("/", |target| target.as_str()),
+        headers: &Vec::from_iter(headers),
+        time_seconds: seconds,
+    };
+    let signed = store.signer.sign(&unsigned, body.as_bytes());
+    *request.uri_mut() = format!("{}://{}{}", store.scheme, store.host, signed.target).parse()?;
+    request.headers_mut().insert(header::HOST, HeaderValue::try_from(&store.host)?);
+    for (name, value) in signed.headers {
+        request.headers_mut().insert(HeaderName::try_from(name)?, HeaderValue::try_from(value)?);
+    }
+    Ok(())
 }
 
 /// Whether only the client itself sets this header.

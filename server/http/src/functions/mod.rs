@@ -1,7 +1,7 @@
 //! What a node gives to the functions of its databases: destinations, secrets, public values, and the sending of requests.
 //!
-//! Invariant: a module names a destination or a secret. It never learns a URL, a configured header, or a secret that is
-//! not listed as readable.
+//! Invariant: a module names a destination or a secret. It never learns a configured header, a secret that is not
+//! listed as readable, or the URL of a destination other than a store.
 
 mod answer;
 mod deliveries;
@@ -13,7 +13,7 @@ mod settings;
 pub use deliveries::deliver;
 pub(crate) use destination::{Call, Credentials, Destination};
 pub(crate) use settings::read_signing_key;
-pub use settings::{DestinationSettings, FunctionSettings, SecretFiles};
+pub use settings::{DestinationSettings, FunctionSettings, S3Settings, SecretFiles};
 
 use crate::config::SettingsError;
 use std::collections::BTreeMap;
@@ -66,6 +66,11 @@ impl FunctionServices {
     pub fn endpoints(&self) -> BTreeMap<String, Endpoints> {
         let endpoints = |database: &str, services: &Services| Endpoints {
             destinations: services.destinations.iter().map(|(name, it)| (name.clone(), it.limits.clone())).collect(),
+            stores: services
+                .destinations
+                .iter()
+                .filter_map(|(name, it)| Some((name.clone(), it.store()?.clone())))
+                .collect(),
             secrets: services.secrets.clone(),
             env: services.env.clone(),
             section: Self::section(database).trim_start_matches("functions").to_owned(),

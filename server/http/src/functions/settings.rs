@@ -14,7 +14,8 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ureq::http::{HeaderMap, HeaderName, HeaderValue, Uri};
-use vivarium_schema::database::{DestinationLimits, NamedSecret};
+use vivarium_schema::database::{DestinationLimits, NamedSecret, ObjectStore};
+use vivarium_schema::s3::Signer;
 
 /// 128 bits in hexadecimal.
 const SIGNING_KEY_BYTES_MIN: usize = 32;
@@ -82,6 +83,48 @@ pub struct DestinationSettings {
     /// The secrets that its requests may carry.
     #[serde(default)]
     pub secrets: BTreeSet<String>,
+    /// Set for an S3-compatible store.
+    pub s3: Option<S3Settings>,
+}
+
+/// The key that signs the requests to an S3-compatible store.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct S3Settings {
+    /// The store's region.
+    pub region: String,
+    /// The public half of the key.
+    pub access_key_id: String,
+    /// The file with its secret half.
+    pub secret_file: PathBuf,
+}
+
+impl S3Settings {
+    /// The error is a message fragment.
+    fn load(&self, url: &Uri) -> Result<ObjectStore, String> {
+        let is_word =
+            |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic() && !b"/,".contains(&byte));
+        if !is_word(&self.region) || !is_word(&self.access_key_id) {
+            return Err("s3.region and s3.access_key_id are each one word".to_owned());
+        }
+        if url.query().is_some() {
+            return Err("the url of a store has no query".to_owned());
+        }
+        let secret = read_secret(&self.secret_file)?;
+        if secret.is_empty() {
+            return Err(format!("{} is empty", self.secret_file.display()));
+        }
+        let scheme = url.scheme_str().unwrap_or_default();
+        // A browser leaves the scheme's own port out of `Host`.
+        let port = url.port_u16().filter(|port| *port != if scheme == "https" { 443 } else { 80 });
+        let name = url.host().unwrap_or_default().to_ascii_lowercase();
+        Ok(ObjectStore {
+            scheme: scheme.to_owned(),
+            host: name + &port.map(|port| format!(":{port}")).unwrap_or_default(),
+            path: url.path().trim_end_matches('/').to_owned(),
+            signer: Signer { region: self.region.clone(), access_key_id: self.access_key_id.clone(), secret },
+        })
+    }
 }
 
 impl SecretFiles {
@@ -109,7 +152,11 @@ impl DestinationSettings {
         let secrets = self.secrets.iter().map(|name| Ok((name.clone(), secret_text(all_secrets, name)?)));
         let secrets = secrets.collect::<Result<_, String>>()?;
         let webhook_secret = self.webhook_secret.as_ref().map(|name| webhook_secret(all_secrets, name)).transpose()?;
-        let credentials = Credentials { headers, key, webhook_secret, secrets };
+        let store = self.s3.as_ref().map(|s3| s3.load(&url)).transpose()?;
+        if store.is_some() && headers.contains_key("authorization") {
+            return Err("s3 sets the header Authorization itself".to_owned());
+        }
+        let credentials = Credentials { headers, key, webhook_secret, secrets, store };
         let ca_file = self.ca_file.as_deref().map(expanded).transpose()?;
         Destination::new(url, credentials, self.limits()?, ca_file.as_deref())
     }

@@ -1,5 +1,5 @@
 /** What an action has in place of a transaction. */
-export interface Ctx extends Pick<Tx, "user" | "now" | "token" | "env" | "secret" | "sign"> {
+export interface Ctx extends Pick<Tx, "user" | "now" | "token" | "env" | "secret" | "sign" | "signUrl"> {
   /** Sends a request once to a destination of the node's configuration. Throws a `FetchError` if no answer comes. */
   fetch(destination: string, request?: Omit<Request, "then" | "context" | "attempts" | "onGiveUp">): Promise<FetchResponse>;
   /** Runs an export in a transaction of its own, as the same caller. Gives its result, or throws an {@link OperationError}. */

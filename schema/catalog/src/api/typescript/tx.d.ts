@@ -24,6 +24,8 @@ export interface Tx {
   secret(name: string, options?: { prefix?: string }): Secret;
   /** The HMAC of a text under a secret. The defaults are SHA-256 and hexadecimal. */
   sign(name: string, text: string, options?: { algorithm?: Hash; encoding?: "hex" | "base64" | "base64url" }): string;
+  /** A URL for one request to a destination with `s3`. A PUT needs its `length`. In a query only with `@function(clock:)`. */
+  signUrl(destination: string, request: { method?: "GET" | "HEAD" | "PUT" | "DELETE"; path: string; length?: number; type?: string; query?: Record<string, string>; expires?: string }): string;
   /** Whether a signature, in hexadecimal or base64, is that of `text`. The defaults are HMAC-SHA256 and the hook's secret. */
   verify(text: string, signature: string | undefined | (string | undefined)[], options?: { algorithm?: Hash | "Ed25519"; secret?: string }): boolean;
   /** Whether `token` is the secret. */

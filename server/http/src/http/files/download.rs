@@ -25,7 +25,8 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
     let address = FileAddress::parse(context.route.split(request.uri().path()).1)
         .ok_or_else(|| HttpError::of(Code::NotFound, "This is not the url of a file. Read that from its record."))?;
     let at = parameter(request, "at").map(|text| text.parse().map(Version)).transpose();
-    let at = at.map_err(|_| HttpError::bad_request("The parameter at is the version in the url of an earlier file."))?;
+    let at =
+        at.map_err(|_| HttpError::bad_request("The parameter at is the version in the url of an earlier file."))?;
     let allowance = Allowance::of(service, caller, database);
     let _slots = allowance.admit(service).await?;
     let download = database.download(&caller.session, address, at).await?;
@@ -55,7 +56,8 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
 
 /// The headers that do not depend on the request.
 fn head(file: &File) -> ResponseBuilder {
-    let disposition = if is_inline(&file.media_type) || mutant("uploaded-page-is-inline") { "inline" } else { "attachment" };
+    let disposition =
+        if is_inline(&file.media_type) || mutant("uploaded-page-is-inline") { "inline" } else { "attachment" };
     let is_plain = |each: char| each == ' ' || each.is_ascii_graphic() && !matches!(each, '"' | '%' | ';');
     let ascii = file.name.replace(|each| !is_plain(each), "_");
     let encoded = percent_encode(file.name.as_bytes());
@@ -69,11 +71,16 @@ fn head(file: &File) -> ResponseBuilder {
         .header(header::CACHE_CONTROL, CACHE_CONTROL)
         .header(header::VARY, "Authorization, Vivarium-As");
     // Browsers do not show a PDF in a sandbox. Their viewers have an origin of their own.
-    if file.media_type == "application/pdf" { response } else { response.header(header::CONTENT_SECURITY_POLICY, "sandbox") }
+    if file.media_type == "application/pdf" {
+        response
+    } else {
+        response.header(header::CONTENT_SECURITY_POLICY, "sandbox")
+    }
 }
 
 fn unsatisfiable(size: usize) -> HttpError {
     let message = format!("The file has {size} bytes, and the range has none of them.");
     let content_range = HeaderValue::try_from(format!("bytes */{size}")).expect("it is ASCII");
-    HttpError::new(StatusCode::RANGE_NOT_SATISFIABLE, Code::BadUserInput, message).with_header(header::CONTENT_RANGE, content_range)
+    HttpError::new(StatusCode::RANGE_NOT_SATISFIABLE, Code::BadUserInput, message)
+        .with_header(header::CONTENT_RANGE, content_range)
 }

@@ -22,7 +22,9 @@ impl FileMap {
         let paths: BTreeMap<String, Vec<String>> = serde_json::from_slice(map)
             .map_err(|_| HttpError::bad_request(r#"The part "map" must be JSON like {"0": ["variables.file"]}."#))?;
         if paths.len() > FILES_MAX || paths.values().map(Vec::len).sum::<usize>() > PLACES_MAX {
-            let message = format!("One mutation has at most {FILES_MAX} files, in {PLACES_MAX} places. Send the others in another.");
+            let message = format!(
+                "One mutation has at most {FILES_MAX} files, in {PLACES_MAX} places. Send the others in another."
+            );
             return Err(HttpError::bad_request(message));
         }
         let variables = untrusted_json::from_str(variables.unwrap_or("{}"))

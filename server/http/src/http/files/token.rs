@@ -16,7 +16,9 @@ pub async fn issue(context: &RequestContext<'_>, caller: &Caller, request: &Requ
     }
     // Otherwise an admin would take its own rights for those of the user that it names.
     if request.headers().contains_key(&crate::http::credential::VIEW_AS) {
-        return Err(HttpError::bad_request("A file token cannot stand for another caller. Send Vivarium-As with the download."));
+        return Err(HttpError::bad_request(
+            "A file token cannot stand for another caller. Send Vivarium-As with the download.",
+        ));
     }
     let issued = context.service.database(caller)?.file_token(&caller.session).await?;
     let mut expires_at = Vec::new();
@@ -31,7 +33,11 @@ pub fn parameter<'r>(request: &'r Request, name: &str) -> Option<&'r str> {
 }
 
 /// The session that the token of a download stands for; that of a visitor if it has none.
-pub async fn session(context: &RequestContext<'_>, database: &Database, request: &Request) -> Result<Session, HttpError> {
+pub async fn session(
+    context: &RequestContext<'_>,
+    database: &Database,
+    request: &Request,
+) -> Result<Session, HttpError> {
     let Some(token) = parameter(request, "t") else { return Ok(context.anonymous()) };
     let session = database.open_file_token(token).await?;
     session.ok_or_else(|| context.reject_token("the file token is invalid, has expired, or its session has ended"))

@@ -53,12 +53,17 @@ pub fn is_upload(request: &Request) -> bool {
 ///
 /// # Errors
 /// 400, 408, 413, 415, 429 and 503.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Response, HttpError> {
+pub async fn handle(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &mut Request,
+) -> Result<Response, HttpError> {
     let (service, database) = (context.service, context.service.database(caller)?);
     let boundary = boundary(request)?;
     let (text_bytes_max, file_bytes_max) = (service.options().http.body_bytes_max, database.limits().file_bytes_max);
     let bytes_max = text_bytes_max.saturating_add(file_bytes_max + FRAMING_BYTES_MAX);
-    let expected = body::announced_bytes(request, bytes_max).map_err(|_| too_large(file_bytes_max))?.unwrap_or(bytes_max);
+    let expected =
+        body::announced_bytes(request, bytes_max).map_err(|_| too_large(file_bytes_max))?.unwrap_or(bytes_max);
     let _slot = hold(context, caller, database)?;
     let allowance = Allowance::of(service, caller, database);
     let claim = database.request_memory().claim_body(expected, body::sender(caller, &allowance));
@@ -105,7 +110,9 @@ fn boundary(request: &Request) -> Result<String, HttpError> {
         let message = "A multipart request needs one of the headers Authorization, Idempotency-Key and \
                        Apollo-Require-Preflight, which a form of another site cannot send.";
         let refusal = HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message);
-        return Err(refusal.with_header(HeaderName::from_static("accept-post"), HeaderValue::from_static("application/json")));
+        return Err(
+            refusal.with_header(HeaderName::from_static("accept-post"), HeaderValue::from_static("application/json"))
+        );
     }
     graphql::require_uncompressed(headers)?;
     multer::parse_boundary(request.content_type().unwrap_or_default())
@@ -131,7 +138,8 @@ fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> R
 impl Parts {
     /// The next part, which must have this name.
     async fn text(&mut self, name: &str, bytes_max: usize) -> Result<Vec<u8>, HttpError> {
-        let misplaced = || HttpError::bad_request("A multipart request has the parts operations and map, and then its files.");
+        let misplaced =
+            || HttpError::bad_request("A multipart request has the parts operations and map, and then its files.");
         let part = self.next().await?.filter(|part| part.name() == Some(name)).ok_or_else(misplaced)?;
         self.bytes(part, bytes_max).await?.ok_or_else(|| body_refusal(BodyError::TooLarge, bytes_max))
     }
@@ -142,7 +150,9 @@ impl Parts {
         while let Some(part) = self.next().await? {
             let name = part.name().unwrap_or_default().to_owned();
             if !map.awaits(&name) {
-                return Err(HttpError::bad_request(format!("The part \"{name:.40}\" is not in the map, or comes twice.")));
+                return Err(HttpError::bad_request(format!(
+                    "The part \"{name:.40}\" is not in the map, or comes twice."
+                )));
             }
             // Browsers and curl escape a quotation mark so.
             let file_name = part.file_name().unwrap_or_default().replace("%22", "\"");
@@ -150,13 +160,19 @@ impl Parts {
             let media_type = String::from_utf8_lossy(media_type).into_owned();
             let bytes = self.bytes(part, left).await?.ok_or_else(|| too_large(bytes_max))?;
             left -= bytes.len();
-            let content = tokio::task::spawn_blocking(|| Content::new(bytes)).await.map_err(|_| HttpError::stopping())?;
+            let content =
+                tokio::task::spawn_blocking(|| Content::new(bytes)).await.map_err(|_| HttpError::stopping())?;
             let size = content.bytes().len();
-            map.fill(&name, &json!({ "name": file_name, "type": media_type, "size": size, "sha256": content.sha256() }));
+            map.fill(
+                &name,
+                &json!({ "name": file_name, "type": media_type, "size": size, "sha256": content.sha256() }),
+            );
             files.push(content);
         }
         match map.missing() {
-            Some(name) => Err(HttpError::bad_request(format!("The map names the file \"{name:.40}\", which the request lacks."))),
+            Some(name) => {
+                Err(HttpError::bad_request(format!("The map names the file \"{name:.40}\", which the request lacks.")))
+            }
             None => Ok(files),
         }
     }
@@ -184,10 +200,14 @@ async fn arrival<T>(deadline: Instant, read: impl Future<Output = multer::Result
     match timeout_at(deadline, read).await {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(multer::Error::StreamSizeExceeded { limit })) => {
-            let message = format!("The body is larger than {limit} bytes (limits.file_bytes_max and http.body_bytes_max).");
+            let message =
+                format!("The body is larger than {limit} bytes (limits.file_bytes_max and http.body_bytes_max).");
             Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BadUserInput, message))
         }
-        Ok(Err(error)) => Err(HttpError::bad_request(format!("The multipart body is incomplete or malformed: {:.200}.", error.to_string()))),
+        Ok(Err(error)) => Err(HttpError::bad_request(format!(
+            "The multipart body is incomplete or malformed: {:.200}.",
+            error.to_string()
+        ))),
         Err(_) => Err(body_refusal(BodyError::TooSlow, 0)),
     }
 }

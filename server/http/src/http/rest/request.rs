@@ -159,7 +159,9 @@ pub async fn read_body(
     let body = body::read_counted(context, caller, request, with_files).await;
     let body = body.map_err(|error| match error {
         BodyError::TooLarge if with_files > bytes_max => {
-            let message = format!("The body is larger than {with_files} bytes (limits.file_bytes_max in base64, and http.body_bytes_max).");
+            let message = format!(
+                "The body is larger than {with_files} bytes (limits.file_bytes_max in base64, and http.body_bytes_max)."
+            );
             HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BadUserInput, message)
         }
         error => body_refusal(error, bytes_max),

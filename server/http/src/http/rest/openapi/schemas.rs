@@ -211,7 +211,9 @@ impl<'a> Schemas<'a> {
     fn input(&mut self, field: &'a Field, write: Write) -> Value {
         let one = match Shape::of(self.catalog, field) {
             Shape::Plain => self.plain_input(field),
-            Shape::Embedded(file) if field.is_file() => json!({ "anyOf": [upload(), self.refer(Component::Value(file))] }),
+            Shape::Embedded(file) if field.is_file() => {
+                json!({ "anyOf": [upload(), self.refer(Component::Value(file))] })
+            }
             Shape::Embedded(embedded) => self.refer(Component::ValueInput(embedded)),
             Shape::Record(target) => self.relation(field, target, write),
         };
