@@ -6,12 +6,12 @@ use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 use vivarium_schema::convert::{Product, Refusal, convert};
 
-/// Convert a GraphQL schema of Fauna, Dgraph or Amplify.
+/// Convert a schema of Fauna, Dgraph, Amplify or Prisma.
 #[derive(Args)]
 pub struct Convert {
     /// The other product's schema file; `-` for standard input
     file: PathBuf,
-    /// The product; by default the file's directives tell
+    /// The product; by default the file's language and directives tell
     #[arg(long, value_name = "PRODUCT")]
     from: Option<Source>,
 }
@@ -21,6 +21,7 @@ enum Source {
     Fauna,
     Dgraph,
     Amplify,
+    Prisma,
 }
 
 impl Convert {
@@ -34,6 +35,7 @@ impl Convert {
             Source::Fauna => Product::Fauna,
             Source::Dgraph => Product::Dgraph,
             Source::Amplify => Product::Amplify,
+            Source::Prisma => Product::Prisma,
         });
         let converted = convert(&text, product).map_err(|refusal| self.refused(&text, refusal))?;
         output::data(&converted.sdl)?;
@@ -57,7 +59,7 @@ impl Convert {
             }
             Refusal::UnknownProduct => (
                 Exit::Usage,
-                format!("{name} does not show which product it is for: pass --from fauna, dgraph or amplify."),
+                format!("{name} does not show which product it is for: pass --from fauna, dgraph, amplify or prisma."),
             ),
             Refusal::AlreadyConverted => (
                 Exit::Usage,

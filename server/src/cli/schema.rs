@@ -34,7 +34,7 @@ pub enum Schema {
     Types(super::schema_types::Types),
     /// Infer a schema from CSV and JSON files
     Infer(super::infer::Infer),
-    /// Convert a GraphQL schema of Fauna, Dgraph or Amplify
+    /// Convert a schema of Fauna, Dgraph, Amplify or Prisma
     Convert(super::convert::Convert),
 }
 

@@ -26,7 +26,7 @@ fn a_schema_is_converted_without_a_server() {
     for (input, expected, advice) in [
         (plain, 2, "--from"),
         (sdl.as_str(), 2, "already"),
-        ("collection Todo {\n  title: String\n}", 4, "schema infer"),
+        ("collection Todo {\n  title: String\n}", 0, "Converted from Fauna"),
         (wide.as_str(), 4, "does not compile yet"),
     ] {
         let (code, _, message) = with_input(&["schema", "convert", "-"], input);

@@ -1,6 +1,7 @@
 //! The directives and scalars of the other products: how to recognize them, and what takes their place here.
 
 use super::Product::{self, Amplify, Dgraph, Fauna};
+use super::tokens::Language;
 use crate::sdl::SchemaError;
 use apollo_compiler::ast::{Definition, Directive, Document};
 
@@ -34,7 +35,7 @@ const DIRECTIVES: &[(&str, &[&str], Product, &str)] = &[
     ("lambda", &[], Dgraph, SERVER_CODE),
     ("lambdaOnMutate", &[], Dgraph, "@trigger runs a function on each change."),
     ("remote", &[], Dgraph, SERVER_CODE),
-    ("embedding", &[], Dgraph, "There is no vector search."),
+    ("embedding", &[], Dgraph, "An embedding is a Vector with @vector(dimensions:)."),
     ("model", &[], Amplify, "A type with @collection stores records, and its operations: limit the API."),
     ("auth", &["rules"], Amplify, RULES),
     ("primaryKey", &[], Amplify, INDEX),
@@ -89,21 +90,32 @@ pub(crate) fn of_type(name: &str) -> Option<String> {
     Some(format!("{name} is a scalar of {}: write {ours}. {CONVERT}", product.name()))
 }
 
-/// The one error for a text in Fauna's later schema language.
-pub(crate) fn of_fsl(text: &str) -> Option<SchemaError> {
-    let is_fsl = |line: &str| {
-        let Some((keyword, rest)) = line.split_once(' ') else { return false };
+/// The one error for a text in a schema language that is not GraphQL.
+pub(crate) fn of_language(text: &str) -> Option<SchemaError> {
+    let (line, language) = language(text)?;
+    let name = match language {
+        Language::Fsl => "FSL, a schema language of Fauna",
+        Language::Prisma => "a schema of Prisma",
+    };
+    let message = format!("This is {name}, and not GraphQL. {CONVERT}");
+    Some(SchemaError { message, line: u32::try_from(line + 1).unwrap_or(u32::MAX), column: 1, rule: "foreign-schema" })
+}
+
+/// The language of a text that is not GraphQL, and the first line that shows it, from 0.
+pub(super) fn language(text: &str) -> Option<(usize, Language)> {
+    let of_line = |line: &str| {
+        let (keyword, rest) = line.trim_start_matches('\u{feff}').split_once(' ')?;
         let name = rest.trim_start_matches("provider ").trim_start();
         let after = name.trim_start_matches(|letter: char| letter.is_ascii_alphanumeric() || letter == '_');
-        ["collection", "function", "role", "access"].contains(&keyword)
-            && after.len() < name.len()
-            && after.trim_start().starts_with(['{', '('])
+        match keyword {
+            _ if after.len() == name.len() || !after.trim_start().starts_with(['{', '(']) => None,
+            "collection" | "function" | "role" | "access" => Some(Language::Fsl),
+            "model" | "datasource" | "generator" => Some(Language::Prisma),
+            _ => None,
+        }
     };
-    let line = text.lines().position(is_fsl)?;
-    let message = "This is FSL, a schema language of Fauna that is not GraphQL. `vivarium schema convert` reads \
-                   Fauna's GraphQL schemas; without one, run `vivarium schema infer` on the exported files.";
-    let line = u32::try_from(line + 1).unwrap_or(u32::MAX);
-    Some(SchemaError { message: message.to_owned(), line, column: 1, rule: "foreign-schema" })
+    let end = if text.contains('\n') { '\n' } else { '\r' };
+    text.split(end).enumerate().find_map(|(at, line)| Some((at, of_line(line)?)))
 }
 
 /// Our scalar for another product's.

@@ -19,6 +19,18 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
         defaults(each);
     }
     amplify_relation::apply(draft);
+    draft.types.iter_mut().filter(|each| each.is_collection()).for_each(search);
+}
+
+/// `@searchable` finds the words of every text.
+fn search(each: &mut Type) {
+    if each.head.take("searchable", &["queries"]).is_empty() {
+        return;
+    }
+    let owners = amplify_rule::owner_fields(each);
+    let texts = each.fields.iter_mut().filter(|it| it.of == "String" && !it.is_source_id && !it.is_left_out);
+    texts.filter(|it| !owners.contains(&it.head.name)).for_each(|it| it.head.ours.push("@search".to_owned()));
+    each.head.notes.say("In place of @searchable, the list takes search: over the fields with @search, and has groups.");
 }
 
 /// The primary key becomes the first index.

@@ -82,8 +82,7 @@ fn complete(draft: &mut Draft<'_>, at: FieldAt, side: &Side, sides: &BTreeMap<Fi
         )),
         Some(other) if is_list && draft.field(other).list.is_some() => {
             if at < other {
-                let text = "Amplify keeps these links in a table of their own. Connect them after the import.";
-                draft.field_mut(at).head.notes.task(text);
+                draft.link_table(at, side.name.as_deref());
             }
         }
         _ if side.directive == "manyToMany" || side.directive == "belongsTo" && inverse.is_some() => {}

@@ -3,12 +3,16 @@
 use super::Product;
 use super::draft::{Draft, Field, Index, Kind, Type, argument, member};
 
-/// The kinds of `@search` that find words or parts of a text, or neighbours. An ordered index serves all others.
-const UNORDERED: [&str; 8] = ["term", "fulltext", "trigram", "regexp", "ngram", "geo", "point", "hnsw"];
+/// The metrics of `hnsw`, and ours.
+const METRICS: [(&str, &str); 3] = [("euclid", "EUCLIDEAN"), ("cosine", "COSINE"), ("dotproduct", "DOT")];
 
 pub(super) fn apply(draft: &mut Draft<'_>) {
     if draft.source.contains("Dgraph.Authorization") {
         draft.notes.task("the settings of Dgraph.Authorization were not copied. Configure the server for these JWTs.");
+    }
+    if draft.find("Point").is_none() {
+        let fields = draft.types.iter_mut().flat_map(|each| &mut each.fields);
+        fields.filter(|field| field.of == "Point").for_each(|field| field.of = "GeoPoint".to_owned());
     }
     for each in draft.types.iter_mut().filter(|each| each.kind == Kind::Embedded) {
         if each.head.get("remote").is_none() {
@@ -45,6 +49,7 @@ fn collection(each: &mut Type) {
     }
     for field in &mut each.fields {
         let unique = !field.head.take("id", &[]).is_empty();
+        embedding(field);
         if search(field) || unique {
             each.indexes.push(Index { name: None, fields: vec![field.head.name.clone()], unique });
         }
@@ -52,24 +57,47 @@ fn collection(each: &mut Type) {
     }
 }
 
-/// Returns whether the field needs an index.
+/// Dgraph's schema does not say how many dimensions a vector has.
+fn embedding(field: &mut Field) {
+    if field.of != "Float" || field.list.is_none() || field.head.take("embedding", &[]).is_empty() {
+        return;
+    }
+    (field.of, field.list) = ("Vector".to_owned(), None);
+    let by = field.head.take("search", &["by"]).iter().flat_map(|it| argument(it, "by")).collect::<String>();
+    let metric = METRICS.iter().find(|(theirs, _)| by.contains(theirs)).map_or("EUCLIDEAN", |(_, ours)| ours);
+    field.head.notes.task(&format!(
+        "to sort by distance, add @vector(dimensions: N, metric: {metric}), with the length of the vectors as N."
+    ));
+}
+
+/// Carries `@search` over, and returns whether the field needs an ordered index.
 fn search(field: &mut Field) -> bool {
     let Some(directive) = field.head.take("search", &["by"]).pop() else { return false };
     let mut kinds = argument(&directive, "by");
     if kinds.is_empty() {
         kinds.push(match field.of.as_str() {
             "String" => "term".to_owned(),
-            "Point" | "Polygon" | "MultiPolygon" => "geo".to_owned(),
+            "GeoPoint" | "Polygon" | "MultiPolygon" => "geo".to_owned(),
             _ => "exact".to_owned(),
         });
     }
-    let (unordered, ordered): (Vec<_>, Vec<_>) =
-        kinds.into_iter().partition(|kind| UNORDERED.iter().any(|name| kind.starts_with(name)));
-    if !unordered.is_empty() {
-        let instead = if field.of == "String" { " contains and regex work without one." } else { "" };
-        field.head.notes.task(&format!("there is no index for @search by {}.{instead}", unordered.join(", ")));
+    let mut take = |names: &[&str]| kinds.extract_if(.., |kind| names.iter().any(|it| kind.starts_with(it))).count() > 0;
+    match (take(&["fulltext"]), take(&["term", "ngram"])) {
+        // Dgraph stems a text without a language as English.
+        (true, _) => field.head.ours.push("@search(language: \"en\")".to_owned()),
+        (false, true) => field.head.ours.push("@search".to_owned()),
+        (false, false) => {}
     }
-    !ordered.is_empty()
+    if take(&["trigram", "regexp"]) {
+        field.head.ours.push("@index(kind: TRIGRAM)".to_owned());
+        field.head.notes.say("The trigrams serve contains and endsWith. regex works, and reads all records.");
+    }
+    match take(&["geo", "point", "polygon", "multiPolygon", "hnsw"]) {
+        true if field.of == "GeoPoint" => field.head.ours.push("@index(kind: GEO)".to_owned()),
+        true => field.head.notes.task("its @search was left out: only points and vectors are searched by distance."),
+        false => {}
+    }
+    !kinds.is_empty()
 }
 
 fn default(field: &mut Field) {

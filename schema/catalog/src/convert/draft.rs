@@ -4,6 +4,7 @@
 
 use super::Product;
 use super::notes::Notes;
+use super::tokens::{self, Token};
 use crate::sdl::{escaped, outline};
 use crate::{Input, catalog};
 use apollo_compiler::Node;
@@ -75,8 +76,12 @@ pub(super) struct Field {
     pub(super) is_list_of_lists: bool,
     /// The other side of its relation.
     pub(super) inverse: Option<FieldAt>,
+    /// The `onDelete` of its relation, unless that is the default.
+    pub(super) on_delete: Option<&'static str>,
     /// Its name in exported files, if that is not its own.
     pub(super) column: Option<String>,
+    /// The field of its target whose values that column has.
+    pub(super) references: Option<String>,
     /// Only its comments are printed.
     pub(super) is_left_out: bool,
     /// It holds the id that the record had in the source, and is printed first.
@@ -90,7 +95,11 @@ pub(super) struct Index {
     pub(super) unique: bool,
 }
 
-impl Draft<'_> {
+impl<'a> Draft<'a> {
+    pub(super) fn new(product: Product, source: &'a str) -> Draft<'a> {
+        Draft { product, source, notes: Notes::default(), types: Vec::new(), roots: Vec::new(), end: Notes::default() }
+    }
+
     pub(super) fn find(&self, name: &str) -> Option<usize> {
         self.types.iter().position(|each| each.head.name == name && each.kind != Kind::LeftOut)
     }
@@ -144,6 +153,13 @@ impl Draft<'_> {
         self.field_mut(other).inverse = Some(one);
     }
 
+    /// Says that the source keeps the links of a many-to-many relation apart, in a table that may have a name.
+    pub(super) fn link_table(&mut self, at: FieldAt, name: Option<&str>) {
+        let (product, head) = (self.product.name(), &mut self.types[at.0].fields[at.1].head);
+        head.notes.say(&format!("{product} keeps these links apart from the records. Import their file with the others."));
+        head.ours.extend(name.map(|name| format!("@table(name: {})", quoted(name))));
+    }
+
     /// A part of the source as it was written.
     pub(super) fn text<T: std::fmt::Display>(&self, part: &Node<T>) -> String {
         let written = part.location().and_then(|span| self.source.get(span.offset()..span.end_offset()));
@@ -152,6 +168,16 @@ impl Draft<'_> {
 }
 
 impl Head {
+    pub(super) fn named(name: &str) -> Head {
+        Head { name: name.to_owned(), ..Head::default() }
+    }
+
+    /// Adds a directive to print. Returns true, for a caller that tells whether it has carried something over.
+    pub(super) fn carry(&mut self, directive: String) -> bool {
+        self.ours.push(directive);
+        true
+    }
+
     pub(super) fn printed_name(&self) -> &str {
         self.renamed.as_deref().unwrap_or(&self.name)
     }
@@ -188,8 +214,7 @@ impl Type {
 
     /// Adds an optional field, and returns its index.
     pub(super) fn add(&mut self, name: &str, of: &str) -> usize {
-        let head = Head { name: name.to_owned(), ..Head::default() };
-        self.fields.push(Field { head, of: of.to_owned(), ..Field::default() });
+        self.fields.push(Field { head: Head::named(name), of: of.to_owned(), ..Field::default() });
         self.fields.len() - 1
     }
 
@@ -229,6 +254,30 @@ impl Field {
             outline::literal(&escaped(&Input::String(text.to_owned())))
         };
         self.head.ours.push(format!("@default(value: {value})"));
+    }
+
+    /// Adds a default that is a number, a string, a word or a list of these, and returns whether it is one.
+    pub(super) fn default_to_literal(&mut self, value: &[Token]) -> bool {
+        let is_enum = self.of != "String" && self.of != "JSON" && catalog::Scalar::named(&self.of).is_none();
+        let named = |text: &str| (is_enum && apollo_compiler::Name::new(text).is_ok()).then(|| text.to_owned());
+        let one = |value: &[Token]| match value {
+            [Token { kind: tokens::Kind::Word(word), .. }] => Some(word.clone()),
+            [Token { kind: tokens::Kind::Number(digits), .. }] => {
+                digits.parse::<serde_json::Number>().ok().map(|_| digits.clone())
+            }
+            [Token { kind: tokens::Kind::Text(text), .. }] => {
+                named(text).or_else(|| Some(outline::literal(&escaped(&Input::String(text.clone())))))
+            }
+            _ => None,
+        };
+        let literal = match value.first().filter(|_| value.len() == 1).and_then(|list| list.inside('[')) {
+            Some(elements) => {
+                let elements: Option<Vec<String>> = elements.iter().map(|element| one(&element.tokens)).collect();
+                elements.map(|elements| format!("[{}]", elements.join(", ")))
+            }
+            None => one(value),
+        };
+        literal.is_some_and(|literal| self.head.carry(format!("@default(value: {literal})")))
     }
 }
 

@@ -15,13 +15,9 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
     for at in draft.places() {
         let is_linked = |other: &Field| other.list.is_some() && draft.field(at).list.is_some();
         let is_many_to_many = draft.field(at).inverse.is_some_and(|other| at < other && is_linked(draft.field(other)));
-        let field = draft.field_mut(at);
-        field.head.take("relation", &["name"]);
+        let name = draft.field_mut(at).head.take("relation", &["name"]).iter().flat_map(|it| argument(it, "name")).next();
         if is_many_to_many {
-            field
-                .head
-                .notes
-                .task("Fauna keeps these links in a collection of their own. Connect them after the import.");
+            draft.link_table(at, name.as_deref());
         }
     }
     queries(draft);

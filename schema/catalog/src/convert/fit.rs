@@ -63,6 +63,9 @@ fn field_type(draft: &mut Draft<'_>, at: FieldAt) {
         )),
         Some(_) => {}
         // The prefix keeps a scalar apart from a declared type of the same name.
+        None if field.list.is_some() && Scalar::named(&of).is_some_and(Scalar::is_spatial) => {
+            as_json(field, &format!("there are no lists of {of}"));
+        }
         None => match advice::scalar(&of).or(Scalar::named(&of).map(Scalar::name)) {
             Some(scalar) => field.of = format!("{SCALAR}{scalar}"),
             None => as_json(field, &format!("there is no type {of}")),
@@ -116,6 +119,7 @@ fn names(each: &mut Type) {
             _ if field.is_left_out || field.head.renamed.is_some() => continue,
             (Kind::Interface | Kind::LeftOut, _) => continue,
             (Kind::Enum, _) if name.starts_with('_') => format!("VALUE{name}"),
+            (Kind::Enum, "true" | "false" | "null") => name.to_ascii_uppercase(),
             (Kind::Enum, _) => continue,
             (Kind::Collection, "id") => format!("{}Id", root_fields(each.head.name.trim_start_matches('_')).0),
             (_, "and" | "or" | "not") | (Kind::Embedded, "isNull") => format!("{name}Value"),
@@ -137,26 +141,34 @@ fn names(each: &mut Type) {
 }
 
 fn relation(draft: &mut Draft<'_>, at: FieldAt) {
-    if draft.target(at).is_none() {
-        return;
-    }
+    let Some(target) = draft.target(at).map(|target| &draft.types[target]) else { return };
+    let key = draft.field(at).references.as_ref().and_then(|name| target.find(name));
+    let key = key.map(|key| target.fields[key].head.printed_name().to_owned());
     let inverse = draft.field(at).inverse.filter(|other| !draft.field(*other).is_left_out);
     let other = inverse.map(|other| (other < at, draft.field(other).clone()));
     let field = draft.field_mut(at);
+    field.references = key;
     if field.list.is_some() {
         (field.list, field.required, field.column) = (Some(List { element_required: true }), true, None);
     }
-    let Some((is_earlier, other)) = other else {
-        if field.list.is_some() {
+    let mut arguments = Vec::new();
+    match other {
+        None if field.list.is_some() => {
             field.head.notes.say("This list has no other side. It keeps neither an order nor duplicates.");
         }
-        return;
-    };
-    if is_earlier && [&*field, &other].iter().all(|side| side.required && side.list.is_none()) {
-        field.required = false;
-        field.head.notes.say("This is optional now, because only one side of a relation can be required.");
+        None => {}
+        Some((is_earlier, other)) => {
+            if is_earlier && [&*field, &other].iter().all(|side| side.required && side.list.is_none()) {
+                field.required = false;
+                field.head.notes.say("This is optional now, because only one side of a relation can be required.");
+            }
+            arguments.push(format!("inverse: {}", quoted(other.head.printed_name())));
+        }
     }
-    field.head.ours.insert(0, format!("@relation(inverse: {})", quoted(other.head.printed_name())));
+    arguments.extend(field.on_delete.map(|action| format!("onDelete: {action}")));
+    if !arguments.is_empty() {
+        field.head.ours.insert(0, format!("@relation({})", arguments.join(", ")));
+    }
 }
 
 /// Turns a collection's indexes and the names in its files into directives.
@@ -181,7 +193,8 @@ fn keys(each: &mut Type) {
         }
     }
     for field in &mut each.fields {
-        field.head.ours.extend(field.column.as_ref().map(|column| format!("@column(name: {})", quoted(column))));
+        let key = field.references.as_ref().map_or_else(String::new, |key| format!(", references: {}", quoted(key)));
+        field.head.ours.extend(field.column.as_ref().map(|column| format!("@column(name: {}{key})", quoted(column))));
     }
 }
 

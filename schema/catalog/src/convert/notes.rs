@@ -25,6 +25,13 @@ impl Notes {
         self.0.push(line);
     }
 
+    /// Repeats a comment of the source, unless it is empty.
+    pub(super) fn comment(&mut self, text: &str) {
+        if !text.trim().is_empty() {
+            self.say(text);
+        }
+    }
+
     /// Says what was not carried over.
     pub(super) fn task(&mut self, text: &str) {
         self.say(&format!("{TASK}{text}"));

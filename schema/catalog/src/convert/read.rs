@@ -13,8 +13,7 @@ use std::collections::BTreeMap;
 
 /// Reads a document whose extensions are merged.
 pub(super) fn draft<'a>(source: &'a str, document: &Document, product: Product) -> Draft<'a> {
-    let (notes, end) = (Notes::default(), Notes::default());
-    let mut draft = Draft { product, source, notes, types: Vec::new(), roots: Vec::new(), end };
+    let mut draft = Draft::new(product, source);
     let mut reader = Reader { comments: comments(source, document) };
     let roots = root_types(document);
     let mut inputs = Vec::new();

@@ -114,7 +114,7 @@ pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
         return Ok(ast::Document::new());
     }
     ast::Document::parser().recursion_limit(RECURSION_MAX).parse_ast(sdl, "schema.graphql").map_err(|failed| {
-        if let Some(error) = advice::of_fsl(sdl) {
+        if let Some(error) = advice::of_language(sdl) {
             return vec![error];
         }
         let mut report = Report::new(&failed.partial.sources);

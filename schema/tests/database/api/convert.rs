@@ -69,3 +69,51 @@ fn damaged_schemas_never_panic() {
         }
     }
 }
+
+/// The schemas that are not GraphQL.
+const OTHER_LANGUAGES: [(&str, Product); 2] = [("fsl", Product::Fauna), ("prisma", Product::Prisma)];
+
+#[test]
+fn fsl_and_prisma_are_recognized_and_converted() {
+    for (ending, product) in OTHER_LANGUAGES {
+        let source = std::fs::read_to_string(path(product, ending)).unwrap();
+        let converted = convert(&source, None).unwrap();
+        assert_eq!((converted.product, &converted.errors), (product, &Vec::new()), "{}", converted.sdl);
+        let golden = path(product, &format!("{ending}.converted.graphql"));
+        if std::env::var_os("UPDATE_GOLDEN").is_some() {
+            std::fs::write(&golden, &converted.sdl).unwrap();
+        }
+        assert_eq!(converted.sdl, std::fs::read_to_string(&golden).unwrap());
+        assert!(!converted.sdl.contains("not-to-be-copied"));
+        assert_eq!(convert(&source.replace('\n', "\r\n"), Some(product)).unwrap().sdl, converted.sdl);
+    }
+}
+
+#[test]
+fn a_bracket_or_a_string_that_is_not_closed_is_located() {
+    let deep = format!("model A {{\n  a Int @default({}", "[".repeat(100));
+    for (source, line, words) in [
+        ("model A {\n  id Int @id\n", 1, "add }"),
+        ("collection A {\n  a: String = \"x\n}", 2, "string is not closed"),
+        ("collection A {\n  a: { b: Int ]\n}", 2, "closes no bracket"),
+        (&deep, 2, "nested more than"),
+    ] {
+        let Err(Refusal::Syntax(errors)) = convert(source, None) else { panic!("{source}") };
+        assert!(errors[0].line == line && errors[0].message.contains(words), "{source}: {errors:?}");
+    }
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_fsl_and_prisma_without_any_one_word_never_panic() {
+    for (ending, product) in OTHER_LANGUAGES {
+        let source = std::fs::read_to_string(path(product, ending)).unwrap();
+        let words = Vec::from_iter(source.split_inclusive([' ', '\n']));
+        for at in (0..words.len()).filter(|at| !words[*at].trim().is_empty()) {
+            let damaged = [&words[..at], &words[at + 1..]].concat().concat();
+            if let Ok(converted) = convert(&damaged, Some(product)) {
+                assert_eq!(converted.tasks, converted.sdl.matches("# To do: ").count(), "{damaged}");
+            }
+        }
+    }
+}

@@ -18,6 +18,7 @@ fn scalars(product: Product) -> [&'static str; 3] {
         Product::Fauna => ["Time", "Long", "Date"],
         Product::Dgraph => ["DateTime", "Int64", "Point"],
         Product::Amplify => ["AWSDateTime", "AWSJSON", "AWSEmail"],
+        Product::Prisma => unreachable!("its schemas are not GraphQL"),
     }
 }
 
@@ -47,6 +48,7 @@ fn directives(product: Product) -> (&'static [&'static str], &'static [&'static 
                 "@default(value: \"7\")",
             ],
         ),
+        Product::Prisma => unreachable!("its schemas are not GraphQL"),
     }
 }
 
