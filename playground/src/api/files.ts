@@ -18,6 +18,8 @@ export interface ReadOptions {
   encoding?: string;
   /** Whether the ' before a formula is the mark of an export for spreadsheets. */
   spreadsheet?: boolean;
+  /** Whether lines may omit the empty cells at their end. */
+  shortRows?: boolean;
   skip?: number;
   /** What separates the elements of a list within a cell. */
   listSeparator?: string;

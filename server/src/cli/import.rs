@@ -3,14 +3,14 @@
 use super::server_args::ServerArgs;
 use crate::client::Client;
 use crate::import::{
-    Destination, ImportOptions, ImportSource, Job, OnSummary, Rejects, SourceIdentity, Summary, import,
+    Destination, ImportOptions, ImportSource, Imported, Job, LinkFile, OnSummary, Rejects, SourceIdentity, Summary, import,
 };
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
-use vivarium_import::read::{self, ReadOptions, is_dump};
+use vivarium_import::read::{self, LinkTable, ReadOptions, is_dump};
 use vivarium_schema::bulk::{OnConflict, in_import_order};
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::{Catalog, counted, sdl};
@@ -21,7 +21,8 @@ use vivarium_sql::dump::Selection;
 pub struct Import {
     #[command(flatten)]
     server: ServerArgs,
-    /// The collection's type name [default: from the file name, as in Artist.jsonl]
+    /// The collection's type name, or a relation such as Post.tags for a table of links [default: from the file
+    /// name, as in Artist.jsonl]
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
     /// The files to import, in any order; `-` for standard input
@@ -131,8 +132,18 @@ impl Import {
     fn import_files(&self, client: Client, tell: OnSummary<'_>) -> Result<(), CliError> {
         let catalog = fetch_catalog(&client)?;
         let mut files: Vec<(&Path, &Collection)> = Vec::with_capacity(self.files.len());
+        let mut link_files = Vec::new();
         for file in &self.files {
-            files.push((file, self.collection(&catalog, file)?));
+            let name = self.collection_name(file)?;
+            match (read::collection(&catalog, &name), LinkTable::named(&catalog, &name)) {
+                (Some(collection), _) => files.push((file, collection)),
+                (None, Some(table)) => {
+                    let (source, rejects) = (ImportSource::open(file, "")?, self.rejects(file)?);
+                    let surveyed = LinkFile::survey((&catalog, table), source, rejects, &self.read);
+                    link_files.push(surveyed.map_err(|ended| ended.failure(Imported::default()))?);
+                }
+                (None, None) => return Err(CliError::new(Exit::Usage, unknown_file(&name, &catalog))),
+            }
         }
         let order = in_import_order(&catalog);
         files.sort_by_key(|(_, collection)| order.iter().position(|one| one.id == collection.id));
@@ -149,17 +160,22 @@ impl Import {
                 return Err(CliError::new(Exit::Usage, message));
             }
             known.push((source.name.clone(), source.identity.clone()));
-            let rejects = self.keep_going.then(|| {
-                let base = if file == Path::new("-") { Path::new("stdin") } else { file };
-                Rejects::to(PathBuf::from(format!("{}.rejects.jsonl", base.display())))
-            });
-            let rejects = rejects.transpose()?;
-            jobs.push(Job { collection: collection.id, source, rejects, parser: None });
+            jobs.push(Job { collection: collection.id, source, rejects: self.rejects(file)?, parser: None });
         }
         let options =
             ImportOptions { read: self.read.clone(), on_conflict: self.on_conflict(), ..ImportOptions::default() };
-        import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| tell(summary))
-            .map_err(|(ended, imported)| ended.failure(imported))
+        let destination = Destination::Server(client);
+        import(&destination, &catalog, jobs, &options, |summary, _| tell(summary))
+            .map_err(|(ended, imported)| ended.failure(imported))?;
+        for file in link_files {
+            tell(&file.import(&destination).map_err(|(ended, imported)| ended.failure(imported))?)?;
+        }
+        Ok(())
+    }
+
+    fn rejects(&self, file: &Path) -> Result<Option<Rejects>, CliError> {
+        let base = if file == Path::new("-") { Path::new("stdin") } else { file };
+        self.keep_going.then(|| Rejects::to(PathBuf::from(format!("{}.rejects.jsonl", base.display())))).transpose()
     }
 
     fn on_conflict(&self) -> OnConflict {
@@ -170,15 +186,14 @@ impl Import {
         }
     }
 
-    fn collection<'c>(&self, catalog: &'c Catalog, file: &Path) -> Result<&'c Collection, CliError> {
-        let name = match &self.collection {
-            Some(name) => name.clone(),
+    fn collection_name(&self, file: &Path) -> Result<String, CliError> {
+        match &self.collection {
+            Some(name) => Ok(name.clone()),
             None if file == Path::new("-") => {
-                return Err(CliError::new(Exit::Usage, "Specify the collection for standard input with --collection."));
+                Err(CliError::new(Exit::Usage, "Specify the collection for standard input with --collection."))
             }
-            None => read::stem(file),
-        };
-        read::collection(catalog, &name).ok_or_else(|| CliError::new(Exit::Usage, unknown_collection(&name, catalog)))
+            None => Ok(read::stem(file)),
+        }
     }
 
     fn print_summary(&self, summary: &Summary) -> Result<(), CliError> {
@@ -190,6 +205,7 @@ impl Import {
         } = summary;
         if let Some(links) = summary.links {
             output::print_info(&format!("{collection}: {} from {source} in {seconds:.1} s", counted(links, "link")));
+            print_reading(summary);
             return Ok(());
         }
         let rate = *records as f64 / seconds.max(0.001);
@@ -201,9 +217,7 @@ impl Import {
             "{collection}: {} from {source}{parts} in {seconds:.1} s ({rate:.0} a second)",
             counted(records, "record")
         ));
-        if !summary.reading.is_empty() {
-            output::print_info(&format!("Read as: {}.", summary.reading.join("; ")));
-        }
+        print_reading(summary);
         if *there > 0 && *created > 0 && *is_known_by_lines {
             output::print_info(&format!(
                 "{collection} has no unique key here, so lines are identified by file and content: a line changed since its \
@@ -218,6 +232,21 @@ impl Import {
             ));
         }
         Ok(())
+    }
+}
+
+fn print_reading(summary: &Summary) {
+    if !summary.reading.is_empty() {
+        output::print_info(&format!("Read as: {}.", summary.reading.join("; ")));
+    }
+}
+
+/// The message for a file that is named after no collection and no table of links.
+fn unknown_file(name: &str, catalog: &Catalog) -> String {
+    let message = unknown_collection(name, catalog);
+    match LinkTable::all(catalog).first() {
+        Some(table) => format!("{message} For a table of links, name its relation, as in {}.", table.name()),
+        None => message,
     }
 }
 

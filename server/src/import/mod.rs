@@ -3,6 +3,7 @@
 mod batch;
 mod deferred;
 mod error;
+mod links;
 mod order;
 pub mod postgres;
 mod progress;
@@ -13,6 +14,7 @@ mod source;
 pub mod upload;
 
 pub use error::{ImportError, Imported};
+pub use links::LinkFile;
 pub use rejects::Rejects;
 pub use run::{ImportOptions, Job, OnSummary, Summary, import};
 pub use send::Destination;

@@ -17,6 +17,7 @@ mod crash;
 mod dev;
 mod encryption;
 mod folders;
+mod foreign_exports;
 mod founding;
 mod full_disks;
 mod functions;

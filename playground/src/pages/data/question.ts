@@ -48,6 +48,7 @@ const CHOICES: Partial<Record<keyof ReadOptions, Choice[]>> = {
     { name: "Remove the '", options: { spreadsheet: true } },
     { name: "Keep the '", options: { spreadsheet: false } },
   ],
+  shortRows: [{ name: 'Missing cells are empty', options: { shortRows: true } }],
   format: [
     { name: 'CSV', options: { format: 'csv' } },
     { name: 'JSON', options: { format: 'jsonl' } },
@@ -76,7 +77,7 @@ export function answerText(option: keyof ReadOptions, options: ReadOptions): str
 export function likely({ option, message }: Question): string {
   if (option === 'encoding') return /--encoding ([\w-]+)/.exec(message)?.[1] ?? 'windows-1252';
   if (option === 'timeZone') return Intl.DateTimeFormat().resolvedOptions().timeZone;
-  if (option === 'records') return /--records ([^\s,]+)/.exec(message)?.[1] ?? '';
+  if (option === 'records') return /--records '?([^\s,']+)/.exec(message)?.[1] ?? '';
   return option === 'skip' ? '1' : '';
 }
 

@@ -5,6 +5,7 @@ use super::names::{camel_case, singular};
 use super::survey::FileSurvey;
 use super::values::{Form, Values};
 use crate::read::cell::normalize_name;
+use crate::read::fauna;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -61,7 +62,7 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
     let titles = Vec::from_iter(survey.columns.iter().map(|(title, _)| normalize_name(title)));
     let is_sole_id = titles.iter().filter(|title| *title == "id").count() == 1;
     for (at, (title, values)) in survey.columns.iter().enumerate() {
-        let wanted = if is_id(title) { format!("{one}Id") } else { camel_case(title, "field") };
+        let wanted = if is_id(title) { id_field(survey, &one) } else { camel_case(title, "field") };
         let is_free = |field: &String| {
             let is_title = survey.columns.iter().any(|(other, _)| other == field && other != title);
             !is_title && !RESERVED.contains(&field.as_str()) && field != "id" && taken.insert(field.clone())
@@ -77,6 +78,9 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
         let is_found = field == *title
             || (normalize_name(&field) == titles[at] && !survey.columns.iter().enumerate().any(is_near));
         let mut ty = field_type(values, survey.rows, &format!("{name}{}{suffix}", capitalize(&field)), &mut embedded);
+        if survey.has_expiring && title == fauna::TTL && values.scalar() == Some(Scalar::DateTime) {
+            write!(head, " @ttl(field: \"{field}\")").expect("a string takes everything");
+        }
         if (is_sole_id || title == "_id")
             && survey.is_key(title)
             && ["Int!", "BigInt!", "String!", "UUID!"].contains(&ty.as_str())
@@ -88,12 +92,28 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
         writeln!(body, "{}  {field}: {ty}{column}", comment(values)).expect("a string takes everything");
     }
     let table = if table.is_empty() { String::new() } else { format!(" @table({})", table.join(", ")) };
-    let note = survey.place.as_ref().map_or_else(String::new, |place| {
-        let place = place.replace(char::is_control, " ");
-        format!("# The records are {place}.\n# If the whole object is one record, pass --records . (also to import).\n")
-    });
-    let origin = survey.origin.map_or_else(String::new, |origin| format!("# The records are {origin}.\n"));
-    format!("{note}{origin}{head}{table} {{\n{body}}}\n\n{embedded}")
+    format!("{}{head}{table} {{\n{body}}}\n\n{embedded}", introduction(survey))
+}
+
+/// The field for a column `id`, which leaves its usual name to a column such as `account_id`.
+fn id_field(survey: &FileSurvey, singular: &str) -> String {
+    let usual = format!("{singular}Id");
+    let is_taken = survey.columns.iter().any(|(title, _)| camel_case(title, "field") == usual);
+    if is_taken { "sourceId".to_owned() } else { usual }
+}
+
+/// The comments above a type: what the records are, and what is left out.
+fn introduction(survey: &FileSurvey) -> String {
+    let mut lines = Vec::new();
+    if let Some(place) = &survey.place {
+        lines.push(format!("The records are {place}."));
+        lines.push("If the whole object is one record, pass --records . (also to import).".to_owned());
+    }
+    lines.extend(survey.origin.map(|origin| format!("The records are {origin}.")));
+    if !survey.left_out.is_empty() {
+        lines.push(format!("An import leaves out: {}.", Vec::from_iter(survey.left_out.iter().cloned()).join(", ")));
+    }
+    String::from_iter(lines.iter().map(|line| format!("# {}\n", line.replace(char::is_control, " "))))
 }
 
 /// The field type for values seen in `of` rows, objects or elements. An embedded type is appended to `embedded`.
@@ -134,7 +154,9 @@ fn is_typed(values: &Values) -> bool {
 
 fn comment(values: &Values) -> String {
     let hint = values.hint.map(str::to_owned).or_else(|| values.notations.hint());
-    let hint = hint.filter(|_| values.scalar() == Some(Scalar::String));
+    let is_text = values.scalar() == Some(Scalar::String);
+    let amounts = values.currency.filter(|_| !is_text).map(|currency| format!("Amounts in {currency}."));
+    let hint = hint.filter(|_| is_text).or(amounts);
     let hint = hint.or(matches!(values.form, Form::Unknown).then(|| "The files have no value for it.".to_owned()));
     hint.map_or_else(String::new, |hint| format!("  # {hint}\n"))
 }

@@ -84,6 +84,11 @@ impl Notations {
         }
     }
 
+    /// Adds a cell that is a number with a currency, which only `--decimal` makes a number.
+    pub fn add_amount(&mut self) {
+        (self.numbers, self.needs_decimal, self.groups) = (self.numbers + 1, true, Groups::Free);
+    }
+
     /// Whether the cells look like numbers, but are as likely addresses, versions or phone numbers.
     pub fn are_codes(&self) -> bool {
         let is_fixed = matches!(self.groups, Groups::Fixed(_)) && !mutant("infer-takes-codes-for-numbers");

@@ -13,6 +13,8 @@ use vivarium_storage::runtime::mutant;
 
 /// The text that is surveyed. It is read about five times, which takes a second.
 const TEXT_BYTES_MAX: usize = 4 << 20;
+/// An object with this many objects in it has the records, each under its id.
+const KEYED_MIN: usize = 16;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// How much of a file some bytes are.
@@ -100,10 +102,10 @@ fn whole_rows(text: &[u8], format: FileFormat, options: &ReadOptions) -> Option<
 }
 
 /// JSON up to its last whole record, with the brackets around that closed. The records are the values at the top, or
-/// else the elements of the outermost open list.
+/// else those of the outermost open list, or object of many objects.
 fn whole_objects(text: &[u8]) -> Option<Vec<u8>> {
-    // The closing bracket of each open level, and the end of the last object or list in it.
-    let (mut open, mut top) = (Vec::<(u8, Option<usize>)>::new(), None);
+    // The closing bracket of each open level, the end of the last object or list in it, and how many have ended.
+    let (mut open, mut top) = (Vec::<(u8, Option<usize>, usize)>::new(), None);
     let (mut is_quoted, mut is_escaped) = (false, false);
     for (at, &byte) in text.iter().enumerate() {
         match byte {
@@ -111,11 +113,14 @@ fn whole_objects(text: &[u8]) -> Option<Vec<u8>> {
             b'\\' if is_quoted => is_escaped = true,
             b'"' => is_quoted = !is_quoted,
             _ if is_quoted => {}
-            b'{' => open.push((b'}', None)),
-            b'[' => open.push((b']', None)),
+            b'{' => open.push((b'}', None, 0)),
+            b'[' => open.push((b']', None, 0)),
             b'}' | b']' => {
                 open.pop();
-                *open.last_mut().map_or(&mut top, |(_, end)| end) = Some(at + 1);
+                match open.last_mut() {
+                    Some((_, end, count)) => (*end, *count) = (Some(at + 1), *count + 1),
+                    None => top = Some(at + 1),
+                }
             }
             _ => {}
         }
@@ -123,8 +128,8 @@ fn whole_objects(text: &[u8]) -> Option<Vec<u8>> {
     if let Some(end) = top {
         return Some(text[..end].to_vec());
     }
-    let list = open.iter().position(|(bracket, _)| *bracket == b']')?;
-    let closing = open[..=list].iter().rev().map(|(bracket, _)| bracket);
+    let list = open.iter().position(|(bracket, _, count)| *bracket == b']' || *count >= KEYED_MIN)?;
+    let closing = open[..=list].iter().rev().map(|(bracket, ..)| bracket);
     Some(text[..open[list].1?].iter().chain(closing).copied().collect())
 }
 

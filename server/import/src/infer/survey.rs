@@ -6,7 +6,7 @@ use super::input_file::InputFile;
 use super::preamble::Preamble;
 use super::titles::DataTitles;
 use super::values::{Values, member};
-use crate::read::{self, FileFormat, InputError, ReadOptions, Reading, RowError, Rows, Stop, tagged};
+use crate::read::{self, FileFormat, InputError, ReadOptions, Reading, RowError, Rows, Stop, amplify, tagged};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +32,10 @@ pub struct FileSurvey {
     pub place: Option<String>,
     /// Which database's export the files are, if their objects are not records as they stand.
     pub origin: Option<&'static str>,
+    /// What an import leaves out of them.
+    pub left_out: BTreeSet<String>,
+    /// Their column `ttl` is the time at which Fauna deletes a document.
+    pub has_expiring: bool,
     /// Hashes of the values in each column with a name like `id`; `None` once a value repeats.
     ids: BTreeMap<String, Option<BTreeSet<u64>>>,
 }
@@ -62,7 +66,9 @@ impl FileSurvey {
     }
 
     fn add_table(&mut self, file: &InputFile, titles: &[String], options: &ReadOptions) -> Result<(), InferError> {
-        let titles = renamed(titles, options);
+        let is_model = amplify::is_model(&Vec::from_iter(titles.iter().map(String::as_str)));
+        let mut titles = renamed(titles, options);
+        self.left_out.extend(titles.extract_if(.., |title| is_model && amplify::is_bookkeeping(title)));
         let mut data_titles = DataTitles::of(&titles, options).map_err(|error| refusal(file, &error))?;
         let catalog = declaration::texts(&titles);
         titles.iter().for_each(|title| _ = member(&mut self.columns, title));
@@ -86,8 +92,7 @@ impl FileSurvey {
     }
 
     fn add_objects(&mut self, file: &InputFile, options: &ReadOptions) -> Result<(), InferError> {
-        let (catalog, name) = (declaration::texts(&[]), file.display().to_string());
-        let objects = read::objects(&|| file.open(), &name, (&catalog, &catalog.collections[0]), options);
+        let objects = read::objects(&|| file.open(), &file.display().to_string(), &self.stem, options);
         let mut objects = split(file, objects)?.map_err(|error| refusal(file, &error))?;
         if options.records.is_none() && self.place.is_none() {
             self.place.clone_from(&objects.place);
@@ -100,6 +105,8 @@ impl FileSurvey {
             self.add_row(id.into_iter().chain(members), options, |values, value| values.add_json(value, options, 0))?;
         }
         self.origin = self.origin.or(objects.origin());
+        self.left_out.extend(objects.left_out().map(str::to_owned));
+        self.has_expiring |= objects.has_expiring();
         Ok(())
     }
 

@@ -41,6 +41,8 @@ pub struct Values {
     pub notations: Notations,
     /// A number has more digits than any scalar can store.
     pub is_rounded: bool,
+    /// The currency of the first cell that is an amount. An import does not store it.
+    pub currency: Option<&'static str>,
     /// How many of the values are GeoJSON points.
     points: u64,
 }
@@ -66,17 +68,20 @@ impl Values {
     pub fn add_cell(&mut self, text: &str, options: &ReadOptions) {
         let mut fitting = self.of_text(text, options);
         let is_missing = MISSING.iter().any(|word| word.eq_ignore_ascii_case(text));
+        let amount = self.amount(text);
         if is_missing {
             // The importer reads it as null, except in a string field.
             fitting = SCALARS.into_iter().filter(|scalar| !matches!(scalar, Scalar::Uuid | Scalar::Bytes)).collect();
         } else if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") {
             fitting.push(Scalar::Boolean);
-        } else if let Some(digits) = plain_number(text, options) {
+        } else if let Some(digits) = plain_number(options.decimal.and(amount.as_deref()).unwrap_or(text), options) {
             fitting.extend(of_number(&digits));
             self.has_decimals |= digits.contains('.') && !digits.contains(['e', 'E']);
         }
-        if !is_missing {
-            self.notations.add(text, &fitting, options);
+        match &amount {
+            Some(_) if options.decimal.is_none() => self.notations.add_amount(),
+            _ if is_missing => {}
+            _ => self.notations.add(amount.as_deref().unwrap_or(text), &fitting, options),
         }
         self.count += u64::from(!is_missing);
         self.narrow(&fitting);
@@ -90,8 +95,12 @@ impl Values {
             Value::Bool(_) => vec![Scalar::Boolean],
             Value::Number(number) => of_number(number.as_str()),
             Value::String(text) => {
-                let holds =
-                    |scalar: &Scalar| matches!(scalar, Scalar::Decimal | Scalar::Bytes) && coerces(*scalar, &text);
+                let holds = |scalar: &Scalar| match scalar {
+                    Scalar::Decimal | Scalar::Bytes => coerces(*scalar, &text),
+                    // A tag says that it is an instant, whatever its offset.
+                    Scalar::DateTime => is_exact(&text) && datetime::instant(&text, options, DateOrder::Dmy).is_ok(),
+                    _ => false,
+                };
                 tagged.filter(holds).into_iter().chain(self.of_text(&text, options)).collect()
             }
             Value::Array(items) => return self.add_list(items, options, depth),
@@ -117,6 +126,13 @@ impl Values {
             Form::Scalars(_) | Form::Unknown => Some(Scalar::String),
             _ => None,
         }
+    }
+
+    /// The number in a cell, if it is an amount in the currency of its column.
+    fn amount(&mut self, text: &str) -> Option<String> {
+        let (Some(currency), amount) = number::currency(text) else { return None };
+        let is_number = ['.', ','].into_iter().any(|mark| number::number(&amount, mark).is_ok());
+        (is_number && *self.currency.get_or_insert(currency) == currency).then(|| amount.into_owned())
     }
 
     fn add_list(&mut self, items: Vec<Value>, options: &ReadOptions, depth: usize) {
@@ -184,10 +200,8 @@ impl Values {
             fitting.extend(datetime::date(text, options, order).is_ok().then_some(Scalar::Date));
             return fitting;
         }
-        let fraction = text.rsplit_once('.').map_or("", |(_, rest)| rest).bytes().take_while(u8::is_ascii_digit);
-        let is_exact = fraction.skip(6).all(|digit| digit == b'0');
         let is_utc = ["Z", "+00", "+00:00", "+0000", "UTC"].iter().any(|zone| text.ends_with(zone));
-        match (is_exact, is_utc || options.time_zone.is_some()) {
+        match (is_exact(text), is_utc || options.time_zone.is_some()) {
             (true, true) => fitting.extend(datetime::instant(text, options, order).is_ok().then_some(Scalar::DateTime)),
             (true, false) => {
                 self.hint =
@@ -206,6 +220,12 @@ pub fn member<'m>(members: &'m mut Vec<(String, Values)>, name: &str) -> &'m mut
         members.len() - 1
     });
     &mut members[at].1
+}
+
+/// Whether a time is no finer than microseconds.
+fn is_exact(time: &str) -> bool {
+    let fraction = time.rsplit_once('.').map_or("", |(_, rest)| rest).bytes().take_while(u8::is_ascii_digit);
+    fraction.skip(6).all(|digit| digit == b'0')
 }
 
 /// Whether an object is a GeoJSON point that a `GeoPoint` holds exactly.
@@ -236,7 +256,12 @@ fn of_number(digits: &str) -> Vec<Scalar> {
         let mantissa = digits.split(['e', 'E']).next().unwrap_or(digits);
         mantissa.replace(['-', '.'], "").trim_matches('0').to_owned()
     };
-    let is_float = digits.parse::<f64>().is_ok_and(|float| significant(&format!("{float:e}")) == significant(digits));
+    let is_float = digits.parse::<f64>().is_ok_and(|float| {
+        let (given, shortest) = (significant(digits), significant(&format!("{float:e}")));
+        // Of two shortest forms that are equally near, other programs print the even one.
+        let even = || significant(&format!("{float:.0$e}", shortest.len().saturating_sub(1)));
+        given == shortest || given == even()
+    });
     let fits = [
         (Scalar::Int, digits.parse::<i32>().is_ok()),
         (Scalar::BigInt, digits.parse::<i64>().is_ok()),

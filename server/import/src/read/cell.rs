@@ -4,7 +4,7 @@ use super::label::Labels;
 use super::notation::Notation;
 use super::number::{number, whole};
 use super::options::{InputError, ReadOptions};
-use super::reference::{KeyChoice, Reference};
+use super::reference::{KeyChoice, Reference, single};
 use super::{datetime, tagged};
 use serde_json::{Number, Value};
 use vivarium_catalog::catalog::{Catalog, Field, FieldKind, Scalar};
@@ -40,6 +40,8 @@ pub enum CellType {
     Enum(Labels),
     /// JSON, passed through unchanged.
     Json,
+    /// A place or a vector: JSON without type tags.
+    Spatial,
     /// An embedded value: its members.
     Members(Vec<(String, CellType)>),
     /// A list of this element type.
@@ -103,7 +105,8 @@ impl CellType {
             Representation::Boolean => CellType::Boolean,
             Representation::Date => CellType::Date,
             Representation::DateTime => CellType::Instant,
-            Representation::Json | Representation::GeoPoint | Representation::Vector => CellType::Json,
+            Representation::Json => CellType::Json,
+            Representation::GeoPoint | Representation::Vector => CellType::Spatial,
         }
     }
 
@@ -158,7 +161,7 @@ impl CellType {
             CellType::Instant => datetime::instant(text, options, notation.order)?.into(),
             // The server refuses other labels, and lists the values.
             CellType::Enum(labels) => labels.find(text).unwrap_or(text).into(),
-            CellType::Json | CellType::Members(_) => {
+            CellType::Json | CellType::Spatial | CellType::Members(_) => {
                 let value = untrusted_json::from_str(text);
                 let value = value.map_err(|_| {
                     InputError::invalid("The cell must hold JSON: a list as [\"a\", \"b\"], a string in quotes.")
@@ -197,11 +200,12 @@ impl CellType {
         match self {
             CellType::Json => return Ok(value),
             CellType::Record(reference) => {
-                if let Some(key) = reference.by_former_id(&value) {
+                let value = single(&value);
+                if let Some(key) = reference.by_former_id(value) {
                     return Ok(key);
                 }
-                let key = reference.key_of_json(&value)?;
-                let value = tagged::plain(value);
+                let key = reference.key_of_json(value)?;
+                let value = tagged::referred_id(value).unwrap_or_else(|| tagged::plain(value.clone()));
                 return Ok(if let Some(key) = key { key.with(value) } else { value });
             }
             _ => {}

@@ -2,8 +2,9 @@
 
 use super::ascii::spellings;
 use super::cell::{CellType, normalize_name};
+use super::links::LinkTable;
 use super::options::{InputError, ReadOptions};
-use super::reference::{KeyChoice, unique_fields};
+use super::reference::{KeyChoice, Reference, unique_fields};
 use std::collections::BTreeMap;
 use vivarium_catalog::Catalog;
 use vivarium_catalog::catalog::{Collection, Field, FieldKind};
@@ -12,6 +13,9 @@ use vivarium_catalog::suggest::nearest;
 
 /// The deepest embedded value that a column can address.
 const DEPTH_MAX: usize = 4;
+
+/// What databases keep in a table of links beside its two ends.
+const LINK_BOOKKEEPING: [&str; 7] = ["id", "_id", "createdAt", "updatedAt", "created_at", "updated_at", "owner"];
 
 /// A field that columns can fill.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,8 +27,13 @@ pub struct Target {
 }
 
 /// All fields of a collection that columns can map to.
+#[derive(Default)]
 pub struct Targets {
     collection: String,
+    /// The normalized names by which a file may call the collection.
+    spellings: Vec<String>,
+    /// The collection is still to be inferred, and will have a field for every value.
+    is_placeholder: bool,
     all: Vec<Target>,
     /// Indexes into `all`, by dotted path and by normalized path.
     exact: BTreeMap<String, usize>,
@@ -38,6 +47,14 @@ pub struct Targets {
     explicit_alike: BTreeMap<String, String>,
     /// From `@column(name:)`: a title and its field.
     aliases: Vec<(String, String)>,
+    /// The relations with `@column(references:)`, whose column is a foreign key whatever its title.
+    referring: Vec<String>,
+    /// The normalized names of the required fields.
+    required: Vec<String>,
+    /// The field of `@ttl`, if it holds the time of expiry itself.
+    expiry: Option<String>,
+    /// The titles that are left out unless `--columns` maps them.
+    omitted: Vec<String>,
 }
 
 /// What a title matches.
@@ -65,42 +82,126 @@ impl Targets {
     pub fn of(catalog: &Catalog, collection: &Collection, options: &ReadOptions) -> Targets {
         let mut all = vec![Target { path: vec!["id".to_owned()], kind: CellType::OwnId }];
         below(catalog, &collection.fields, &mut Vec::new(), &mut all);
-        let (mut exact, mut alike) = (BTreeMap::new(), BTreeMap::<String, Vec<usize>>::new());
-        for (at, target) in all.iter().enumerate() {
-            exact.entry(target.path.join(".")).or_insert(at);
-            alike.entry(normalize_name(&target.path.concat())).or_default().push(at);
-        }
-        let (mut foreign, mut keyed) = (BTreeMap::new(), BTreeMap::new());
+        let mut targets = Targets::new(&collection.name, all, options);
         for field in &collection.fields {
-            let Some(other) = field.relation().and_then(|(other, _)| catalog.collection(other)) else { continue };
-            let target = |choice: KeyChoice<'_>| Target {
-                path: vec![field.name.clone()],
-                kind: CellType::of_relation(catalog, field, choice),
-            };
-            foreign.insert(field.name.clone(), target(KeyChoice::Foreign));
-            for key in unique_fields(other).into_iter().filter(|_| field.is_to_many()) {
-                keyed.insert(format!("{}.{}", field.name, key.name), target(KeyChoice::Named(&key.name)));
-            }
+            targets.add_relation(catalog, field);
         }
-        keyed.insert(
-            spelling::MEMBER.to_owned(),
-            Target { path: vec![spelling::MEMBER.to_owned()], kind: CellType::Json },
-        );
-        let (mut explicit, mut explicit_alike) = (BTreeMap::new(), BTreeMap::new());
-        for (title, field) in options.columns.iter().rev().filter_map(|pair| pair.rsplit_once('=')) {
-            explicit.insert(title.trim().to_owned(), field.trim().to_owned());
-            // `note#2` is a second column, and not `note2`.
-            if !title.contains('#') && !normalize_name(title).is_empty() {
-                explicit_alike.insert(normalize_name(title), field.trim().to_owned());
-            }
-        }
+        let texts = Target { path: vec![spelling::MEMBER.to_owned()], kind: CellType::Json };
+        targets.keyed.insert(spelling::MEMBER.to_owned(), texts);
         let written = collection.fields.iter().filter(|field| field.computed.is_none() && !field.is_to_many());
         let alias = |field: &Field| match field.column_names() {
             [title] => Some((title.clone(), field.name.clone())),
             _ => None,
         };
-        let (collection, aliases) = (collection.name.clone(), written.filter_map(alias).collect());
-        Targets { collection, all, exact, alike, foreign, keyed, explicit, explicit_alike, aliases }
+        let table = collection.table.as_ref().and_then(|table| table.name.as_ref());
+        let spellings = [&collection.name, &collection.plural].into_iter().chain(table);
+        let required = collection.fields.iter().filter(|field| field.required);
+        let expiry = collection.ttl.filter(|ttl| ttl.after_micros == 0).and_then(|ttl| collection.field(ttl.field));
+        Targets {
+            spellings: spellings.map(|name| normalize_name(name)).collect(),
+            aliases: written.filter_map(alias).collect(),
+            required: required.map(|field| normalize_name(&field.name)).collect(),
+            expiry: expiry.map(|field| field.name.clone()),
+            ..targets
+        }
+    }
+
+    /// The two ends of a table of links.
+    pub fn of_links(catalog: &Catalog, table: LinkTable<'_>, options: &ReadOptions) -> Targets {
+        let (mut all, mut foreign) = (Vec::new(), BTreeMap::new());
+        for (name, collection) in table.ends() {
+            let reference = Box::new(Reference::of(catalog, collection, KeyChoice::Foreign));
+            let end = Target { path: vec![name.to_owned()], kind: CellType::Record(reference) };
+            keys(catalog, collection, &end.path, &mut all);
+            foreign.insert(name.to_owned(), end.clone());
+            all.push(end);
+        }
+        let aliases = match (table.field.column_names(), table.ends()) {
+            ([near, far], [(one, _), (other, _)]) => vec![(near.clone(), one.into()), (far.clone(), other.into())],
+            _ => Vec::new(),
+        };
+        let mut targets = Targets { foreign, aliases, ..Targets::new(&table.name(), all, options) };
+        targets.omitted = LINK_BOOKKEEPING.into_iter().filter(|title| !targets.has(title)).map(Into::into).collect();
+        targets
+    }
+
+    /// For a collection that is still to be inferred, and that files call by this name.
+    pub fn placeholder(name: &str, options: &ReadOptions) -> Targets {
+        let all = vec![Target { path: vec!["id".to_owned()], kind: CellType::OwnId }];
+        Targets { spellings: vec![normalize_name(name)], is_placeholder: true, ..Targets::new(name, all, options) }
+    }
+
+    fn new(collection: &str, all: Vec<Target>, options: &ReadOptions) -> Targets {
+        let mut targets = Targets { collection: collection.to_owned(), ..Targets::default() };
+        for (at, target) in all.iter().enumerate() {
+            targets.exact.entry(target.path.join(".")).or_insert(at);
+            targets.alike.entry(normalize_name(&target.path.concat())).or_default().push(at);
+        }
+        for (title, field) in options.columns.iter().rev().filter_map(|pair| pair.rsplit_once('=')) {
+            targets.explicit.insert(title.trim().to_owned(), field.trim().to_owned());
+            // `note#2` is a second column, and not `note2`.
+            if !title.contains('#') && !normalize_name(title).is_empty() {
+                targets.explicit_alike.insert(normalize_name(title), field.trim().to_owned());
+            }
+        }
+        Targets { all, ..targets }
+    }
+
+    fn add_relation(&mut self, catalog: &Catalog, field: &Field) {
+        let Some(other) = field.relation().and_then(|(other, _)| catalog.collection(other)) else { return };
+        let target = |choice: KeyChoice<'_>| Target {
+            path: vec![field.name.clone()],
+            kind: CellType::of_relation(catalog, field, choice),
+        };
+        let references = field.column.as_ref().map(|column| column.references.as_slice());
+        let shown = unique_fields(other).into_iter().find(|key| references == Some(&[key.id][..]));
+        self.referring.extend(shown.map(|_| field.name.clone()));
+        let choice = shown.map_or(KeyChoice::Foreign, |key| KeyChoice::Named(&key.name));
+        self.foreign.insert(field.name.clone(), target(choice));
+        for key in unique_fields(other).into_iter().filter(|_| field.is_to_many()) {
+            self.keyed.insert(format!("{}.{}", field.name, key.name), target(KeyChoice::Named(&key.name)));
+        }
+    }
+
+    /// Whether a file may call the collection so.
+    pub fn is_called(&self, name: &str) -> bool {
+        self.spellings.contains(&normalize_name(name))
+    }
+
+    /// Whether records expire at the time in this target.
+    pub fn expires_at(&self, target: &Target) -> bool {
+        self.expiry.as_slice() == target.path
+    }
+
+    /// Whether a field is meant for a database's own member, and does not merely have a similar name. `titles` are all
+    /// members of the record.
+    pub fn claims(&self, title: &str, titles: &[&str]) -> bool {
+        let normalized = normalize_name(title);
+        let is_alone = titles.iter().all(|other| *other == title || normalize_name(other) != normalized);
+        match self.explicit.get(title) {
+            Some(field) => !field.is_empty(),
+            None => self.has_column(title) || (is_alone && self.required.contains(&normalized)),
+        }
+    }
+
+    /// Whether a value with this title has a field, or will have one.
+    pub fn takes(&self, title: &str) -> bool {
+        self.is_placeholder || self.has(title)
+    }
+
+    /// Whether `--columns` skips exactly this title.
+    pub fn skips(&self, title: &str) -> bool {
+        self.explicit.get(title).is_some_and(String::is_empty)
+    }
+
+    /// Leaves the columns with these titles out.
+    pub fn omit(&mut self, titles: Vec<String>) {
+        self.omitted.extend(titles);
+    }
+
+    /// Whether a column is left out although the user has not asked for that.
+    pub fn omits(&self, title: &str) -> bool {
+        self.omitted.iter().any(|omitted| omitted == title) && !self.explicit.contains_key(title)
     }
 
     /// Records a file's titles. If the file names a field directly, as an export does, that field's `@column` is
@@ -162,6 +263,9 @@ impl Targets {
     }
 
     fn resolve(&self, title: &str) -> Match<'_> {
+        if self.omits(title) {
+            return Match::Skipped;
+        }
         let normalized = normalize_name(title);
         let name = match self.explicit.get(title).or_else(|| self.explicit_alike.get(&normalized)) {
             Some(field) if field.is_empty() => return Match::Skipped,
@@ -172,7 +276,8 @@ impl Targets {
         let name = self.aliases.iter().find(|(column, _)| column == name && !is_field).map_or(name, |(_, field)| field);
         // A column such as `owner_id` that is mapped to a relation is a foreign key too.
         let names_id = ["_id", " id", "Id", "ID"].iter().any(|ending| title.ends_with(ending));
-        let foreign = self.foreign.get(name).filter(|_| name != title && names_id);
+        let is_foreign = names_id || self.referring.iter().any(|relation| relation == name);
+        let foreign = self.foreign.get(name).filter(|_| name != title && is_foreign);
         if let Some(target) = foreign.or(self.exact.get(name).map(|at| &self.all[*at])).or(self.keyed.get(name)) {
             return Match::Field(target);
         }

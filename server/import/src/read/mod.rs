@@ -3,27 +3,33 @@
 //! A file is read twice. The first pass checks each guess against all rows, and ends with a question that names an
 //! option if two readings fit. Only the second yields rows.
 
+pub(super) mod amplify;
 pub(super) mod ascii;
 pub(super) mod cell;
 mod columns;
 pub(super) mod datetime;
 mod delimited;
 mod dialect;
+pub(super) mod fauna;
 mod findings;
+mod firestore;
 #[cfg(test)]
 mod guesses_test;
 mod header;
 mod label;
 mod lines;
+mod links;
 mod notation;
 pub(super) mod number;
 mod objects;
+mod omissions;
 mod open;
 mod options;
 mod origin;
 mod outline;
 mod reference;
 pub mod spreadsheet;
+mod stream;
 mod table;
 pub(super) mod tagged;
 #[cfg(test)]
@@ -32,6 +38,7 @@ mod tests;
 pub use columns::collection;
 pub use datetime::zone;
 pub use header::Column;
+pub use links::LinkTable;
 pub use open::{format, is_dump, peek, stem, text};
 pub use options::{DateOrder, FileFormat, InputError, Place, ReadOptions};
 pub use table::NULL;
@@ -193,10 +200,26 @@ impl Reading {
         (catalog, collection): (&Catalog, &Collection),
         options: &ReadOptions,
     ) -> Result<Reading, Stop> {
+        Reading::of_targets(open, name, Targets::of(catalog, collection, options), options)
+    }
+
+    /// As [`Reading::of`], for a file of links. [`LinkTable::record`] takes its rows.
+    ///
+    /// # Errors
+    /// As [`Reading::of`].
+    pub fn of_links(
+        open: Open<'_>,
+        name: &str,
+        (catalog, table): (&Catalog, LinkTable<'_>),
+        options: &ReadOptions,
+    ) -> Result<Reading, Stop> {
+        Reading::of_targets(open, name, Targets::of_links(catalog, table, options), options)
+    }
+
+    fn of_targets(open: Open<'_>, name: &str, targets: Targets, options: &ReadOptions) -> Result<Reading, Stop> {
         let format = format(name, options)?;
         options.time_zone.as_deref().map(zone).transpose()?;
         let text = || Ok::<_, Stop>(open::text(open()?, options)??);
-        let targets = Targets::of(catalog, collection, options);
         let (layout, survey) = match format {
             FileFormat::Csv | FileFormat::Copy => {
                 let (table, survey) = Table::survey(text()?, name, targets, options)?;
@@ -273,6 +296,16 @@ impl WrittenObjects {
     pub(crate) fn origin(&self) -> Option<&'static str> {
         self.objects.origin()
     }
+
+    /// The names of what has been left out of them.
+    pub(crate) fn left_out(&self) -> impl Iterator<Item = &str> {
+        self.objects.omissions().names()
+    }
+
+    /// Whether one has had the time at which Fauna deletes it.
+    pub(crate) fn has_expiring(&self) -> bool {
+        self.objects.has_expiring()
+    }
 }
 
 impl Iterator for WrittenObjects {
@@ -283,15 +316,15 @@ impl Iterator for WrittenObjects {
     }
 }
 
-/// Begins to read the objects of a JSON file, for a caller whose collection is a placeholder.
+/// Begins to read the objects of a JSON file, for a collection that so far has only a name.
 pub(crate) fn objects(
     open: Open<'_>,
     name: &str,
-    (catalog, collection): (&Catalog, &Collection),
+    collection: &str,
     options: &ReadOptions,
 ) -> Result<WrittenObjects, Stop> {
     let text = || Ok::<_, Stop>(open::text(open()?, options)??);
-    let (objects, place) = Objects::of(text()?, name, Targets::of(catalog, collection, options), options)?;
+    let (objects, place) = Objects::of(text()?, name, Targets::placeholder(collection, options), options)?;
     Ok(WrittenObjects { place, objects, lines: Lines::new(text()?.reader) })
 }
 

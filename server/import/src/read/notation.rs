@@ -6,7 +6,7 @@ use super::cell::{CellType, elements};
 use super::findings::Findings;
 use super::number::{self, Fit};
 use super::options::{DateOrder, InputError, ReadOptions};
-use super::reference::{COLUMN, FIELD, ReferenceKey};
+use super::reference::{COLUMN, FIELD, ReferenceKey, single};
 use super::{datetime, tagged};
 use serde_json::Value;
 use vivarium_catalog::untrusted_json;
@@ -112,7 +112,7 @@ impl Evidence {
     /// Adds a JSON value.
     pub fn add_json(&mut self, kind: &CellType, value: Value, line: u64, options: &ReadOptions) {
         if let CellType::Record(reference) = kind {
-            self.add_key(reference.key_of_json(&value), line);
+            self.add_key(reference.key_of_json(single(&value)), line);
             return;
         }
         match (kind, tagged::untagged(value)) {

@@ -1,34 +1,44 @@
-//! Reads JSON objects: one per line, consecutive multi-line objects, or the elements of one array, which may lie inside
-//! an object.
+//! Reads JSON objects: one per line, consecutive multi-line objects, the elements of one array, or the values of one
+//! object. The last two may lie inside an object.
 
 use super::cell::CellType;
 use super::columns::{Target, Targets};
 use super::findings::Findings;
-use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
+use super::lines::{BOM, Lines};
 use super::notation::{Evidence, Notation, Surroundings};
+use super::omissions::Omissions;
 use super::open::{Text, is_json_lines};
 use super::options::{InputError, ReadOptions};
-use super::origin::Origin;
-use super::outline::{self, Member, Outline, Wrapper};
-use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, tagged};
+use super::origin::{self, Origin};
+use super::outline::{self, ANY, Outline, Wrapper};
+use super::stream::{RawObject, Stream};
+use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, fauna, firestore, tagged};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
-use vivarium_catalog::{spelling, untrusted_json};
+use vivarium_catalog::{counted, spelling, untrusted_json};
+
+/// An object with its members.
+type Parsed = (RawObject, Map<String, Value>);
 
 /// Member names whose fields are cached; a file with more has data in its names.
 const NAMES_MAX: usize = 2_000;
+/// The member for the key of the object that a record lies in.
+const PARENT_KEY: &str = "_parentKey";
 
 /// How the objects of a file are read.
 pub struct Objects {
     layout: Layout,
     wrapper: Wrapper,
-    position: Position,
+    stream: Stream,
     /// Known after the first object.
     origin: Option<Origin>,
+    omissions: Omissions,
+    /// The line of the first document of Fauna that expires, and how many do.
+    expiring: Option<(u64, u64)>,
     targets: Targets,
     /// A cache from member names to indexes into `fields`, or to why there is none. `None` skips the member.
     members: BTreeMap<String, Result<Option<usize>, String>>,
@@ -44,16 +54,6 @@ enum Layout {
     Stream,
 }
 
-/// Where in a stream the reader is.
-#[derive(Default)]
-struct Position {
-    /// The depth of the wrapper's objects, and of the arrays within them.
-    objects: usize,
-    arrays: usize,
-    /// The wrapper's list was found.
-    has_list: bool,
-}
-
 /// A field that members fill.
 struct MemberField {
     /// The first name under which it appears.
@@ -66,9 +66,6 @@ struct MemberField {
     filled: u64,
 }
 
-/// The text of an object, and the line that it begins on.
-type RawObject = (u64, Vec<u8>);
-
 impl Objects {
     /// Detects the layout of a file with this name. Returns it with the guess about where its records are, if any.
     ///
@@ -80,7 +77,7 @@ impl Objects {
         targets: Targets,
         options: &ReadOptions,
     ) -> Result<(Objects, Option<String>), Stop> {
-        let outline = Outline::of(&mut Lines::new(text.reader))?;
+        let outline = Outline::of(&mut Lines::new(text.reader), &targets)?;
         let wrapper = match &options.records {
             Some(records) => outline.named(records),
             None if is_json_lines(name) => Wrapper::default(),
@@ -96,8 +93,10 @@ impl Objects {
         let objects = Objects {
             layout: if is_stream { Layout::Stream } else { Layout::Lines },
             wrapper,
-            position: Position::default(),
+            stream: Stream::default(),
             origin: None,
+            omissions: Omissions::default(),
+            expiring: None,
             targets,
             members: BTreeMap::new(),
             fields: Vec::new(),
@@ -119,19 +118,25 @@ impl Objects {
             content.end()
         };
         let mut last = Vec::new();
-        while let Some((line, text)) = self.next_raw(lines)? {
+        while let Some(raw) = self.next_raw(lines)? {
+            if !self.add(lines, &raw)? {
+                continue;
+            }
             if survey.rows == 0 {
-                survey.ends[0] = hash(&text);
+                survey.ends[0] = hash(&raw.text);
             }
             survey.rows += 1;
-            self.add(lines, line, &text)?;
-            last = text;
+            last = raw.text;
         }
         self.origin().into_iter().for_each(|origin| findings.note(origin));
+        self.omissions.phrases().into_iter().for_each(|phrase| findings.note(phrase));
+        self.settle_expiry(&mut findings);
         (survey.ends[1], survey.undecodable) = (hash(&last), lines.undecodable());
-        if !self.wrapper.path.is_empty() && !std::mem::take(&mut self.position).has_list {
-            let reason =
-                format!("The file has no list \"{}\": pass its name with --records.", self.wrapper.path.join("."));
+        if !self.wrapper.path.is_empty() && !std::mem::take(&mut self.stream).has_records {
+            let path = self.wrapper.path.join(".");
+            let reason = format!(
+                "The file has no list \"{path}\": pass its name with --records, or 'NAME.{ANY}' for objects under their ids."
+            );
             return Err(InputError::ambiguous("records", reason).into());
         }
         let has_comma = self.fields.iter().filter_map(|field| field.evidence.as_ref()).any(Evidence::has_comma);
@@ -152,24 +157,65 @@ impl Objects {
         self.origin.as_ref()?.describe()
     }
 
+    /// What has been left out so far.
+    pub fn omissions(&self) -> &Omissions {
+        &self.omissions
+    }
+
+    /// Whether a document so far has had the time at which Fauna deletes it.
+    pub fn has_expiring(&self) -> bool {
+        self.expiring.is_some()
+    }
+
     /// The next object as a row.
     pub fn next(&mut self, lines: &mut Lines) -> Option<NextRow> {
-        let next = self.next_raw(lines).transpose()?.map_err(RowError::from);
-        Some(next.and_then(|(line, text)| self.row(lines, line, &text)))
+        Some(self.next_parsed(lines)?.and_then(|(raw, members)| self.row(&raw, members)))
     }
 
     /// The members of the next object, as they are written.
     pub fn next_members(&mut self, lines: &mut Lines) -> Option<Result<Map<String, Value>, RowError>> {
-        let next = self.next_raw(lines).transpose()?.map_err(RowError::from);
-        let members = next.and_then(|(line, text)| self.parse(lines, line, &text));
+        let members = self.next_parsed(lines)?.map(|(_, members)| members);
         Some(members.map(|members| members.into_iter().filter(|(name, _)| name != spelling::MEMBER).collect()))
     }
 
-    /// Adds the values of an object to the evidence. Most objects need not be built for that.
-    fn add(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<(), InputError> {
-        let shallow = serde_json::from_slice::<Shallow<'_>>(text).ok().filter(|Shallow(members)| {
+    /// The next object that is not left out.
+    fn next_parsed(&mut self, lines: &mut Lines) -> Option<Result<Parsed, RowError>> {
+        loop {
+            let raw = match self.next_raw(lines).transpose()? {
+                Ok(raw) => raw,
+                Err(stop) => return Some(Err(stop.into())),
+            };
+            if let Some(members) = self.parse(lines, &raw).transpose() {
+                return Some(members.map(|members| (raw, members)));
+            }
+        }
+    }
+
+    /// Asks about documents that expire, unless their records will too or the user has decided.
+    fn settle_expiry(&self, findings: &mut Findings) {
+        let Some((line, count)) = self.expiring else { return };
+        let documents = counted(count, "document");
+        match self.targets.find(fauna::TTL) {
+            Ok(Some(target)) if self.targets.expires_at(target) => {}
+            Ok(_) => findings.note(format!("{documents} with a ttl will not expire, because no @ttl reads it")),
+            Err(_) => {
+                let reason = format!(
+                    "The file has {documents} with a ttl, at which Fauna deletes it. To keep that, give the type a \
+                     field ttl: DateTime and @ttl(field: \"ttl\"). With --columns \"ttl=\" such records stay for ever."
+                );
+                findings.ask(line, "", InputError::ambiguous("columns", reason));
+            }
+        }
+    }
+
+    /// Adds the values of an object to the evidence, and returns whether it is a row. Most objects need not be built
+    /// for that.
+    fn add(&mut self, lines: &mut Lines, raw: &RawObject) -> Result<bool, InputError> {
+        let line = raw.line;
+        let shallow = serde_json::from_slice::<Shallow<'_>>(&raw.text).ok().filter(|Shallow(members)| {
             let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
-            !is_wrapped && !self.wrapper.has_features && !self.members.is_empty() && self.origin == Some(Origin::Plain)
+            let is_record = !is_wrapped && !self.wrapper.has_features && raw.keys.is_empty();
+            is_record && !self.members.is_empty() && self.origin == Some(Origin::Plain)
         });
         if let Some(Shallow(members)) = shallow {
             for (name, raw) in members {
@@ -183,10 +229,11 @@ impl Objects {
                     is_telling.then(|| untrusted_json::from_str(raw.get()).ok())?
                 });
             }
-            return Ok(());
+            return Ok(true);
         }
-        match self.parse(lines, line, text) {
-            Ok(members) => {
+        match self.parse(lines, raw) {
+            Ok(None) => return Ok(false),
+            Ok(Some(members)) => {
                 for (name, value) in self.record(members).0 {
                     self.add_member(&name, line, |_| Some(value));
                 }
@@ -195,11 +242,13 @@ impl Objects {
             // The second pass rejects the row.
             Err(RowError::Invalid(..) | RowError::Unreadable(_)) => {}
         }
-        Ok(())
+        Ok(true)
     }
 
     fn add_member(&mut self, name: &str, line: u64, value: impl FnOnce(&CellType) -> Option<Value>) {
-        let Ok(Some(at)) = self.field(name) else { return };
+        let Ok(Some(at)) = self.field(name) else {
+            return self.omissions.add(name, u64::from(self.targets.omits(name)));
+        };
         let MemberField { target, evidence, filled, .. } = &mut self.fields[at];
         *filled += 1;
         if let Some(evidence) = evidence
@@ -235,7 +284,7 @@ impl Objects {
 
     fn next_raw(&mut self, lines: &mut Lines) -> Result<Option<RawObject>, Stop> {
         if self.layout == Layout::Stream {
-            return self.next_in_stream(lines);
+            return self.stream.next(lines, &self.wrapper.path);
         }
         loop {
             let mut line = Vec::new();
@@ -247,82 +296,54 @@ impl Objects {
                 line.drain(..BOM.len());
             }
             if !line.trim_ascii().is_empty() {
-                return Ok(Some((lines.line(), line)));
+                return Ok(Some(RawObject { line: lines.line(), text: line, keys: Vec::new() }));
             }
         }
     }
 
-    fn next_in_stream(&mut self, lines: &mut Lines) -> Result<Option<RawObject>, Stop> {
-        let broken = |line: u64, reason: &str| Err(InputError::broken(line, reason).into());
-        loop {
-            let (Position { objects, arrays, .. }, is_wrapped) = (&mut self.position, !self.wrapper.path.is_empty());
-            match outline::token(lines)? {
-                None if *arrays + *objects > 0 => {
-                    let reason =
-                        "The array is not closed: the file is truncated. Get a complete copy and import it again.";
-                    return broken(lines.line(), reason);
-                }
-                None => return Ok(None),
-                Some(_) if *arrays == 0 && *objects > 0 => {
-                    if !self.pass_member(lines)? {
-                        return broken(lines.line(), "The object around the records is not valid JSON.");
-                    }
-                    continue;
-                }
-                Some(b'{') if *arrays == 0 && is_wrapped => *objects = 1,
-                Some(b'{') => break,
-                Some(b'[') if *arrays > 0 || !is_wrapped => *arrays += 1,
-                Some(b']') if *arrays > 0 => *arrays -= 1,
-                Some(_) => {
-                    lines.byte()?;
-                    return broken(lines.line(), "Expected a JSON object.");
-                }
-            }
-            lines.byte()?;
-        }
-        let (begin, mut text) = (lines.next_byte_line(), Vec::new());
-        if !outline::value(lines, &mut text, RECORD_BYTES_MAX)? || text.len() == RECORD_BYTES_MAX {
-            return broken(begin, "The object that starts here is not closed.");
-        }
-        Ok(Some((begin, text)))
-    }
-
-    /// Enters the wrapper's next member if it leads to the records, and skips it otherwise. False if it is invalid.
-    fn pass_member(&mut self, lines: &mut Lines) -> Result<bool, Stop> {
-        let (position, path) = (&mut self.position, &self.wrapper.path);
-        let leads_on = match outline::member(lines)? {
-            Member::Named(name) => name == path[position.objects - 1],
-            Member::End => {
-                position.objects -= 1;
-                return Ok(true);
-            }
-            Member::Broken => return Ok(false),
-        };
-        match outline::token(lines)? {
-            Some(b'[') if leads_on && position.objects == path.len() => {
-                (position.arrays, position.has_list) = (1, true)
-            }
-            Some(b'{') if leads_on && position.objects < path.len() => position.objects += 1,
-            _ => return Ok(outline::value(lines, &mut Vec::new(), 0)?),
-        }
-        Ok(lines.byte()?.is_some())
-    }
-
-    fn parse(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
+    /// The members that an object means; `None` if it is left out.
+    fn parse(&mut self, lines: &mut Lines, raw: &RawObject) -> Result<Option<Map<String, Value>>, RowError> {
+        let (line, text) = (raw.line, raw.text.as_slice());
         let reason = match untrusted_json::from_slice(text) {
             Ok(Members(members)) => {
                 lines.note(text);
-                if self.wrapper.has_features {
-                    return Ok(outline::feature(members, &self.targets));
-                }
                 let stop = |reason: String| RowError::Ambiguous(RowProblem::of_line(line, reason), None);
-                let origin = self.origin.take().map_or_else(|| Origin::of(&members, &self.targets), Ok);
-                return self.origin.insert(origin.map_err(stop)?).record(members, &self.targets).map_err(stop);
+                return self.unwrapped(members, raw).map_err(stop);
             }
             Err(_) if std::str::from_utf8(text).is_err() => lines.encoding_error(),
             Err(error) => not_json(line, text, &error),
         };
         Err(RowError::Invalid(RowProblem::of_line(line, reason), String::from_utf8_lossy(text).trim().to_owned()))
+    }
+
+    /// An object without what its database has put around its values, and with the keys that lead to it.
+    fn unwrapped(&mut self, members: Map<String, Value>, raw: &RawObject) -> Result<Option<Map<String, Value>>, String> {
+        let (targets, omissions) = (&self.targets, &mut self.omissions);
+        if self.wrapper.has_features {
+            return Ok(Some(outline::feature(members, targets)));
+        }
+        let found = self.origin.take().map_or_else(|| Origin::of(&members, targets), Ok)?;
+        let found = self.origin.insert(found);
+        let Some(mut members) = found.record(members, targets, omissions)? else { return Ok(None) };
+        let expires = match found {
+            Origin::Fauna(_) => members.contains_key(fauna::TTL),
+            _ => fauna::prepare_wrapped(&mut members, targets),
+        };
+        if expires {
+            self.expiring.get_or_insert((raw.line, 0)).1 += 1;
+        }
+        let mut keys = raw.keys.iter().rev().map(|key| Value::String(key.clone()));
+        if self.wrapper.path.last().is_some_and(|last| last == ANY) {
+            firestore::omit_subcollections(&mut members, targets, omissions);
+            keys.next().into_iter().for_each(|key| origin::add_key(&mut members, key, targets));
+        }
+        for (level, key) in (1..).zip(keys) {
+            let name = if level == 1 { PARENT_KEY.to_owned() } else { format!("{PARENT_KEY}{level}") };
+            if members.insert(name.clone(), key).is_some() {
+                return Err(format!("The object has a member {name}, which is the name for the key around it. Rename it."));
+            }
+        }
+        Ok(Some(members))
     }
 
     /// The members of an object without the metadata of the database that wrote it, and their hash.
@@ -347,9 +368,9 @@ impl Objects {
         (members, content)
     }
 
-    fn row(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> NextRow {
-        let shown = || String::from_utf8_lossy(text).trim().to_owned();
-        let members = self.parse(lines, line, text)?;
+    fn row(&mut self, raw: &RawObject, members: Map<String, Value>) -> NextRow {
+        let line = raw.line;
+        let shown = || String::from_utf8_lossy(&raw.text).trim().to_owned();
         let (members, content) = self.record(members);
         let mut filled: Vec<usize> = Vec::with_capacity(members.len());
         let mut record = Map::with_capacity(members.len());

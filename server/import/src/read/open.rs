@@ -1,5 +1,6 @@
 //! Opens a file as UTF-8 text: decompresses, transcodes, and recognizes unsupported formats.
 
+use super::fauna;
 use super::options::{FileFormat, InputError, ReadOptions};
 use super::origin::DGRAPH;
 use crate::decompress::decompress;
@@ -85,9 +86,13 @@ pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
     options.format.map_or_else(|| by_name() || path.join("toc.dat").is_file(), |format| format == FileFormat::Dump)
 }
 
-/// A file's name up to its first dot, which names its collection: `Artist.csv.gz` holds `Artist`.
+/// A file's name up to its first dot, which names its collection: `Artist.csv.gz` holds `Artist`. So does
+/// `Artist_00_000001.jsonl` of Fauna's export.
 pub fn stem(path: &Path) -> String {
-    path.file_name().unwrap_or_default().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let stem = name.split('.').next().unwrap_or_default();
+    let is_json = matches!(ending(&name).as_deref(), Some("json" | "jsonl"));
+    fauna::collection_of_file(stem).filter(|_| is_json).unwrap_or(stem).to_owned()
 }
 
 /// Whether the extension means tab-separated values.

@@ -40,8 +40,8 @@ pub struct ReadOptions {
     /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: detected]
     #[arg(long, value_name = "NAME", help_heading = "File format")]
     pub encoding: Option<String>,
-    /// The list that holds the records, if the JSON is an object around them: `data`, `result.items`, or `.` for the
-    /// object itself [default: detected]
+    /// Where the records are, if the JSON is an object around them: a list such as `result.items`, `users.*` for
+    /// objects under their ids, or `.` for the object itself [default: detected]
     #[arg(long, value_name = "MEMBER", help_heading = "File format")]
     pub records: Option<String>,
     /// Remove the ' that `export --spreadsheet` writes before formulas; --spreadsheet=false keeps it
@@ -57,6 +57,9 @@ pub struct ReadOptions {
     /// A quote within quotes is written \", as MySQL does, and a backslash \\
     #[arg(long, help_heading = "File format")]
     pub backslash_escapes: bool,
+    /// A line may have fewer cells than the header: the missing ones at its end are empty
+    #[arg(long, help_heading = "File format")]
+    pub short_rows: bool,
 }
 
 impl ReadOptions {

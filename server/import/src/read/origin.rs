@@ -1,11 +1,13 @@
-//! Recognizes the exports of DynamoDB, Dgraph and Fauna, whose objects are not records as they stand.
+//! Recognizes the exports of other databases, whose objects are not records as they stand.
 //!
 //! Invariant: the first object decides, and all others are checked against it. Members that the collection can store
 //! as they are written stay so, which lets an export of our own come back equal.
 
-use super::cell::CellType;
+use super::amplify::{self, Model};
+use super::cell::{CellType, normalize_name};
 use super::columns::Targets;
-use super::tagged;
+use super::omissions::Omissions;
+use super::{fauna, firestore};
 use serde_json::{Map, Value};
 use vivarium_storage::runtime::mutant;
 
@@ -23,10 +25,17 @@ const INCREMENTAL: &str =
 pub enum Origin {
     /// Any other.
     Plain,
-    /// Items with typed attributes. An export has each in a member `Item`; the response to a scan has not.
-    DynamoDb { is_wrapped: bool },
+    /// Items with typed attributes. An export has each in a member `Item`, and a batch of writes in `PutRequest.Item`;
+    /// the response to a scan has not. Amplify's have a model.
+    DynamoDb { is_wrapped: bool, model: Option<Model> },
+    /// Records of Amplify with plain values.
+    Amplify(Model),
     /// Documents of this collection, with `id`, `coll` and `ts` beside their values.
     Fauna(String),
+    /// Documents with typed values, which are in `fields` or stand alone.
+    Firestore { is_wrapped: bool },
+    /// Records with their values in `fields`.
+    Airtable,
     /// So far each object has had a `uid` and only this member: a query of Dgraph, or the start of its export.
     Dgraph(String),
 }
@@ -42,7 +51,7 @@ impl Origin {
         }
         let holds_objects = |name: &str| {
             let target = targets.find(name).ok().flatten();
-            target.is_some_and(|target| matches!(target.kind, CellType::Json | CellType::Members(_)))
+            target.is_some_and(|it| matches!(it.kind, CellType::Json | CellType::Spatial | CellType::Members(_)))
         };
         // Every item has a key, which is a string, a number or bytes.
         let is_key = |(name, value): (&String, &Value)| {
@@ -51,37 +60,77 @@ impl Origin {
         if first.contains_key("Metadata") && first.get("Keys").and_then(Value::as_object).and_then(item).is_some() {
             return Err(INCREMENTAL.to_owned());
         }
-        Ok(if wrapped_item(first).is_some() && !holds_objects("Item") {
-            Origin::DynamoDb { is_wrapped: true }
+        let wrappers = ["Item", "PutRequest", "document", "fields"];
+        let is_stored_whole = wrappers.into_iter().any(|name| first.contains_key(name) && holds_objects(name));
+        Ok(if wrapped_item(first).is_some() && !is_stored_whole {
+            Origin::DynamoDb { is_wrapped: true, model: None }
         } else if item(first).is_some() && first.iter().any(is_key) {
-            Origin::DynamoDb { is_wrapped: false }
-        } else if let Some(name) = fauna_collection(first).filter(|_| !targets.has("coll") || !targets.has("ts")) {
+            Origin::DynamoDb { is_wrapped: false, model: None }
+        } else if let Some(name) = fauna::collection(first).filter(|_| !targets.has("coll") || !targets.has("ts")) {
             Origin::Fauna(name)
+        } else if firestore::document(first).is_some() && !is_stored_whole {
+            Origin::Firestore { is_wrapped: true }
+        } else if firestore::values(first).is_some() && !first.keys().all(|name| holds_objects(name)) {
+            Origin::Firestore { is_wrapped: false }
+        } else if is_airtable(first) && !is_stored_whole {
+            Origin::Airtable
+        } else if amplify::is_model(&titles(first)) {
+            Origin::Amplify(Model::default())
         } else {
             predicate(first).map_or(Origin::Plain, |name| Origin::Dgraph(name.to_owned()))
         })
     }
 
-    /// The record that an object means.
+    /// The record that an object means; `None` if it is left out.
     ///
     /// # Errors
     /// Why the file cannot be imported.
-    pub fn record(&mut self, mut members: Members, targets: &Targets) -> Result<Members, String> {
+    pub fn record(
+        &mut self,
+        mut members: Members,
+        targets: &Targets,
+        omissions: &mut Omissions,
+    ) -> Result<Option<Members>, String> {
+        let stray = |what: &str| format!("The file begins with {what}, and this object is none. Import it separately.");
         match self {
             Origin::Plain => {}
-            Origin::DynamoDb { is_wrapped } => {
+            Origin::DynamoDb { is_wrapped, model } => {
                 let record = if *is_wrapped { wrapped_item(&members) } else { item(&members) };
-                let reason = "The file begins with an item of DynamoDB, and this object is none. Import it separately.";
-                return record.ok_or_else(|| reason.to_owned());
+                members = record.ok_or_else(|| stray("an item of DynamoDB"))?;
+                if model.is_some() || amplify::is_item(&titles(&members)) {
+                    return model.get_or_insert_default().record(members, targets, omissions);
+                }
             }
+            Origin::Amplify(model) => return model.record(members, targets, omissions),
             Origin::Fauna(name) => {
-                if fauna_collection(&members).as_ref() != Some(&*name) {
+                if fauna::collection(&members).as_ref() != Some(&*name) {
                     return Err(format!(
                         "The file begins with a document of Fauna's collection {name}, and this object is none. \
                          Import each collection from a file of its own."
                     ));
                 }
                 members.retain(|name, _| !matches!(name.as_str(), "coll" | "ts") || targets.has(name));
+                fauna::lift_reserved(&mut members, targets);
+            }
+            Origin::Firestore { is_wrapped: false } => {
+                members = firestore::values(&members).ok_or_else(|| stray("a document of Firestore"))?;
+            }
+            // The response to a query may end with an entry that only has its time.
+            Origin::Firestore { .. } if members.contains_key("readTime") && !members.contains_key("document") => {
+                return Ok(None);
+            }
+            Origin::Firestore { .. } => {
+                let document = firestore::document(&members).ok_or_else(|| stray("a document of Firestore"))?;
+                members = with_metadata(document.values, document.times, targets, omissions);
+                document.id.into_iter().for_each(|id| add_key(&mut members, id, targets));
+            }
+            Origin::Airtable => {
+                let fields = if is_airtable(&members) { members.shift_remove("fields") } else { None };
+                let (Some(Value::Object(fields)), Some(id)) = (fields, members.shift_remove("id")) else {
+                    return Err(stray("a record of Airtable"));
+                };
+                members = with_metadata(fields, members, targets, omissions);
+                add_key(&mut members, id, targets);
             }
             Origin::Dgraph(first) => {
                 let has_namespace = members.get("namespace").is_some_and(is_uid) && !targets.has("namespace");
@@ -92,21 +141,59 @@ impl Origin {
                 }
             }
         }
-        Ok(members)
+        Ok(Some(members))
     }
 
     /// A phrase for the summary, if records differ from their objects.
     pub fn describe(&self) -> Option<&'static str> {
         match self {
-            Origin::DynamoDb { .. } => Some("items of DynamoDB"),
+            Origin::DynamoDb { model: None, .. } => Some("items of DynamoDB"),
+            Origin::DynamoDb { .. } | Origin::Amplify(_) => Some("items of Amplify"),
             Origin::Fauna(_) => Some("documents of Fauna, whose coll and ts are left out unless they are fields"),
+            Origin::Firestore { .. } => Some("documents of Firestore"),
+            Origin::Airtable => Some("rows of Airtable"),
             Origin::Plain | Origin::Dgraph(_) => None,
         }
     }
 }
 
+/// Adds the id under which a database kept a record, as its first member.
+pub fn add_key(record: &mut Members, key: Value, targets: &Targets) {
+    let wanted = if targets.has_column("id") && !targets.has_column("_id") { "id" } else { "_id" };
+    let name = if record.get(wanted).is_none_or(|own| *own == key) { wanted } else { "_key" };
+    record.shift_insert(0, name.to_owned(), key);
+}
+
+/// Adds what a database knows about a record, such as the time of its creation, if there is a field for it.
+fn with_metadata(mut record: Members, metadata: Members, targets: &Targets, omissions: &mut Omissions) -> Members {
+    for (name, value) in metadata {
+        let normalized = normalize_name(&name);
+        if targets.takes(&name) && record.keys().all(|own| normalize_name(own) != normalized) {
+            record.insert(name, value);
+        } else {
+            omissions.add(&name, 1);
+        }
+    }
+    record
+}
+
+fn titles(members: &Members) -> Vec<&str> {
+    members.keys().map(String::as_str).collect()
+}
+
+fn is_airtable(members: &Members) -> bool {
+    members.keys().all(|name| matches!(name.as_str(), "id" | "createdTime" | "fields" | "commentCount"))
+        && members.get("id").and_then(Value::as_str).is_some_and(|id| id.starts_with("rec"))
+        && members.get("fields").is_some_and(Value::is_object)
+}
+
 fn wrapped_item(members: &Members) -> Option<Members> {
-    item(members.get("Item").filter(|_| members.len() == 1)?.as_object()?)
+    let (name, inner) = members.iter().next().filter(|_| members.len() == 1)?;
+    match name.as_str() {
+        "Item" => item(inner.as_object()?),
+        "PutRequest" => wrapped_item(inner.as_object()?),
+        _ => None,
+    }
 }
 
 /// The values of an item; `None` unless it has members, and all are typed attributes.
@@ -134,14 +221,6 @@ fn attribute(typed: &Value) -> Option<Value> {
         ("NS", Value::Array(items)) => items.iter().map(number).collect(),
         _ => None,
     }
-}
-
-/// The collection of a document as Fauna exports it, with or without tags.
-fn fauna_collection(members: &Members) -> Option<String> {
-    let text = |name: &str| Some(tagged::untagged(members.get(name)?.clone()).as_str()?.to_owned());
-    let is_document =
-        members.get("id")?.as_str()?.parse::<u64>().is_ok() && text("ts")?.parse::<jiff::Timestamp>().is_ok();
-    text("coll").filter(|_| is_document)
 }
 
 /// The only predicate of an object with a `uid`. Its facets are named `predicate|facet`.

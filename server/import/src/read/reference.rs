@@ -126,6 +126,11 @@ impl ReferenceKey {
     }
 }
 
+/// The value of a to-one reference. Airtable writes it as a list of one.
+pub fn single(value: &Value) -> &Value {
+    if let Some([only]) = value.as_array().map(Vec::as_slice) { only } else { value }
+}
+
 /// Stands for the column's title in a question.
 pub const COLUMN: &str = "\u{1}column";
 /// Stands for the relation's name in a question.

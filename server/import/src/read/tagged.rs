@@ -1,4 +1,5 @@
-//! Unwraps the type tags of other databases: MongoDB's Extended JSON, and Fauna's tagged formats.
+//! Unwraps the type tags of other databases: MongoDB's Extended JSON, Fauna's tagged formats, and what the tools that
+//! export Firestore write for times, places and references.
 
 use base64::Engine;
 use jiff::Timestamp;
@@ -63,8 +64,37 @@ pub fn scalar(value: &Value) -> Option<Scalar> {
         "$numberDouble" | "@double" => Some(Scalar::Float),
         "$numberDecimal" => Some(Scalar::Decimal),
         "$binary" | "@bytes" => Some(Scalar::Bytes),
+        "$date" | "@time" | "@ts" => Some(Scalar::DateTime),
         _ => None,
     })
+}
+
+/// The id of the document that a reference of Firestore leads to, which is the end of its path.
+pub fn referred_id(value: &Value) -> Option<Value> {
+    let is_reference = value.get("referenceValue").is_some()
+        || value.get("__datatype__").is_some_and(|kind| kind == "documentReference");
+    let path = inner(value).filter(|_| is_reference)?;
+    Some(path.as_str()?.rsplit('/').next()?.into())
+}
+
+/// A place as GeoJSON.
+pub fn point(latitude: Value, longitude: Value) -> Value {
+    let members = [("type", "Point".into()), ("coordinates", Value::Array(vec![longitude, latitude]))];
+    Value::Object(members.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}
+
+/// A `Timestamp` or a `GeoPoint` of Firestore's library, alone or with the name of its type; or a reference.
+fn of_firestore(members: &Map<String, Value>) -> Option<Value> {
+    let pair = |one: &str, other: &str| members.get(one).zip(members.get(other));
+    if let Some((seconds, nanoseconds)) = pair("_seconds", "_nanoseconds") {
+        let time = Timestamp::new(seconds.as_i64()?, i32::try_from(nanoseconds.as_i64()?).ok()?).ok()?;
+        return Some(time.to_string().into());
+    }
+    if let Some((latitude, longitude)) = pair("_latitude", "_longitude") {
+        return Some(point(latitude.clone(), longitude.clone()));
+    }
+    let (kind, value) = pair("__datatype__", "value")?;
+    matches!(kind.as_str()?, "timestamp" | "geopoint" | "documentReference").then(|| untagged(value.clone()))
 }
 
 /// The value of a tagged object; `None` for an ordinary object.
@@ -78,10 +108,14 @@ fn tag(members: &Map<String, Value>) -> Option<Value> {
         let text = members.get("$binary")?;
         return uuid(&serde_json::json!({ "base64": text, "subType": kind })).or_else(|| Some(text.clone()));
     }
+    if members.len() == 2 {
+        return of_firestore(members);
+    }
     let (name, value) = members.iter().next().filter(|_| members.len() == 1)?;
     Some(match name.as_str() {
         "$oid" | "$numberDecimal" | "$uuid" | "$symbol" | "$code" | "@mod" | "@date" | "@time" | "@ts" | "@bytes"
         | "@uuid" => value.clone(),
+        "referenceValue" if value.as_str()?.contains("/documents/") => value.clone(),
         "$numberInt" | "$numberLong" | "$numberDouble" | "@int" | "@long" | "@double" => number(value),
         "$date" => date(value)?,
         "$binary" => uuid(value).unwrap_or_else(|| value.get("base64").unwrap_or(value).clone()),
@@ -101,7 +135,8 @@ fn uuid(value: &Value) -> Option<Value> {
     Some(uuid::Uuid::from_slice(&bytes).ok()?.to_string().into())
 }
 
-fn number(value: &Value) -> Value {
+/// A number that may be written as a string.
+pub fn number(value: &Value) -> Value {
     let number = value.as_str().and_then(|text| serde_json::from_str(text).ok());
     number.map_or_else(|| value.clone(), Value::Number)
 }

@@ -12,7 +12,7 @@ use super::notation::Notation;
 use super::number::currency;
 use super::open::Text;
 use super::options::{InputError, ReadOptions};
-use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, spreadsheet};
+use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, amplify, spreadsheet};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use survey::Backslashes;
@@ -43,6 +43,8 @@ pub struct Table {
     has_plain_header: bool,
     /// The currency that amounts of each column are in.
     currencies: Vec<Option<&'static str>>,
+    /// The column in which Amplify marks deleted items.
+    deleted: Option<usize>,
 }
 
 /// What a line of a table is.
@@ -51,6 +53,8 @@ enum Line {
     Invalid(RowProblem, String),
     /// The header again, as in concatenated files.
     Header,
+    /// An item that Amplify has deleted.
+    Deleted,
 }
 
 impl Table {
@@ -77,6 +81,7 @@ impl Table {
             None => (options.columns.clone(), found.rows.iter().any(has_plain)),
         };
         targets.note(titles.iter().map(String::as_str));
+        let deleted = omit_bookkeeping(&titles, &mut targets);
         let (columns, unknown) = header::columns(&titles, &targets)?;
         // Without a header the names come from options, which may differ in the next run.
         let name = |(at, column): (usize, &Column)| {
@@ -93,6 +98,7 @@ impl Table {
             notations: Vec::new(),
             counters: Vec::new(),
             currencies: vec![None; columns.len()],
+            deleted,
             columns,
             names,
             sorted_titles,
@@ -148,7 +154,7 @@ impl Table {
     pub fn next(&mut self, lines: &mut Lines) -> Option<NextRow> {
         loop {
             return Some(match self.next_line(lines).transpose()? {
-                Ok(Line::Header) => continue,
+                Ok(Line::Header | Line::Deleted) => continue,
                 Ok(Line::Row(record)) => self.values(&record).map(|tree| Row {
                     line: record.line,
                     record: tree,
@@ -168,6 +174,7 @@ impl Table {
                 Ok(Some(record)) if record.is_blank() && !(self.quotes_are_significant && record.has_quotes()) => {
                     continue;
                 }
+                Ok(Some(record)) if self.is_deleted(&record) => Ok(Some(Line::Deleted)),
                 Ok(Some(record)) if !self.may_be_header(&record) => Ok(Some(Line::Row(record))),
                 Ok(Some(record)) if self.is_header(&record) => Ok(Some(Line::Header)),
                 Ok(Some(record)) => {
@@ -209,9 +216,15 @@ impl Table {
         record.len() == self.columns.len() && record.cells().zip(&self.columns).all(is_title)
     }
 
-    /// Whether a record has a cell for each column, and no text beyond them.
+    fn is_deleted(&self, record: &Record) -> bool {
+        let mark = self.deleted.and_then(|at| record.cells().nth(at));
+        mark.is_some_and(|(text, _)| text.trim().eq_ignore_ascii_case("true")) && self.is_complete(record)
+    }
+
+    /// Whether a record has a cell for each column that needs one, and no text beyond them.
     fn is_complete(&self, record: &Record) -> bool {
-        record.len() >= self.columns.len() && (self.columns.len()..record.len()).all(|at| record.cell(at).is_empty())
+        (record.len() >= self.columns.len() || self.options.short_rows)
+            && (self.columns.len()..record.len()).all(|at| record.cell(at).is_empty())
     }
 
     fn is_null(&self, text: &str) -> bool {
@@ -228,7 +241,9 @@ impl Table {
         };
         if !self.is_complete(record) {
             let cells = counted(record.len(), "cell");
-            let reason = format!("The line has {cells}, but the header has {}.", self.columns.len());
+            let is_short = record.len() < self.columns.len();
+            let advice = if is_short { " If lines omit the empty cells at their end, pass --short-rows." } else { "" };
+            let reason = format!("The line has {cells}, but the header has {}.{advice}", self.columns.len());
             return wrong(String::new(), reason);
         }
         let mut tree = Map::with_capacity(self.columns.len());
@@ -276,11 +291,23 @@ impl Table {
     fn content(&self, record: &Record) -> Content {
         let cells: Vec<&str> = record.cells().map(|(text, _)| text).collect();
         let mut content = ContentHasher::default();
-        for (name, at) in self.names.iter().filter(|(_, at)| !cells[*at].is_empty()) {
+        for (name, at) in self.names.iter().filter(|(_, at)| cells.get(*at).is_some_and(|cell| !cell.is_empty())) {
             content.add(name, cells[*at]);
         }
         content.end()
     }
+}
+
+/// Leaves out the columns that Amplify keeps for itself. Returns the position of the one that marks deleted items.
+fn omit_bookkeeping(titles: &[String], targets: &mut Targets) -> Option<usize> {
+    let titles = Vec::from_iter(titles.iter().map(|title| title.trim()));
+    if !amplify::is_model(&titles) {
+        return None;
+    }
+    let unclaimed = amplify::unclaimed(&titles, targets);
+    let has_mark = unclaimed.iter().any(|title| title == amplify::DELETED);
+    targets.omit(unclaimed);
+    titles.iter().position(|title| has_mark && *title == amplify::DELETED)
 }
 
 /// A cell as CSV has it: in quotes, if it would otherwise not be read as one cell.

@@ -8,6 +8,7 @@ use crate::read::findings::Findings;
 use crate::read::header::ColumnMapping;
 use crate::read::lines::Lines;
 use crate::read::notation::{Evidence, Notation, Surroundings};
+use crate::read::omissions::Omissions;
 use crate::read::options::{FileFormat, InputError, ReadOptions};
 use crate::read::{Content, ContentHasher, Stop, Survey, spreadsheet};
 use vivarium_catalog::counted;
@@ -55,6 +56,7 @@ struct Seen {
     survey: Survey,
     last: Option<Record>,
     headers: u64,
+    omissions: Omissions,
     /// The first cell that contradicts what backslashes seemed to be, and the first with a spreadsheet's mark.
     backslash: Option<(u64, String)>,
     mark: Option<(u64, String)>,
@@ -73,8 +75,8 @@ impl Table {
             let is_guessed = matches!(&column.to, ColumnMapping::Field(target) if target.kind.is_guessed());
             Cells { evidence: is_guessed.then(Box::default), ..Cells::default() }
         });
-        let (cells, survey) = (cells.collect(), Survey::default());
-        let mut seen = Seen { cells, survey, last: None, headers: 0, backslash: None, mark: None };
+        let (cells, survey, omissions) = (cells.collect(), Survey::default(), Omissions::default());
+        let mut seen = Seen { cells, survey, last: None, headers: 0, omissions, backslash: None, mark: None };
         loop {
             match self.next_line(lines) {
                 Ok(None) => break,
@@ -84,7 +86,10 @@ impl Table {
         }
         let mut findings = Findings::default();
         self.settle_layout(start, &seen, &mut findings);
-        let Seen { cells, mut survey, last, .. } = seen;
+        let Seen { cells, mut survey, last, mut omissions, .. } = seen;
+        let omitted = self.columns.iter().zip(&cells).filter(|(column, _)| targets.omits(&column.title));
+        omitted.for_each(|(column, cells)| omissions.add(&column.title, cells.filled));
+        omissions.phrases().into_iter().for_each(|phrase| findings.note(phrase));
         survey.ends[1] = last.map(|last| fingerprint(&last)).unwrap_or_default();
         survey.undecodable = lines.undecodable();
         self.settle_columns(cells, targets, &mut survey, &mut findings);
@@ -94,7 +99,8 @@ impl Table {
 
     fn add(&self, line: Line, start: Start, seen: &mut Seen) {
         seen.headers += u64::from(matches!(line, Line::Header));
-        seen.survey.rows += u64::from(!matches!(line, Line::Header));
+        seen.omissions.deleted += u64::from(matches!(line, Line::Deleted));
+        seen.survey.rows += u64::from(!matches!(line, Line::Header | Line::Deleted));
         let record = match line {
             Line::Row(record) if self.is_complete(&record) => record,
             _ => {
@@ -113,7 +119,10 @@ impl Table {
                     cells.untitled = cells.untitled.with(text.trim(), line, seen.survey.rows);
                     continue;
                 }
-                _ => continue,
+                ColumnMapping::Field(_) | ColumnMapping::Nothing => {
+                    cells.filled += u64::from(!text.is_empty());
+                    continue;
+                }
             };
             cells.filled += 1;
             if self.is_null(text) {

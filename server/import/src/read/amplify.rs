@@ -1,0 +1,75 @@
+//! What Amplify writes into a table beside the fields of a model.
+//!
+//! Invariant: a deleted item becomes a record only if the collection has a field for its mark.
+
+use super::columns::Targets;
+use super::omissions::Omissions;
+use serde_json::{Map, Value};
+use vivarium_storage::runtime::mutant;
+
+const TYPE: &str = "__typename";
+/// With conflict detection, a deleted item stays in its table with this mark.
+pub const DELETED: &str = "_deleted";
+const BOOKKEEPING: [&str; 5] = [TYPE, "_version", "_lastChangedAt", DELETED, "_ttl"];
+/// Joins the names of a composite sort key, whose attribute repeats their values.
+const COMPOSITE: char = '#';
+
+/// Whether these are the members or the columns of a model's records.
+pub fn is_model(titles: &[&str]) -> bool {
+    let has_all = |names: &[&str]| names.iter().all(|name| titles.contains(name));
+    has_all(&["_version", "_lastChangedAt"]) || has_all(&[TYPE, "createdAt", "updatedAt"])
+}
+
+/// As [`is_model`], for an item of DynamoDB.
+pub fn is_item(titles: &[&str]) -> bool {
+    titles.contains(&TYPE) || is_model(titles)
+}
+
+/// Whether Amplify writes a member for its own use.
+pub fn is_bookkeeping(title: &str) -> bool {
+    BOOKKEEPING.contains(&title) || title.contains(COMPOSITE)
+}
+
+/// The bookkeeping among `titles` that no field of the collection is meant for.
+pub fn unclaimed(titles: &[&str], targets: &Targets) -> Vec<String> {
+    let own = titles.iter().filter(|title| is_bookkeeping(title) && !targets.claims(title, titles));
+    own.map(|title| (*title).to_owned()).collect()
+}
+
+/// The model whose items a file has.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Model {
+    /// The first `__typename`.
+    name: Option<Value>,
+}
+
+impl Model {
+    /// An item without its bookkeeping; `None` if it is deleted.
+    ///
+    /// # Errors
+    /// When it belongs to another model, and the record would not tell.
+    pub fn record(
+        &mut self,
+        mut item: Map<String, Value>,
+        targets: &Targets,
+        omissions: &mut Omissions,
+    ) -> Result<Option<Map<String, Value>>, String> {
+        let left_out = unclaimed(&Vec::from_iter(item.keys().map(String::as_str)), targets);
+        let value = |name: &str| item.get(name).filter(|_| left_out.iter().any(|other| other == name));
+        if let Some(name) = value(TYPE).filter(|_| !targets.skips(TYPE)) {
+            let first = self.name.get_or_insert_with(|| name.clone());
+            if first != name {
+                return Err(format!(
+                    "The file begins with an item of the type {first}, and this one is a {name}. Import each type from \
+                     a file of its own, or keep the name with --columns \"{TYPE}=FIELD\"."
+                ));
+            }
+        }
+        if value(DELETED) == Some(&Value::Bool(true)) && !mutant("import-revives-deleted-items") {
+            omissions.deleted += 1;
+            return Ok(None);
+        }
+        left_out.iter().for_each(|name| omissions.remove(&mut item, name));
+        Ok(Some(item))
+    }
+}

@@ -1,0 +1,220 @@
+//! The exports of other products, from their schema or from none to records with their relations.
+
+use crate::harness::{Server, TestDir, fail, succeed};
+use serde_json::{Value, json};
+use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+/// A server for files in a folder.
+struct Move {
+    test_dir: TestDir,
+    server: Server,
+}
+
+impl Move {
+    /// With what `schema convert` makes of a schema.
+    fn converting(schema: &str) -> Move {
+        let test_dir = TestDir::new();
+        let sdl = succeed(&["schema", "convert", &test_dir.write("theirs", schema)]);
+        Move::with(test_dir, &sdl)
+    }
+
+    fn with(test_dir: TestDir, sdl: &str) -> Move {
+        let schema = test_dir.write("schema.graphql", sdl);
+        let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &schema]);
+        Move { test_dir, server }
+    }
+
+    fn lines(&self, name: &str, objects: &[Value]) -> String {
+        self.test_dir.write(name, &Vec::from_iter(objects.iter().map(Value::to_string)).join("\n"))
+    }
+
+    /// The summary of each file.
+    fn import(&self, arguments: &[&str]) -> Vec<Value> {
+        let said = succeed(&[&["import", "--url", &self.server.url, "--json"], arguments].concat());
+        said.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    fn refusal(&self, arguments: &[&str]) -> String {
+        fail(4, &[&["import", "--url", &self.server.url], arguments].concat())
+    }
+
+    /// The answer to a query, without quotes.
+    fn read(&self, query: &str) -> String {
+        self.server.data(query, json!({})).to_string().replace('"', "")
+    }
+}
+
+fn infer(test_dir: &TestDir, name: &str, content: &Value, options: &[&str]) -> String {
+    succeed(&[&["schema", "infer", &test_dir.write(name, &content.to_string())], options].concat())
+}
+
+/// An item as Amplify writes it with conflict detection.
+fn item(model: &str, texts: &[(&str, &str)], state: &str) -> Value {
+    let time = json!({ "S": "2024-01-02T03:04:05.000Z" });
+    let mut item = json!({ "__typename": { "S": model }, "createdAt": time, "updatedAt": time,
+        "_version": { "N": "2" }, "_lastChangedAt": { "N": "1704164645000" } });
+    texts.iter().for_each(|(name, text)| item[name] = json!({ "S": text }));
+    if state == "deleted" {
+        (item["_deleted"], item["_ttl"]) = (json!({ "BOOL": true }), json!({ "N": "1706756645" }));
+    }
+    json!({ "Item": item })
+}
+
+#[test]
+fn amplify_arrives_without_its_bookkeeping_and_its_deleted_items() {
+    let moved = Move::converting(
+        r#"type Post @model { id: ID! title: String! version: Int tags: [Tag] @manyToMany(relationName: "Labels") }
+           type Tag @model { id: ID! posts: [Post] @manyToMany(relationName: "Labels") }"#,
+    );
+    let post = |id, state| item("Post", &[("id", id), ("title", state), ("title#createdAt", "x")], state);
+    let link = |tag, state| item("Labels", &[("id", tag), ("postId", "p1"), ("tagId", tag)], state);
+    let files = [
+        moved.lines("Labels.json", &[link("t1", "kept"), link("t2", "deleted")]),
+        moved.lines("Post.json", &[post("p2", "deleted"), post("p1", "kept")]),
+        moved.test_dir.write("Tag.csv", "id,__typename,_version,_lastChangedAt,_deleted\nt1,Tag,1,5,\nt2,Tag,1,5,false\nt3,Tag,2,6,true\n"),
+    ];
+    for _ in 0..2 {
+        let summaries = moved.import(&files.each_ref().map(String::as_str));
+        let said = |name: &str| summaries.iter().find(|it| it["collection"] == name).unwrap()["reading"].to_string();
+        assert!(said("Post").contains("1 deleted item left out\",\"left out: __typename (1), _version (1)"), "{summaries:?}");
+        assert!(said("Tag").contains("1 deleted item left out\",\"left out: __typename (2)"), "{summaries:?}");
+        assert!(said("Post.tags").contains("createdAt (1), updatedAt (1), id (1)"), "{summaries:?}");
+        assert_eq!(summaries[2]["links"], 1);
+    }
+    assert_eq!(
+        moved.read("{ tags { totalCount } posts { nodes { title version updatedAt tags { nodes { amplifyId } } } } }"),
+        "{tags:{totalCount:2},posts:{nodes:[{title:kept,version:null,updatedAt:2024-01-02T03:04:05Z,tags:{nodes:[{amplifyId:t1}]}}]}}"
+    );
+    let mixed = moved.lines("posts.json", &[post("p1", "kept"), item("Tag", &[("id", "t9")], "kept")]);
+    assert!(moved.refusal(&[&mixed]).contains("and this one is a \"Tag\""));
+}
+
+#[test]
+fn the_files_of_a_snapshot_of_fauna_arrive_with_their_expiry_and_their_ids() {
+    let document = |id: &str, coll: &str, mut fields: Value| {
+        (fields["id"], fields["coll"], fields["ts"]) = (json!(id), json!(coll), json!("2025-03-01T10:00:00.123456Z"));
+        fields
+    };
+    let moved = Move::converting(
+        "type Team { id: ID label: String! @unique } type Invite { team: Team! code: String! } type Note { text: String }",
+    );
+    let first = moved.lines("Team_00_000000.jsonl", &[document("1", "Team", json!({ "label": "a", "data": { "id": "own" } }))]);
+    let second = moved.lines("Team_01_000000.jsonl", &[document("2", "Team", json!({ "label": "b" }))]);
+    let fields = json!({ "code": "x", "team": { "id": "2", "coll": "Team" }, "ttl": "2099-01-01T00:00:00Z" });
+    let invites = moved.lines("Invite_00_000000.jsonl", &[document("3", "Invite", fields)]);
+    assert!(moved.refusal(&[&first, &invites]).contains("@ttl(field: \"ttl\")"));
+    assert_eq!(moved.read("{ teams { totalCount } }"), "{teams:{totalCount:0}}");
+    let summaries = moved.import(&[&invites, &first, &second, "--columns", "ttl="]);
+    assert!(json!(summaries).to_string().contains("1 document with a ttl will not expire"), "{summaries:?}");
+    assert_eq!(
+        moved.read("{ teams { nodes { faunaId teamId } } invites { nodes { team { label } } } }"),
+        "{teams:{nodes:[{faunaId:1,teamId:own},{faunaId:2,teamId:null}]},invites:{nodes:[{team:{label:b}}]}}"
+    );
+    let older = json!({ "ref": { "@ref": { "id": "4" } }, "ts": 1, "ttl": { "@ts": "2099-01-01T00:00:00Z" }, "data": {} });
+    assert!(moved.refusal(&[&moved.lines("Note.jsonl", &[older])]).contains("@ttl"));
+    let sdl = succeed(&["schema", "infer", &first, &second, &invites]);
+    assert_eq!(sdl.matches("@collection").count(), 2, "{sdl}");
+    assert!(sdl.contains("type Invite @collection @ttl(field: \"ttl\")"), "{sdl}");
+}
+
+#[test]
+fn objects_under_their_ids_are_records() {
+    let test_dir = TestDir::new();
+    let tagged = |kind: &str, value: Value| json!({ "__datatype__": kind, "value": value });
+    let export = json!({ "__collections__": {
+        "rooms": { "hall": { "place": tagged("geopoint", json!({ "_latitude": 50.5, "_longitude": 7.25 })),
+                             "__collections__": { "posts": { "a": { "text": "x" }, "b": { "text": "y" } } } } },
+        "users": { "ann": { "since": tagged("timestamp", json!({ "_seconds": 86_400, "_nanoseconds": 0 })),
+                            "room": tagged("documentReference", json!("rooms/hall")) } } } });
+    let rooms = infer(&test_dir, "rooms.json", &export, &[]);
+    assert!(rooms.contains("place: GeoPoint!") && rooms.contains("without __collections__.users (1)"), "{rooms}");
+    let others = r#"type User @collection { id: ID! key: String! @unique @column(name: "id") since: DateTime! room: Room }
+                    type Post @collection { id: ID! key: String! @column(name: "_id") text: String room: Room }"#;
+    let moved = Move::with(test_dir, &format!("{rooms}\n{others}"));
+    let file = moved.test_dir.text("rooms.json");
+    assert!(moved.import(&[&file])[0]["reading"].to_string().contains("left out: __collections__.posts (2)"));
+    moved.import(&[&file, "--collection", "User"]);
+    let path = "__collections__.rooms.*.__collections__.posts.*";
+    moved.import(&[&file, "--collection", "Post", "--records", path, "--columns", "_parentKey=room"]);
+    assert_eq!(
+        moved.read("{ users { nodes { key since room { place } } } posts { nodes { key room { roomId } } } }"),
+        "{users:{nodes:[{key:ann,since:1970-01-02T00:00:00Z,room:{place:{latitude:50.5,longitude:7.25}}}]},\
+         posts:{nodes:[{key:a,room:{roomId:hall}},{key:b,room:{roomId:hall}}]}}"
+    );
+}
+
+#[test]
+fn inference_finds_the_records_in_each_wrapper_or_asks() {
+    let test_dir = TestDir::new();
+    let keyed = json!({ "-Nq1": { "n": 1, "list": [{ "a": 1 }] }, "-Nq2": { "n": 2 } });
+    let key = "id: ID!\n  noteId: String! @unique @column(name: \"_id\")\n  n: Int!";
+    let typed = json!({ "n": { "integerValue": "1" }, "l": { "arrayValue": { "values": [{ "mapValue": { "fields": { "s": { "stringValue": "a" } } } }] } } });
+    let document = json!({ "name": "projects/p/databases/(default)/documents/notes/a", "fields": typed, "createTime": "2024-01-02T03:04:05Z" });
+    for (content, words) in [
+        (keyed.clone(), key),
+        (json!({ "messages": keyed }), key),
+        (json!({ "notes": { "ann": { "n": 1 }, "bob": { "n": 2 } }, "count": 2 }), key),
+        (json!({ "notes": { "hall": keyed } }), "parentKey: String!"),
+        (json!({ "documents": [document] }), "n: Int!\n  l: [NoteL!]!\n  createTime: DateTime!"),
+        (document.clone(), key),
+        (json!([{ "document": document, "readTime": "x" }, { "readTime": "x" }]), key),
+        (typed, "id: ID!\n  n: Int!"),
+        (json!({ "records": [{ "id": "rec1", "createdTime": "2024-01-02T03:04:05.000Z", "fields": { "n": 1, "Full Name": "a" } }] }), "n: Int!\n  fullName: String!"),
+        (json!({ "Notes": [{ "PutRequest": { "Item": { "n": { "N": "1" } } } }] }), "id: ID!\n  n: Int!\n}"),
+        (json!({ "name": "a", "places": { "home": { "city": "b" }, "work": { "city": "c" } } }), "places: NotePlaces!"),
+        (json!({ "data": [{ "n": 1 }], "included": keyed }), "id: ID!\n  n: Int!\n}"),
+    ] {
+        let sdl = infer(&test_dir, "notes.json", &content, &[]);
+        assert!(sdl.contains(words), "{content}: {sdl}");
+    }
+    for (content, words) in [
+        (json!({ "ann": { "n": 1, "list": [{ "a": 1 }] }, "bob": { "n": 2 } }), "pass --records '*', or --records ."),
+        (json!({ "users": keyed, "posts": keyed }), "--records 'users.*' or --records 'posts.*'"),
+    ] {
+        let said = fail(4, &["schema", "infer", &test_dir.write("notes.json", &content.to_string())]);
+        assert!(said.contains(words), "{content}: {said}");
+    }
+}
+
+#[test]
+fn inference_gives_amounts_times_ids_and_doubles_their_types() {
+    let test_dir = TestDir::new();
+    let bank = test_dir.write("bank.csv", "payee,sum,note\nAnn,\"$1,036.47\",rent\nBob,-$5.00\n");
+    assert!(fail(4, &["schema", "infer", &bank]).contains("pass --short-rows"));
+    let sdl = succeed(&["schema", "infer", &bank, "--short-rows"]);
+    assert!(sdl.contains("With --decimal they have a type.\n  sum: String!\n  note: String\n"), "{sdl}");
+    let sdl = succeed(&["schema", "infer", &bank, "--short-rows", "--decimal", "."]);
+    assert!(sdl.contains("# Amounts in $.\n  sum: Decimal!"), "{sdl}");
+    let account = r#"{"_id":{"$oid":"65a1"},"account_id":7,"at":{"$date":"2009-04-01T00:00:00.000-0700"},"v":[16.110000610351562]}"#;
+    let sdl = succeed(&["schema", "infer", &test_dir.write("accounts.json", account)]);
+    let fields = "sourceId: String! @unique @column(name: \"_id\")\n  accountId: Int!\n  at: DateTime!\n  v: [Float!]!";
+    assert!(sdl.contains(fields), "{sdl}");
+}
+
+#[test]
+fn the_tables_of_prisma_arrive_with_their_links() {
+    let moved = Move::converting(
+        "model Cook {\n id Int @id\n email String @unique\n dishes Dish[]\n}\n\
+         model Dish {\n id Int @id\n name String @unique\n cook Cook @relation(fields: [by], references: [email])\n by String\n tags Tag[]\n}\n\
+         model Tag {\n id Int @id\n slug String @unique\n dishes Dish[]\n}",
+    );
+    let write = |name: &str, text: &str| moved.test_dir.write(name, text);
+    let (cooks, tags) = (write("Cook.csv", "id,email\n1,a@example.com\n"), write("Tag.csv", "id,slug\n1,hot\n2,red\n"));
+    let dishes = write("Dish.csv", "id,name,by\n2,soup,a@example.com\n");
+    moved.import(&[&write("_DishToTag.csv", "A,B\n2,1\n2,1\n"), &dishes, &cooks, &tags]);
+    let query = "{ dishes { nodes { cook { prismaId } tags { nodes { slug } } } } }";
+    assert_eq!(moved.read(query), "{dishes:{nodes:[{cook:{prismaId:1},tags:{nodes:[{slug:hot}]}}]}}");
+    let dangling = write("pairs.csv", "dish_id,tag_id\n9,1\n2,9\n2,\n2,2\n");
+    assert!(moved.refusal(&[&dangling, "--collection", "Tag.dishes", "--keep-going"]).contains("3 lines were rejected"));
+    assert_eq!(moved.read(query), "{dishes:{nodes:[{cook:{prismaId:1},tags:{nodes:[{slug:hot},{slug:red}]}}]}}");
+    let valued = write("dish_tags.csv", "dish_id,tag_id,weight\n2,1,5\n");
+    assert!(moved.refusal(&[&valued]).contains("\"weight\" is not a field of Dish.tags"));
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bugs_of_foreign_exports_are_killed() {
+    let deleted = "foreign_exports::amplify_arrives_without_its_bookkeeping_and_its_deleted_items";
+    assert_killed("import-revives-deleted-items", deleted);
+    assert_killed("import-takes-keyed-objects-for-one", "foreign_exports::inference_finds_the_records_in_each_wrapper_or_asks");
+}
