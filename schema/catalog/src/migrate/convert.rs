@@ -1,6 +1,7 @@
 //! Converts values between types, by way of the input that a client would write for them.
 //!
-//! Nothing is rounded, truncated or guessed: a value without an exact equivalent is an error.
+//! Nothing is rounded, truncated or guessed: a value without an exact equivalent is an error. Only a vector rounds its
+//! numbers, as it does in every write.
 
 use crate::catalog::{Catalog, ColumnType, Field, FieldKind, Precision, Scalar};
 use crate::scalar::Representation;
@@ -216,8 +217,7 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
         Representation::Vector => {
             let parsed =
                 text(input).and_then(|text| Some(Input::from_json(&mut untrusted_json::from_str(&text).ok()?)));
-            let input = parsed.as_ref().unwrap_or(input);
-            check_components(coerce(input)?, input)
+            coerce(parsed.as_ref().unwrap_or(input))
         }
         // Not stringified: numbers and enum names can look like base64 by accident.
         Representation::Bytes | Representation::GeoPoint => coerce(input),
@@ -270,17 +270,6 @@ fn text(input: &Input) -> Option<String> {
 /// Follows JSON's number grammar, so "007" is rejected: it would lose its zeros.
 fn is_number(text: &str) -> bool {
     serde_json::from_str::<serde_json::Number>(text).is_ok() && text.trim() == text
-}
-
-/// Refuses a vector that has rounded a number. An `f32` may have been written with its own digits or with a double's.
-fn check_components(vector: Value, input: &Input) -> Result<Value, String> {
-    let (Value::Bytes(bytes), Input::List(items)) = (&vector, input) else { return Ok(vector) };
-    let is_kept = |(component, item): &(f32, &Input)| {
-        let given = text(item).and_then(|digits| digits.parse::<f64>().ok());
-        given == Some(f64::from(*component)) || given == component.to_string().parse().ok()
-    };
-    let rounded = crate::search::vector::components(bytes).zip(items).find(|each| !is_kept(each));
-    rounded.map_or(Ok(vector), |(_, item)| Err(format!("A Vector would lose digits of {}.", scalar::found(item))))
 }
 
 /// Refuses a double that has lost digits of a number.

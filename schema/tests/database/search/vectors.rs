@@ -82,7 +82,10 @@ fn a_schema_change_converts_what_fits_and_refuses_the_rest() {
         };
         create(database, "Doc", "a", "v: [0.1, 0.123456789]").await;
         create(database, "Doc", "zero", "v: [0, 0]").await;
-        assert!(apply("Vector").await.unwrap_err().contains("lose digits"));
+        let refusal = database.apply_schema(&docs("Vector"), ApplyOptions::default()).await.map(drop).unwrap_err();
+        assert!(refusal.to_string().contains("Doc.v"), "{refusal}");
+        apply("Vector").await.unwrap();
+        assert_eq!(read(database, r#"doc(by: { name: "a" }) { v }"#).await, "0.1 0.12345679");
         update(database, "Doc", "a", "v: [0.1, 2]").await;
         for of in ["Vector", "JSON", "Vector @vector(dimensions: 2, metric: DOT)", "[Float!]", "Vector"] {
             apply(of).await.unwrap();

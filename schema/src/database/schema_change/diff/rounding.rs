@@ -3,7 +3,7 @@
 use super::effect::Effect;
 use super::exposure::members;
 use super::{Differ, Safety};
-use crate::catalog::{Catalog, ColumnMapping, ColumnType, Field, FieldKind, Owner};
+use crate::catalog::{Catalog, ColumnMapping, ColumnType, Field, FieldKind, Owner, Scalar};
 use vivarium_catalog::reinstate::field_of;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, FieldId, ValueRef};
@@ -21,6 +21,9 @@ impl Differ<'_> {
     /// Compares a field with the one whose values it takes over.
     pub(super) fn rounding(&mut self, coordinate: &str, owner: Owner, old: &Field, field: &Field) {
         use ColumnType::{Char, Real, Time, Timestamp, TimestampTz, Varchar};
+        if field.kind == FieldKind::Scalar(Scalar::Vector) && old.kind != field.kind {
+            self.add(coordinate, Safety::Breaking, "Rounds the converted numbers to 32-bit floats.".to_owned());
+        }
         let Some((column_type, modifiers)) = field.column_type().filter(|_| !mutant("rounding-is-not-breaking")) else {
             return;
         };
