@@ -1,6 +1,6 @@
 //! Opaque cursors: a position in one order, and optionally a snapshot version. See docs/internals/format.md for the layout.
 
-use super::order::Order;
+use super::order::{EnumKeys, Order};
 use crate::{ApiError, Code};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -41,7 +41,8 @@ impl Cursor {
         bytes.extend_from_slice(&order.hash().to_be_bytes());
         bytes.extend_from_slice(&version.0.to_be_bytes());
         bytes.extend(signature.iter().flatten());
-        bytes.extend_from_slice(position);
+        let stored = order.has_ranks().then(|| order.with_enums_as(position, EnumKeys::Numbers)).flatten();
+        bytes.extend_from_slice(stored.as_deref().unwrap_or(position));
         let start = out.len();
         out.resize(start + bytes.len().div_ceil(3) * 4, 0);
         let written =
@@ -64,7 +65,8 @@ impl Cursor {
             return Err(invalid("This is not a cursor of this server: use one returned with a page."));
         };
         let number = |at: usize| u64::from_be_bytes(*header[at..].first_chunk().expect("a header has 17 bytes"));
-        if number(1) != order.hash() {
+        let is_ranked = number(1) != order.hash();
+        if is_ranked && !order.is_ranked_hash(number(1)) {
             return Err(invalid("The cursor belongs to another orderBy: start again from the first page."));
         }
         let (signature, position) = match bytes[HEADER_BYTES..].split_first_chunk() {
@@ -74,6 +76,14 @@ impl Cursor {
         if order.split(&position).is_none() {
             return Err(invalid("The cursor is damaged: start again from the first page."));
         }
+        let position = if is_ranked || !order.has_ranks() {
+            Some(position)
+        } else {
+            order.with_enums_as(&position, EnumKeys::Ranks)
+        };
+        let position = position.ok_or_else(|| {
+            invalid("The cursor is at an enum value that was removed: start again from the first page.")
+        })?;
         Ok(Cursor { version: Version(number(9)), signature, position })
     }
 }

@@ -55,6 +55,15 @@ impl ReorderedEnum {
     }
 }
 
+/// How a position has the values of a [`ReorderedEnum`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EnumKeys {
+    /// As they are stored. A cursor has these, so that it survives a new value of the enum.
+    Numbers,
+    /// As they sort.
+    Ranks,
+}
+
 /// A step towards the value that is sorted by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OrderStep {
@@ -106,7 +115,38 @@ impl Order {
 
     /// Identifies the order, so that cursors of another one are rejected. Most reads have no cursor, and never ask.
     pub(crate) fn hash(&self) -> u64 {
-        *self.hash.get_or_init(|| hash(self.collection, &self.keys, self.ids))
+        *self.hash.get_or_init(|| hash(self.collection, &self.keys, self.ids, EnumKeys::Numbers))
+    }
+
+    /// Whether this is the hash of a cursor that earlier releases wrote with the positions of enum values in it.
+    pub(crate) fn is_ranked_hash(&self, given: u64) -> bool {
+        let hash = |enums| hash(self.collection, &self.keys, self.ids, enums);
+        self.has_ranks() && self.hash() == hash(EnumKeys::Numbers) && given == hash(EnumKeys::Ranks)
+    }
+
+    /// Whether its sort keys differ from its cursors.
+    pub(crate) fn has_ranks(&self) -> bool {
+        self.keys.iter().any(|key| key.reordered.is_some())
+    }
+
+    /// The same position with the other form of enum values. `None` if it is malformed, or has a value that is gone.
+    pub(crate) fn with_enums_as(&self, mut bytes: &[u8], wanted: EnumKeys) -> Option<Vec<u8>> {
+        let mut out = Vec::with_capacity(bytes.len());
+        for key in &self.keys {
+            let before = bytes;
+            match (key.decode(&mut bytes)?, &key.reordered, wanted) {
+                (Value::Int(rank), Some(ReorderedEnum(numbers)), EnumKeys::Numbers) => {
+                    let number = numbers.get(usize::try_from(rank).ok()?)?;
+                    OrderKey { reordered: None, ..key.clone() }.encode(ValueRef::Int(*number), &mut out);
+                }
+                (Value::Int(number), Some(ReorderedEnum(numbers)), EnumKeys::Ranks) => {
+                    key.encode(ValueRef::Int(*numbers.iter().find(|known| **known == number)?), &mut out);
+                }
+                _ => out.extend_from_slice(&before[..before.len() - bytes.len()]),
+            }
+        }
+        out.extend_from_slice(bytes);
+        Some(out)
     }
 
     /// Ascending by id: the default order.
@@ -250,7 +290,7 @@ impl OrderKey {
 }
 
 /// The same on every node and after every restart: cursors outlive both.
-fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction) -> u64 {
+fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: EnumKeys) -> u64 {
     let mut hasher = Sha256::new();
     hasher.update(collection.0.to_be_bytes());
     hasher.update([u8::from(ids == Direction::Descending)]);
@@ -279,7 +319,8 @@ fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction) -> u64 {
             }
         }
         hasher.update([u8::from(key.direction == Direction::Descending), u8::from(key.natural_nulls)]);
-        key.reordered.iter().flat_map(|each| &each.0).for_each(|number| hasher.update(number.to_be_bytes()));
+        let reordered = key.reordered.iter().filter(|_| enums == EnumKeys::Ranks);
+        reordered.flat_map(|each| &each.0).for_each(|number| hasher.update(number.to_be_bytes()));
     }
     let digest = hasher.finalize();
     u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))

@@ -3,7 +3,8 @@
 use super::server_args::ServerArgs;
 use crate::client::Client;
 use crate::import::{
-    Destination, ImportOptions, ImportSource, Imported, Job, LinkFile, OnSummary, Rejects, SourceIdentity, Summary, import,
+    Destination, ImportOptions, ImportSource, Imported, Job, LinkFile, OnSummary, Rejects, SourceIdentity, Summary,
+    import,
 };
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, ValueEnum};

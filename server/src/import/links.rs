@@ -97,9 +97,19 @@ impl Linker<'_> {
             match table.record(catalog, row.record.clone()) {
                 Ok(record) => {
                     let record = Value::Object(record).to_string();
-                    batch.push(BatchRow { file: 0, line, place: 0, source: None, begun: true, part: LATER_PART, record });
+                    batch.push(BatchRow {
+                        file: 0,
+                        line,
+                        place: 0,
+                        source: None,
+                        begun: true,
+                        part: LATER_PART,
+                        record,
+                    });
                 }
-                Err(reason) => self.reject(RowProblem::of_line(line, reason), &Value::Object(row.record).to_string())?,
+                Err(reason) => {
+                    self.reject(RowProblem::of_line(line, reason), &Value::Object(row.record).to_string())?
+                }
             }
             if batch.len() == BATCH_ROWS {
                 self.send(&std::mem::take(&mut batch))?;
@@ -130,7 +140,9 @@ impl Linker<'_> {
         for RowRefusal { row, field, message, missing, .. } in refused {
             let BatchRow { line, record, .. } = &rows[row];
             let reason = match missing {
-                Some(collection) if field.is_empty() => format!("The {collection} of the link {record} does not exist."),
+                Some(collection) if field.is_empty() => {
+                    format!("The {collection} of the link {record} does not exist.")
+                }
                 _ => message,
             };
             self.reject(RowProblem { line: *line, field, reason }, record)?;

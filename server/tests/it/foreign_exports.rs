@@ -71,12 +71,18 @@ fn amplify_arrives_without_its_bookkeeping_and_its_deleted_items() {
     let files = [
         moved.lines("Labels.json", &[link("t1", "kept"), link("t2", "deleted")]),
         moved.lines("Post.json", &[post("p2", "deleted"), post("p1", "kept")]),
-        moved.test_dir.write("Tag.csv", "id,__typename,_version,_lastChangedAt,_deleted\nt1,Tag,1,5,\nt2,Tag,1,5,false\nt3,Tag,2,6,true\n"),
+        moved.test_dir.write(
+            "Tag.csv",
+            "id,__typename,_version,_lastChangedAt,_deleted\nt1,Tag,1,5,\nt2,Tag,1,5,false\nt3,Tag,2,6,true\n",
+        ),
     ];
     for _ in 0..2 {
         let summaries = moved.import(&files.each_ref().map(String::as_str));
         let said = |name: &str| summaries.iter().find(|it| it["collection"] == name).unwrap()["reading"].to_string();
-        assert!(said("Post").contains("1 deleted item left out\",\"left out: __typename (1), _version (1)"), "{summaries:?}");
+        assert!(
+            said("Post").contains("1 deleted item left out\",\"left out: __typename (1), _version (1)"),
+            "{summaries:?}"
+        );
         assert!(said("Tag").contains("1 deleted item left out\",\"left out: __typename (2)"), "{summaries:?}");
         assert!(said("Post.tags").contains("createdAt (1), updatedAt (1), id (1)"), "{summaries:?}");
         assert_eq!(summaries[2]["links"], 1);
@@ -98,7 +104,8 @@ fn the_files_of_a_snapshot_of_fauna_arrive_with_their_expiry_and_their_ids() {
     let moved = Move::converting(
         "type Team { id: ID label: String! @unique } type Invite { team: Team! code: String! } type Note { text: String }",
     );
-    let first = moved.lines("Team_00_000000.jsonl", &[document("1", "Team", json!({ "label": "a", "data": { "id": "own" } }))]);
+    let first =
+        moved.lines("Team_00_000000.jsonl", &[document("1", "Team", json!({ "label": "a", "data": { "id": "own" } }))]);
     let second = moved.lines("Team_01_000000.jsonl", &[document("2", "Team", json!({ "label": "b" }))]);
     let fields = json!({ "code": "x", "team": { "id": "2", "coll": "Team" }, "ttl": "2099-01-01T00:00:00Z" });
     let invites = moved.lines("Invite_00_000000.jsonl", &[document("3", "Invite", fields)]);
@@ -110,7 +117,8 @@ fn the_files_of_a_snapshot_of_fauna_arrive_with_their_expiry_and_their_ids() {
         moved.read("{ teams { nodes { faunaId teamId } } invites { nodes { team { label } } } }"),
         "{teams:{nodes:[{faunaId:1,teamId:own},{faunaId:2,teamId:null}]},invites:{nodes:[{team:{label:b}}]}}"
     );
-    let older = json!({ "ref": { "@ref": { "id": "4" } }, "ts": 1, "ttl": { "@ts": "2099-01-01T00:00:00Z" }, "data": {} });
+    let older =
+        json!({ "ref": { "@ref": { "id": "4" } }, "ts": 1, "ttl": { "@ts": "2099-01-01T00:00:00Z" }, "data": {} });
     assert!(moved.refusal(&[&moved.lines("Note.jsonl", &[older])]).contains("@ttl"));
     let sdl = succeed(&["schema", "infer", &first, &second, &invites]);
     assert_eq!(sdl.matches("@collection").count(), 2, "{sdl}");
@@ -159,7 +167,10 @@ fn inference_finds_the_records_in_each_wrapper_or_asks() {
         (document.clone(), key),
         (json!([{ "document": document, "readTime": "x" }, { "readTime": "x" }]), key),
         (typed, "id: ID!\n  n: Int!"),
-        (json!({ "records": [{ "id": "rec1", "createdTime": "2024-01-02T03:04:05.000Z", "fields": { "n": 1, "Full Name": "a" } }] }), "n: Int!\n  fullName: String!"),
+        (
+            json!({ "records": [{ "id": "rec1", "createdTime": "2024-01-02T03:04:05.000Z", "fields": { "n": 1, "Full Name": "a" } }] }),
+            "n: Int!\n  fullName: String!",
+        ),
         (json!({ "Notes": [{ "PutRequest": { "Item": { "n": { "N": "1" } } } }] }), "id: ID!\n  n: Int!\n}"),
         (json!({ "name": "a", "places": { "home": { "city": "b" }, "work": { "city": "c" } } }), "places: NotePlaces!"),
         (json!({ "data": [{ "n": 1 }], "included": keyed }), "id: ID!\n  n: Int!\n}"),
@@ -205,7 +216,9 @@ fn the_tables_of_prisma_arrive_with_their_links() {
     let query = "{ dishes { nodes { cook { prismaId } tags { nodes { slug } } } } }";
     assert_eq!(moved.read(query), "{dishes:{nodes:[{cook:{prismaId:1},tags:{nodes:[{slug:hot}]}}]}}");
     let dangling = write("pairs.csv", "dish_id,tag_id\n9,1\n2,9\n2,\n2,2\n");
-    assert!(moved.refusal(&[&dangling, "--collection", "Tag.dishes", "--keep-going"]).contains("3 lines were rejected"));
+    assert!(
+        moved.refusal(&[&dangling, "--collection", "Tag.dishes", "--keep-going"]).contains("3 lines were rejected")
+    );
     assert_eq!(moved.read(query), "{dishes:{nodes:[{cook:{prismaId:1},tags:{nodes:[{slug:hot},{slug:red}]}}]}}");
     let valued = write("dish_tags.csv", "dish_id,tag_id,weight\n2,1,5\n");
     assert!(moved.refusal(&[&valued]).contains("\"weight\" is not a field of Dish.tags"));
@@ -216,5 +229,8 @@ fn the_tables_of_prisma_arrive_with_their_links() {
 fn the_planted_bugs_of_foreign_exports_are_killed() {
     let deleted = "foreign_exports::amplify_arrives_without_its_bookkeeping_and_its_deleted_items";
     assert_killed("import-revives-deleted-items", deleted);
-    assert_killed("import-takes-keyed-objects-for-one", "foreign_exports::inference_finds_the_records_in_each_wrapper_or_asks");
+    assert_killed(
+        "import-takes-keyed-objects-for-one",
+        "foreign_exports::inference_finds_the_records_in_each_wrapper_or_asks",
+    );
 }

@@ -81,7 +81,8 @@ fn search(field: &mut Field) -> bool {
             _ => "exact".to_owned(),
         });
     }
-    let mut take = |names: &[&str]| kinds.extract_if(.., |kind| names.iter().any(|it| kind.starts_with(it))).count() > 0;
+    let mut take =
+        |names: &[&str]| kinds.extract_if(.., |kind| names.iter().any(|it| kind.starts_with(it))).count() > 0;
     match (take(&["fulltext"]), take(&["term", "ngram"])) {
         // Dgraph stems a text without a language as English.
         (true, _) => field.head.ours.push("@search(language: \"en\")".to_owned()),

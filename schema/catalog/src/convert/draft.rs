@@ -156,7 +156,8 @@ impl<'a> Draft<'a> {
     /// Says that the source keeps the links of a many-to-many relation apart, in a table that may have a name.
     pub(super) fn link_table(&mut self, at: FieldAt, name: Option<&str>) {
         let (product, head) = (self.product.name(), &mut self.types[at.0].fields[at.1].head);
-        head.notes.say(&format!("{product} keeps these links apart from the records. Import their file with the others."));
+        head.notes
+            .say(&format!("{product} keeps these links apart from the records. Import their file with the others."));
         head.ours.extend(name.map(|name| format!("@table(name: {})", quoted(name))));
     }
 

@@ -15,7 +15,8 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
     for at in draft.places() {
         let is_linked = |other: &Field| other.list.is_some() && draft.field(at).list.is_some();
         let is_many_to_many = draft.field(at).inverse.is_some_and(|other| at < other && is_linked(draft.field(other)));
-        let name = draft.field_mut(at).head.take("relation", &["name"]).iter().flat_map(|it| argument(it, "name")).next();
+        let name =
+            draft.field_mut(at).head.take("relation", &["name"]).iter().flat_map(|it| argument(it, "name")).next();
         if is_many_to_many {
             draft.link_table(at, name.as_deref());
         }

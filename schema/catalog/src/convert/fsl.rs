@@ -111,7 +111,9 @@ impl<'t> Reader<'_, '_, 't> {
         let days = line.tokens.get(1).and_then(Token::number).and_then(|days| days.parse::<u32>().ok());
         match (line.tokens[0].word(), &line.tokens[1..], days) {
             (Some("history_days" | "ttl_days"), [_], Some(0)) => true,
-            (Some("history_days"), [_], Some(days)) => self.each().head.carry(format!("@history(retain: \"P{days}D\")")),
+            (Some("history_days"), [_], Some(days)) => {
+                self.each().head.carry(format!("@history(retain: \"P{days}D\")"))
+            }
             (Some("ttl_days"), [_], Some(days)) => {
                 self.expiry().head.carry(format!("@default(now: true, plus: \"P{days}D\")"))
             }
@@ -184,7 +186,8 @@ impl<'t> Reader<'_, '_, 't> {
         let [_, name, .., equals, value] = &statement.tokens[..] else { return false };
         let Some([inner]) = value.inside('(').filter(|_| equals.is('=')) else { return false };
         let Some((parameter, [collection, _, index, call])) = lambda(&inner.tokens) else { return false };
-        let is_parameter = matches!(call.inside('('), Some([only]) if written(self.draft.source, &only.tokens) == parameter);
+        let is_parameter =
+            matches!(call.inside('('), Some([only]) if written(self.draft.source, &only.tokens) == parameter);
         let name = name.word().filter(|name| is_parameter && self.each().find(name).is_none());
         let (Some(name), Some(collection), Some(index)) = (name, collection.word(), index.word()) else { return false };
         let at = (self.owner, self.each().add(name, collection));
@@ -234,7 +237,10 @@ fn pair(draft: &mut Draft<'_>, set: &IndexedSet<'_>, terms: &[(usize, String, St
     let text = written(draft.source, &set.statement.tokens);
     let field = draft.field_mut(set.at);
     field.is_left_out = true;
-    field.head.notes.task("this was not carried over, because its index has no reference to this collection as its term.");
+    field
+        .head
+        .notes
+        .task("this was not carried over, because its index has no reference to this collection as its term.");
     field.head.notes.quote(text);
 }
 

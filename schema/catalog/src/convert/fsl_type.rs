@@ -107,7 +107,8 @@ fn object(draft: &mut Draft<'_>, field: &mut Field, wanted: &str, members: &[Sta
 
 /// The values keep their spelling, because clients send it. One that is no name makes the field a checked text.
 fn enumeration(draft: &mut Draft<'_>, field: &mut Field, wanted: &str, labels: &[&str]) {
-    let is_value = |label: &&str| is_name(label) && !label.starts_with('_') && !["true", "false", "null"].contains(label);
+    let is_value =
+        |label: &&str| is_name(label) && !label.starts_with('_') && !["true", "false", "null"].contains(label);
     if labels.iter().all(is_value) {
         let at = declare(draft, field, wanted, Kind::Enum);
         for label in labels {
@@ -135,7 +136,11 @@ fn declare(draft: &mut Draft<'_>, field: &mut Field, wanted: &str, kind: Kind) -
 
 fn json(source: &str, field: &mut Field, tokens: &[Token]) {
     field.of = "JSON".to_owned();
-    field.head.notes.task(&format!("{} is JSON, because there is no type {}.", field.head.name, written(source, tokens)));
+    field.head.notes.task(&format!(
+        "{} is JSON, because there is no type {}.",
+        field.head.name,
+        written(source, tokens)
+    ));
 }
 
 /// Carries a default over, and returns whether it could.

@@ -11,8 +11,23 @@ use std::collections::BTreeMap;
 
 /// Native types that hold what our scalar for Prisma's type holds.
 const PLAIN_TYPES: [&str; 17] = [
-    "Text", "TinyText", "MediumText", "LongText", "ObjectId", "Boolean", "Integer", "Int", "BigInt", "DoublePrecision",
-    "Double", "Timestamp", "Timestamptz", "DateTime", "Json", "JsonB", "ByteA",
+    "Text",
+    "TinyText",
+    "MediumText",
+    "LongText",
+    "ObjectId",
+    "Boolean",
+    "Integer",
+    "Int",
+    "BigInt",
+    "DoublePrecision",
+    "Double",
+    "Timestamp",
+    "Timestamptz",
+    "DateTime",
+    "Json",
+    "JsonB",
+    "ByteA",
 ];
 
 pub(super) fn draft<'a>(source: &'a str, statements: &[Statement]) -> Draft<'a> {
@@ -68,7 +83,8 @@ fn head(name: &str, statement: &Statement) -> Head {
 
 /// Adds a field or an enum value, and returns what its `@relation` says.
 fn member(source: &str, each: &mut Type, line: &Statement) -> Option<Side> {
-    let (declared, rest) = line.tokens.split_at(line.tokens.iter().position(|it| it.is('@')).unwrap_or(line.tokens.len()));
+    let (declared, rest) =
+        line.tokens.split_at(line.tokens.iter().position(|it| it.is('@')).unwrap_or(line.tokens.len()));
     let name = declared[0].word().filter(|name| each.find(name).is_none());
     let mut field = Field { head: head(name.unwrap_or_default(), line), ..Field::default() };
     let is_read = if each.kind == Kind::Enum { declared.len() == 1 } else { read_type(&mut field, &declared[1..]) };
@@ -87,7 +103,9 @@ fn member(source: &str, each: &mut Type, line: &Statement) -> Option<Side> {
                 each.add_unique(&field.head.name);
                 true
             }
-            ("map", Some(label)) if each.kind == Kind::Enum => field.head.carry(format!("@sql(name: {})", quoted(label))),
+            ("map", Some(label)) if each.kind == Kind::Enum => {
+                field.head.carry(format!("@sql(name: {})", quoted(label)))
+            }
             ("map", Some(column)) => field.column.replace(column.to_owned()).is_none(),
             ("updatedAt", _) => field.head.carry("@updatedAt".to_owned()),
             ("default", _) => default(source, &mut field, attribute),
@@ -118,7 +136,9 @@ fn read_type(field: &mut Field, tokens: &[Token]) -> bool {
     match marks {
         [] => field.required = true,
         [mark] if mark.is('?') => {}
-        [mark] if mark.inside('[').is_some() => (field.required, field.list) = (true, Some(List { element_required: true })),
+        [mark] if mark.inside('[').is_some() => {
+            (field.required, field.list) = (true, Some(List { element_required: true }))
+        }
         _ => return false,
     }
     true
@@ -163,7 +183,9 @@ fn native_type(field: &mut Field, name: &str, attribute: &Attribute<'_>) -> bool
         }
         ("VarChar" | "NVarChar" | "Decimal", []) => true,
         ("Decimal", [digits, scale]) => field.head.carry(format!("@precision(digits: {digits}, scale: {scale})")),
-        ("SmallInt", _) if field.list.is_none() => field.head.carry("@check(expr: { gte: -32768, lte: 32767 })".to_owned()),
+        ("SmallInt", _) if field.list.is_none() => {
+            field.head.carry("@check(expr: { gte: -32768, lte: 32767 })".to_owned())
+        }
         _ => PLAIN_TYPES.contains(&name),
     }
 }
@@ -175,7 +197,8 @@ fn default(source: &str, field: &mut Field, attribute: &Attribute<'_>) -> bool {
         [name, arguments] if arguments.inside('(').is_some() => name.word(),
         _ => None,
     };
-    let is_random_uuid = ["gen_random_uuid()", "uuid_generate_v4()"].iter().any(|it| written(source, value).contains(it));
+    let is_random_uuid =
+        ["gen_random_uuid()", "uuid_generate_v4()"].iter().any(|it| written(source, value).contains(it));
     let directive = match (function, value) {
         (Some("now"), _) if field.head.ours.iter().any(|it| it == "@updatedAt") => return true,
         (Some("now"), _) => "@default(now: true)".to_owned(),
@@ -198,7 +221,8 @@ fn default(source: &str, field: &mut Field, attribute: &Attribute<'_>) -> bool {
 /// Carries an attribute of a whole model or enum over, and returns whether it could.
 fn block_attribute(each: &mut Type, attribute: &Attribute<'_>) -> bool {
     let fields = attribute.names("fields");
-    let kind = attribute.arguments.iter().find(|(name, _)| *name == Some("type")).and_then(|(_, it)| it.first()?.word());
+    let kind =
+        attribute.arguments.iter().find(|(name, _)| *name == Some("type")).and_then(|(_, it)| it.first()?.word());
     let mut on_each = |directive: &str| {
         let places: Option<Vec<usize>> = fields.iter().map(|name| each.find(name)).collect();
         places.is_some_and(|places| places.into_iter().all(|at| each.fields[at].head.carry(directive.to_owned())))

@@ -114,7 +114,10 @@ impl<'s> Parser<'s> {
             }
             let is_end = match letter {
                 ')' | ']' | '}' if opened.is_none_or(|(_, bracket)| bracket != letter) => {
-                    return Err((self.at, format!("This {letter} closes no bracket: remove it, or close the one before.")));
+                    return Err((
+                        self.at,
+                        format!("This {letter} closes no bracket: remove it, or close the one before."),
+                    ));
                 }
                 ')' | ']' | '}' => {
                     self.at += 1;
@@ -217,7 +220,8 @@ impl<'s> Parser<'s> {
             self.skip(|letter| !matches!(letter, '\n' | '\r'));
             return Ok(&self.source[start + 2..self.at]);
         }
-        let (text, _) = rest.split_once("*/").ok_or_else(|| (start, "This comment is not closed: add */.".to_owned()))?;
+        let (text, _) =
+            rest.split_once("*/").ok_or_else(|| (start, "This comment is not closed: add */.".to_owned()))?;
         self.at += text.len() + 4;
         Ok(text.trim_matches(['*', '/']))
     }
@@ -239,7 +243,8 @@ impl<'s> Parser<'s> {
 fn continues(tokens: &[Token], rest: &str) -> bool {
     let Some((last, before)) = tokens.split_last() else { return false };
     // `>` also closes a type, as in `Array<Int>`.
-    let is_open = CONNECTIVES.iter().any(|sign| last.is(*sign)) && (!last.is('>') || before.last().is_some_and(|it| it.is('=')));
+    let is_open =
+        CONNECTIVES.iter().any(|sign| last.is(*sign)) && (!last.is('>') || before.last().is_some_and(|it| it.is('=')));
     let next = rest.trim_start();
     is_open || next.starts_with(&CONNECTIVES[..2]) || next.starts_with('{')
 }

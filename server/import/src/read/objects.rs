@@ -317,7 +317,11 @@ impl Objects {
     }
 
     /// An object without what its database has put around its values, and with the keys that lead to it.
-    fn unwrapped(&mut self, members: Map<String, Value>, raw: &RawObject) -> Result<Option<Map<String, Value>>, String> {
+    fn unwrapped(
+        &mut self,
+        members: Map<String, Value>,
+        raw: &RawObject,
+    ) -> Result<Option<Map<String, Value>>, String> {
         let (targets, omissions) = (&self.targets, &mut self.omissions);
         if self.wrapper.has_features {
             return Ok(Some(outline::feature(members, targets)));
@@ -340,7 +344,9 @@ impl Objects {
         for (level, key) in (1..).zip(keys) {
             let name = if level == 1 { PARENT_KEY.to_owned() } else { format!("{PARENT_KEY}{level}") };
             if members.insert(name.clone(), key).is_some() {
-                return Err(format!("The object has a member {name}, which is the name for the key around it. Rename it."));
+                return Err(format!(
+                    "The object has a member {name}, which is the name for the key around it. Rename it."
+                ));
             }
         }
         Ok(Some(members))

@@ -204,7 +204,12 @@ impl Outline {
     }
 
     /// Reads an object. `None` if it is not complete.
-    fn add_object(&mut self, lines: &mut Lines, path: &mut Vec<String>, targets: &Targets) -> io::Result<Option<Shape>> {
+    fn add_object(
+        &mut self,
+        lines: &mut Lines,
+        path: &mut Vec<String>,
+        targets: &Targets,
+    ) -> io::Result<Option<Shape>> {
         let (mut shape, outside) = (Shape::default(), self.places.len());
         lines.byte()?;
         loop {
