@@ -128,19 +128,30 @@ export const NumberFormat = callable(
 
 tag({ NumberFormat }, "Intl.");
 
-/** A plain number needs only a layout, which every locale has. */
-const formatter = reusing((locales, options) => {
-  const { style = "decimal", notation = "standard", numberingSystem } = toOptions(options);
-  if (locales === undefined || style !== "decimal" || notation !== "standard") return new Formatter(locales, options);
+/** A plain number needs only a layout, which every locale has. @param {unknown} locales @param {unknown} options */
+function plainFormatter(locales, options) {
   const { tag: found, data: layout } = lookUp("decimal", locales);
-  const digits = numberingSystem ?? found.keywords.nu ?? layout.digits ?? "latn";
+  const digits = toOptions(options).numberingSystem ?? found.keywords.nu ?? layout.digits ?? "latn";
   if (digits !== "latn") refuse(`the digits "${digits}" of the locale "${found.text}". Give the option numberingSystem: "latn"`);
   return Object.assign(new Formatter(undefined, options), { layout });
+}
+
+const formatter = reusing((locales, options) => {
+  const { style = "decimal", notation = "standard" } = toOptions(options);
+  const isPlain = locales !== undefined && style === "decimal" && notation === "standard";
+  return isPlain ? plainFormatter(locales, options) : new Formatter(locales, options);
 });
 
-/** @param {number | bigint} value @param {unknown} locales @param {unknown} options */
-export function toLocaleString(value, locales, options) {
-  return joinParts(formatter(locales, options).parts(value));
+/** @param {number | bigint} value @param {unknown} locales @param {unknown} given */
+export function toLocaleString(value, locales, given) {
+  const options = toOptions(given);
+  if (options.notation === "compact" && (options.style ?? "decimal") === "decimal") {
+    // No locale abbreviates a number below 1,000, so it is a plain one too.
+    const short = options.compactDisplay === "long" ? { __proto__: options, compactDisplay: "short" } : options;
+    const parts = plainFormatter(locales, short).parts(value);
+    if (!parts.some(({ type }) => type === "compact")) return joinParts(parts);
+  }
+  return joinParts(formatter(locales, given).parts(value));
 }
 
 /** @param {string} template @param {Part[]} number @returns {Part[]} */

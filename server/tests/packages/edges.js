@@ -36,6 +36,8 @@ const REFUSALS = [
   ['new Intl.Locale("ko").maximize()', /maximize for the locale "ko"/],
   ['new Intl.Locale("en-Shaw").maximize()', /maximize for the locale "en-Shaw"/],
   ['new Intl.Locale("de").minimize()', /the method minimize of Intl.Locale/],
+  ['(1000n).toLocaleString("ko", { notation: "compact" })', /the locale "ko"/],
+  ['(999.6).toLocaleString("en", { notation: "compact", compactDisplay: "long" })', /compactDisplay/],
   ['(1n).toLocaleString("fa")', /the digits "arabext" of the locale "fa"/],
   ['new Intl.NumberFormat("en-NZ")', /the locale "en-NZ"/],
   ['[new Date(0)].toLocaleString("en-u-ca-buddhist")', /the locale "en-u-ca-buddhist"/],

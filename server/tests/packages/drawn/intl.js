@@ -94,7 +94,9 @@ export function plainNumbers({ options, pick }, { hasSameData }) {
   const locale = pick(hasSameData ? ["ko", "ru", "cs", "hi", "ar", "iw", "en-NZ", "de-LU", "es-AR", "sr-Latn", "zh-TW", "tlh", ["ko", "de"]] : ["ko", "en-NZ"]);
   const chosen = options(25, { useGrouping: [false], maximumFractionDigits: [1], signDisplay: ["always"] });
   const values = [pick(COUNTS), -pick(COUNTS), BigInt(pick([5, -1234, 1234567])), NaN];
-  return [[locale, chosen, `${values}`], () => values.toLocaleString(locale, chosen)];
+  const small = [5n, -999n, 12.34, Infinity];
+  const compact = { ...chosen, notation: "compact", compactDisplay: pick(["short", "long"]) };
+  return [[locale, compact, `${values}`], () => [values.toLocaleString(locale, chosen), small.toLocaleString(locale, compact)]];
 }
 
 export function phrases({ list, options, pick }, { locales }) {
