@@ -1,5 +1,7 @@
 //! Aggregates, and the signatures of window functions.
 
+use std::cmp::Ordering::{self, Greater, Less};
+
 use super::{Body, Body::*, Call, Callee, Definition, WindowFunction as W, float, numeric, spread::Spread};
 use crate::{
     Error, Numeric, Result, Row, SqlState, Type, Value,
@@ -17,8 +19,8 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("sum(T) T for numeric float4 float8 interval", Aggregate(Fold::Sum)),
     ("avg(T) numeric for int2 int4 int8 numeric", Aggregate(Fold::Average)),
     ("avg(T) T for float8 interval", Aggregate(Fold::Average)),
-    ("min(E) E; min(text) text; bool_and every(bool) bool", Aggregate(Fold::Least)),
-    ("max(E) E; max(text) text; bool_or(bool) bool", Aggregate(Fold::Greatest)),
+    ("min(E) E; min(text) text; min(bpchar) bpchar; bool_and every(bool) bool", Aggregate(Fold::Least)),
+    ("max(E) E; max(text) text; max(bpchar) bpchar; bool_or(bool) bool", Aggregate(Fold::Greatest)),
     ("bit_and bit_or(T) T for int2 int4 int8", Aggregate(Fold::Bits)),
     ("array_agg(E) _E", Aggregate(Fold::Rows(|_, rows| Ok(Value::array(rows.iter().map(|row| row[0].clone())))))),
     ("string_agg(text, text) text", Aggregate(Fold::Rows(string_agg))),
@@ -87,10 +89,14 @@ impl Accumulator {
             (Fold::Count, _) | (_, None) => {}
             (Fold::Sum | Fold::Average, Some(Value::Int(int))) => self.integers += i128::from(*int),
             (_, Some(value)) if self.count == 0 => self.keep(value, memory)?,
+            (Fold::Average, Some(value @ Value::Float(float))) => {
+                check_deviation(*float, self.count, self.float_sum())?;
+                self.value = sum(&self.value, value, callee.result)?;
+            }
             (Fold::Sum | Fold::Average, Some(value)) => self.value = sum(&self.value, value, callee.result)?,
             (Fold::Bits, Some(value)) => self.value = bits(&self.value, value, callee)?,
-            (Fold::Least, Some(value)) if *value <= self.value => self.keep(value, memory)?,
-            (Fold::Greatest, Some(value)) if *value >= self.value => self.keep(value, memory)?,
+            (Fold::Least, Some(value)) if replaces(value, &self.value, Less, callee) => self.keep(value, memory)?,
+            (Fold::Greatest, Some(value)) if replaces(value, &self.value, Greater, callee) => self.keep(value, memory)?,
             _ => {}
         }
         self.count += 1;
@@ -151,8 +157,8 @@ impl Accumulator {
             (_, value, Value::Null) | (_, Value::Null, value) => value.clone(),
             (Fold::Sum | Fold::Average, first, second) => sum(first, second, callee.result)?,
             (Fold::Bits, first, second) => bits(first, second, callee)?,
-            (Fold::Least, first, second) if first < second => first.clone(),
-            (Fold::Greatest, first, second) if first > second => first.clone(),
+            (Fold::Least, first, second) if !replaces(second, first, Less, callee) => first.clone(),
+            (Fold::Greatest, first, second) if !replaces(second, first, Greater, callee) => first.clone(),
             (.., second) => second.clone(),
         };
         let spread = match (&self.spread, &later.spread) {
@@ -194,6 +200,25 @@ impl Accumulator {
 
 fn fold(callee: &Callee) -> Result<Fold> {
     if let Body::Aggregate(fold) = callee.body { Ok(fold) } else { Err(Error::mistyped("aggregate")) }
+}
+
+/// Whether a later value replaces an extreme. Of equal values it does, except that padding does not count.
+fn replaces(later: &Value, extreme: &Value, direction: Ordering, callee: &Callee) -> bool {
+    match (later, extreme) {
+        (Value::Text(later), Value::Text(extreme)) if callee.result == Type::Bpchar => {
+            later.trim_end_matches(' ').cmp(extreme.trim_end_matches(' ')) == direction
+        }
+        _ => later.cmp(extreme) != direction.reverse(),
+    }
+}
+
+/// For an average too, PostgreSQL sums the squares of deviations. That sum overflows only if one of the squares does.
+fn check_deviation(float: f64, earlier_count: i64, earlier_sum: f64) -> Result<()> {
+    let deviation = float * (earlier_count + 1) as f64 - (earlier_sum + float);
+    if (deviation * deviation).is_infinite() && float.is_finite() && earlier_sum.is_finite() {
+        return Err(Error::out_of_range("value"));
+    }
+    Ok(())
 }
 
 fn sum(left: &Value, right: &Value, ty: Type) -> Result<Value> {

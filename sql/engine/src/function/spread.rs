@@ -25,10 +25,15 @@ impl Spread {
             }
             Self::Floats([n, sx, sy, sxx, syy, sxy]) => {
                 let (y, x) = (float(&operands[0])?, float(&operands[operands.len() - 1])?);
+                let (is_x_finite, is_y_finite) = (x.is_finite() && sx.is_finite(), y.is_finite() && sy.is_finite());
                 (*n, *sx, *sy) = (*n + 1.0, *sx + x, *sy + y);
                 // For the first row the deviations are 0, or NaN if a value is not finite.
                 let (dx, dy, pairs) = (x * *n - *sx, y * *n - *sy, (*n * (*n - 1.0)).max(1.0));
                 (*sxx, *syy, *sxy) = (*sxx + dx * dx / pairs, *syy + dy * dy / pairs, *sxy + dx * dy / pairs);
+                let overflows = |sum: f64, squares: f64| sum.is_infinite() || squares.is_infinite();
+                if is_x_finite && overflows(*sx, *sxx) || is_y_finite && overflows(*sy, *syy) {
+                    return Err(Error::out_of_range("value"));
+                }
             }
         }
         Ok(())

@@ -17,6 +17,9 @@ use crate::{
     plan::{Aggregate, Expr},
 };
 
+/// Times any count of rows, it is below the root of the largest float.
+const AVERAGED_MAX: f64 = 1e130;
+
 /// The groups of one grouping set that have rows in a batch.
 pub(super) struct BatchGroups {
     /// For each row, a position in `places`.
@@ -109,6 +112,7 @@ impl Addition<'_, '_> {
         match (fold, packed.unit) {
             (Fold::Sum | Fold::Average, Unit::Int) => self.add_integers(&packed),
             (Fold::Sum | Fold::Average, Unit::Numeric(_)) => self.add_numerics(&packed)?,
+            (Fold::Average, Unit::Float) if self.may_overflow(&packed) => return Ok(false),
             (Fold::Sum | Fold::Average, Unit::Float) if callee.result == Type::Float8 => {
                 return Ok(self.add_floats(&packed));
             }
@@ -138,6 +142,12 @@ impl Addition<'_, '_> {
             own if own == scale => Numeric::scaled(sums[group], own.into()).into(),
             own => Numeric::scaled(sums[group] / i128::from(power_of_ten(scale - own)), own.into()).into(),
         })
+    }
+
+    /// Whether the square of a deviation from an average could overflow, which only adding row by row finds.
+    fn may_overflow(&mut self, floats: &Packed) -> bool {
+        floats.numbers.iter().fold(false, |found, bits| found | (float(*bits).abs() > AVERAGED_MAX))
+            || (0..self.places.len()).any(|group| self.accumulator(group).float_sum().abs() > AVERAGED_MAX)
     }
 
     /// Continues the sum of each group, since rounding depends on the order. Adds nothing if one is not finite.
