@@ -205,7 +205,7 @@ fn key_value(
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
             .map(|value| match field.column_type() {
                 // A key that is too long for its SQL type is one that no record has.
-                Some((_, [_, ..])) => field.fit(value.clone()).unwrap_or(value),
+                Some((ty, modifiers)) if ty.fits_every_value(modifiers) => field.fit(value.clone()).unwrap_or(value),
                 // Earlier releases have stored a `real` or a `time` as it was given.
                 _ => value,
             })

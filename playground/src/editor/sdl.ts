@@ -240,7 +240,7 @@ const INTERVALS = ['PT1M', 'PT15M', 'PT1H', 'P1D', 'P7D'];
 const KEYWORDS = ['type', 'enum', 'interface', 'union', 'input', 'extend type', 'extend schema'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
-const COLUMN_TYPES = 'smallint real numeric varchar char timestamp timestamptz time json jsonb enum'.split(' ');
+const COLUMN_TYPES = 'smallint real numeric varchar char timestamp timestamptz time json jsonb enum inet'.split(' ');
 const STRINGS_AND_COMMENTS = /"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|#.*/g;
 
 /** Names of the types that a text declares, and that a field can have. */

@@ -20,13 +20,13 @@ mod types;
 mod value;
 
 pub use batch::{BatchOrder, ColumnBatch, ColumnBatches, ColumnValues, Unit};
-pub use bind::{Binder, is_default};
+pub use bind::{Binder, is_default, local_name, row_fields};
 pub use error::{Error, Object, Result};
-pub use function::{is_distance, quote_identifier};
+pub use function::{is_distance, is_postgresql_function, quote_identifier};
 pub use jiff::tz::TimeZone;
 pub use parse::size::reserve_to_parse;
 pub use parse::{
-    Block, BlockStep, Command, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse, parse_type,
+    Block, BlockStep, Command, IndexInference, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse, parse_type,
     sequence_name,
 };
 pub use source::{
@@ -38,6 +38,7 @@ pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Re
 pub use summary::{GroupSummary, Measure, Summarized, Summary};
 pub use types::{EnumId, NO_MODIFIER, Type};
 pub use value::{Array, DateOrder, Interval, Numeric, Record, Row, TextStyle, Value, datetime::time_zone};
+pub use vivarium_pattern::inet::Inet;
 
 /// Runs one step of a recursion, on a new stack segment if the thread's stack is nearly exhausted.
 fn deeper<T>(step: impl FnOnce() -> T) -> T {

@@ -30,6 +30,7 @@ pub enum Type {
     Char,
     Bytea,
     Uuid,
+    Inet,
     Date,
     Time,
     Timestamp,
@@ -84,7 +85,7 @@ impl EnumId {
 /// A type, its OID, the OID of its arrays, its name in `pg_type`, its name in SQL, and its length in bytes or -1.
 struct Entry(Type, u32, u32, &'static str, &'static str, i16);
 
-static ENTRIES: [Entry; 36] = [
+static ENTRIES: [Entry; 37] = [
     Entry(Type::Bool, 16, 1000, "bool", "boolean", 1),
     Entry(Type::Int2, 21, 1005, "int2", "smallint", 2),
     Entry(Type::Int4, 23, 1007, "int4", "integer", 4),
@@ -99,6 +100,7 @@ static ENTRIES: [Entry; 36] = [
     Entry(Type::Char, 18, 1002, "char", "\"char\"", 1),
     Entry(Type::Bytea, 17, 1001, "bytea", "bytea", -1),
     Entry(Type::Uuid, 2950, 2951, "uuid", "uuid", 16),
+    Entry(Type::Inet, 869, 1041, "inet", "inet", -1),
     Entry(Type::Date, 1082, 1182, "date", "date", 4),
     Entry(Type::Time, 1083, 1183, "time", "time without time zone", 8),
     Entry(Type::Timestamp, 1114, 1115, "timestamp", "timestamp without time zone", 8),
@@ -189,7 +191,7 @@ impl Type {
                 return Ok((Type::Vector, crate::value::spatial::vector_modifier(modifiers)?));
             }
             D::Custom(name, modifiers) if modifiers.is_empty() => Self::from_path(&object_name(name)?)?,
-            other => return Err(Error::unsupported(format_args!("type {}", other.to_string().to_lowercase()))),
+            other => return Err(lacking(&other.to_string().to_lowercase())),
         };
         Ok((plain, NO_MODIFIER))
     }
@@ -240,6 +242,7 @@ impl Type {
             Type::Array(_) | Type::Int2Vector | Type::OidVector => 'A',
             Type::Record | Type::Numbered(_) | Type::Void => 'P',
             Type::Point => 'G',
+            Type::Inet => 'I',
             Type::Unknown => 'X',
             Type::Enum(_) => 'E',
             _ => 'N',
@@ -312,6 +315,11 @@ impl Type {
         matches!(self, Type::Point | Type::Vector)
     }
 
+    /// Whether a declared type of the same name hides it. Schemas had those names before these types were built in.
+    pub fn yields_its_name(self) -> bool {
+        self.is_spatial() || self == Type::Inet
+    }
+
     /// Whether this is `oid` or a `reg*` type.
     pub(crate) fn is_oid(self) -> bool {
         (Type::Oid..=Type::RegCollation).contains(&self)
@@ -337,7 +345,7 @@ impl Type {
             [name] | ["pg_catalog", name]
                 if Self::from_name(name).is_none() && LACKING.split(' ').any(|it| it == name) =>
             {
-                return Err(Error::unsupported(format_args!("type {name}")));
+                return Err(lacking(name));
             }
             [name] | ["pg_catalog", name] => Self::from_name(name),
             _ => None,
@@ -349,7 +357,7 @@ impl Type {
 }
 
 /// PostgreSQL's types that values can have, and that do not exist here.
-const LACKING: &str = "aclitem bit box cid cidr circle datemultirange daterange inet int4multirange int4range \
+const LACKING: &str = "aclitem bit box cid cidr circle datemultirange daterange int4multirange int4range \
     int8multirange int8range jsonpath line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn pg_snapshot \
     polygon refcursor regcollation regconfig regdictionary regoper regoperator regprocedure regrole tid timetz \
     tsmultirange tsquery tsrange tstzmultirange tstzrange tsvector txid_snapshot varbit xid xid8 xml";
@@ -360,6 +368,15 @@ impl Display for Type {
             Type::Array(element) => write!(formatter, "{element}[]"),
             _ => formatter.write_str(self.entry().4),
         }
+    }
+}
+
+fn lacking(name: &str) -> Error {
+    let error = Error::unsupported(format_args!("type {name}"));
+    match name {
+        "tsvector" | "tsquery" | "regconfig" => error.with_hint(crate::hint::TEXT_SEARCH),
+        "cidr" => error.with_hint("Use inet, which also holds networks."),
+        _ => error,
     }
 }
 

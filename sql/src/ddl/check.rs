@@ -281,6 +281,10 @@ impl Translator<'_> {
         if is_fraction && slot.sql.ty.is_integer() {
             return Err(unsupported());
         }
+        // A filter would compare the texts of addresses.
+        if slot.sql.ty.element().unwrap_or(slot.sql.ty) == Type::Inet && !matches!(operator, "eq" | "ne") {
+            return Err(unsupported());
+        }
         let is_real = slot.sql.ty == Type::Float4
             && self
                 .schema

@@ -13,8 +13,8 @@ const JSON_VALUES_MAX: usize = 200_000;
 
 /// Whether some values of the type cannot be represented in the scalar that it maps to.
 pub(super) fn may_misfit(ty: Type) -> bool {
-    use Type::{Bool, Bpchar, Bytea, Int2, Int4, Int8, Text, Time, Uuid, Varchar};
-    !matches!(ty, Bool | Int2 | Int4 | Int8 | Text | Varchar | Bpchar | Bytea | Uuid | Time)
+    use Type::{Bool, Bpchar, Bytea, Inet, Int2, Int4, Int8, Text, Time, Uuid, Varchar};
+    !matches!(ty, Bool | Int2 | Int4 | Int8 | Text | Varchar | Bpchar | Bytea | Uuid | Inet | Time)
 }
 
 /// Returns `None` for a value that no scalar can represent, and for a text that is invalid for the type.

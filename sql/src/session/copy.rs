@@ -16,7 +16,7 @@ use sqlparser::ast::{self, CopySource, CopyTarget};
 use std::borrow::Cow;
 use std::rc::Rc;
 use vivarium_schema::interactive::Mode;
-use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, Rows, SqlState, Value, object_name, parse};
+use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, Rows, SqlState, Value, parse};
 
 /// A bound `COPY`.
 pub(super) struct Copy {
@@ -47,7 +47,7 @@ impl Copy {
         let query = match source {
             CopySource::Query(query) => binder.query(query)?,
             CopySource::Table { table_name, columns } => {
-                let table = schema.table(&object_name(table_name)?)?;
+                let table = schema.table(&binder.local_name(table_name)?)?;
                 let columns = positions(table, columns)?;
                 if !to {
                     let format = format(columns.iter().map(|at| table.columns[*at].sql.name.as_str()).collect())?;

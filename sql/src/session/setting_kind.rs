@@ -23,6 +23,8 @@ pub(super) enum Kind {
     DateStyle,
     IntervalStyle,
     TimeZone,
+    /// One of these words.
+    OneOf(&'static [&'static str]),
     /// A list of these words.
     Words(&'static [&'static str]),
 }
@@ -85,7 +87,8 @@ impl Kind {
                 time_zone(&name)?.iana_name().unwrap_or(&name).to_owned()
             }
             (Kind::Words(known), list) if words(list).all(|word| known.contains(&word)) => value.to_owned(),
-            (Kind::Words(_), _) => return Err(invalid()),
+            (Kind::OneOf(known), word) if known.contains(&word) => word.to_owned(),
+            (Kind::Words(_) | Kind::OneOf(_), _) => return Err(invalid()),
         })
     }
 }

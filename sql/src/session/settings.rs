@@ -35,7 +35,7 @@ const BYTES_MAX: usize = 8 << 10;
 
 const KNOWN: &[(&str, &str, Kind)] = &[
     ("application_name", "", Kind::Free),
-    ("bytea_output", "hex", Kind::Only(&["hex"])),
+    ("bytea_output", "hex", Kind::OneOf(&["hex", "escape"])),
     ("check_function_bodies", "on", Kind::Boolean),
     ("client_encoding", "UTF8", Kind::Encoding),
     ("client_min_messages", "notice", Kind::Free),
@@ -248,6 +248,7 @@ impl Settings {
         let style = TextStyle {
             fewer_float_digits: extra_digits.and_then(|digits| u8::try_from(-digits).ok()),
             has_iso_intervals: self.given("IntervalStyle") == Some("iso_8601"),
+            has_escaped_bytes: self.given("bytea_output") == Some("escape"),
             date_order: match self.given("DateStyle") {
                 Some("ISO, DMY") => DateOrder::DayFirst,
                 Some("ISO, YMD") => DateOrder::YearFirst,

@@ -11,7 +11,7 @@ use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax
 use std::rc::Rc;
 use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{
-    Binder, Column, Command, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, object_name,
+    Binder, Column, Command, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, local_name, object_name,
 };
 
 impl Session<'_> {
@@ -306,7 +306,7 @@ impl Session<'_> {
     fn keep_tables(&mut self, lock: &ast::Lock) -> Result<()> {
         self.transaction.require_block("LOCK TABLE")?;
         let source = self.snapshot_to_run(Mode::ReadWrite)?;
-        lock.tables.iter().try_for_each(|table| source.schema.table(&object_name(&table.name)?).map(drop))
+        lock.tables.iter().try_for_each(|table| source.schema.table(&local_name(&table.name, &source)?).map(drop))
     }
 
     fn discard_all(&mut self) -> Result<()> {

@@ -156,7 +156,7 @@ impl Column {
             (ValueRef::Float(value), Type::Float4) => Value::Float(value).cast(Type::Float8, ty, &Utc)?,
             (ValueRef::Float(value), _) => Value::Float(value),
             (ValueRef::Decimal(value), _) => Numeric::scaled(value.mantissa(), value.scale()).into(),
-            (ValueRef::String(text), Type::Time) => Value::from_text(text, ty, &Utc)?,
+            (ValueRef::String(text), Type::Time | Type::Inet) => Value::from_text(text, ty, &Utc)?,
             (ValueRef::String(text), _) => text.into(),
             (_, Type::Point) => {
                 let point = Point::of(stored).ok_or_else(|| self.mistyped())?;
@@ -218,6 +218,7 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         Value::Date(days) => text(Scalar::Date, ValueRef::Date(*days)),
         Value::Timestamp(micros) if !DAYS.contains(&micros.div_euclid(DAY_MICROS)) => return Err(beyond_years()),
         Value::Timestamp(micros) => text(Scalar::DateTime, ValueRef::DateTime(*micros)),
+        Value::Inet(inet) => Input::String(inet.to_string()),
         Value::Time(_) => Input::String(value.to_text(Type::Time, &Utc)?),
         // Its length is the one by which intervals compare: a month counts 30 days.
         Value::Interval(interval) => {
@@ -289,6 +290,7 @@ pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Ty
         (Some(ColumnType::Real), _) => Type::Float4,
         (Some(ColumnType::Timestamp), _) => Type::Timestamp,
         (Some(ColumnType::Time), _) => Type::Time,
+        (Some(ColumnType::Inet), _) => Type::Inet,
         (Some(ColumnType::Json), _) => Type::Json,
         (Some(ColumnType::Varchar), _) => Type::Varchar,
         (Some(ColumnType::Char), _) => Type::Bpchar,
@@ -314,7 +316,7 @@ pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     let Content::Value(field) = content else { return (true, false) };
     match (sql_type(content).0, field.kind) {
         (Type::Array(_) | Type::Json | Type::Jsonb | Type::Float4 | Type::Time, _) => (false, false),
-        (Type::Bool | Type::Uuid | Type::Bytea | Type::Bpchar | Type::Point | Type::Vector, _)
+        (Type::Bool | Type::Uuid | Type::Inet | Type::Bytea | Type::Bpchar | Type::Point | Type::Vector, _)
         | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => (true, false),
         _ => (true, true),
     }

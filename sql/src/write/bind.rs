@@ -1,13 +1,15 @@
 //! Binds the statements that write: finds their table and columns, and has the engine bind their expressions.
 
 use super::insert::{Insert, OnConflict, Rows, Upsert};
-use super::{Action, Assignments, Write};
+use super::{Action, Assignments, Write, arbiter};
 use crate::scan::Schema;
 use crate::tables::{Filled, IndexKind, SequenceKind, Table};
-use sqlparser::ast::{self, Expr, Ident, SetExpr, Statement};
+use sqlparser::ast::{self, Ident, SetExpr, Statement};
+use std::slice;
 use vivarium_sql_engine::{
-    Binder, Column, Error, Expression, Relation, Result, SqlState, Type, identifier, is_default, object_name, parse,
+    Binder, Column, Error, Expression, IndexInference, Relation, Result, SqlState, Type, identifier, is_default, object_name, parse,
 };
+use vivarium_storage::IndexId;
 
 impl Write {
     /// Binds an `INSERT`, `UPDATE` or `DELETE`.
@@ -15,13 +17,13 @@ impl Write {
         let (table, action, scope, returning) = match statement {
             Statement::Insert(insert) => {
                 let ast::TableObject::TableName(name) = &insert.table else { return Err(other_dialect()) };
-                let table = schema.table(&object_name(name)?)?;
+                let table = schema.table(&binder.local_name(name)?)?;
                 let alias = insert.table_alias.as_ref().map(|alias| identifier(&alias.alias));
                 let scope = relation(alias, table);
-                (table, Action::Insert(bind_insert(insert, table, &scope, binder)?), vec![scope], &insert.returning)
+                (table, Action::Insert(bind_insert(insert, (schema, table), &scope, binder)?), vec![scope], &insert.returning)
             }
             Statement::Update(update) => {
-                let (table, from) = target(schema, &update.table)?;
+                let (table, from) = target(schema, &update.table, binder)?;
                 let others = match &update.from {
                     _ if update.or.is_some() || update.limit.is_some() || update.output.is_some() => {
                         return Err(other_dialect());
@@ -32,7 +34,7 @@ impl Write {
                     None => &[],
                 };
                 let (query, scope) = binder.matching(&from, others, update.selection.as_ref())?;
-                let assignments = assignments(&update.assignments, table, &scope, binder)?;
+                let assignments = Assignments::bind(&update.assignments, table, &scope, binder)?;
                 (table, Action::Update(query, assignments), scope, &update.returning)
             }
             Statement::Delete(delete) => {
@@ -40,7 +42,7 @@ impl Write {
                 let ([from], [], None, None) = (&from[..], &delete.tables[..], &delete.limit, &delete.output) else {
                     return Err(other_dialect());
                 };
-                let (table, from) = target(schema, from)?;
+                let (table, from) = target(schema, from, binder)?;
                 let others = delete.using.as_deref().unwrap_or_default();
                 let (query, scope) = binder.matching(&from, others, delete.selection.as_ref())?;
                 (table, Action::Delete(query), scope, &delete.returning)
@@ -82,7 +84,7 @@ pub(crate) fn positions<'i>(table: &Table, names: impl IntoIterator<Item = &'i I
     Ok(positions)
 }
 
-fn bind_insert(insert: &ast::Insert, table: &Table, scope: &Relation, binder: &mut Binder<'_>) -> Result<Insert> {
+fn bind_insert(insert: &ast::Insert, (schema, table): (&Schema, &Table), scope: &Relation, binder: &mut Binder<'_>) -> Result<Insert> {
     let is_foreign = insert.or.is_some() || insert.ignore || insert.replace_into;
     if is_foreign || !insert.assignments.is_empty() || insert.partitioned.is_some() || insert.output.is_some() {
         return Err(other_dialect());
@@ -127,7 +129,7 @@ fn bind_insert(insert: &ast::Insert, table: &Table, scope: &Relation, binder: &m
     }
     let conflict = match &insert.on {
         None => None,
-        Some(ast::OnInsert::OnConflict(conflict)) => Some(on_conflict(conflict, table, scope, binder)?),
+        Some(ast::OnInsert::OnConflict(conflict)) => Some(on_conflict(conflict, (schema, table), scope, binder)?),
         Some(_) => return Err(Error::unsupported("ON DUPLICATE KEY").with_hint("Use ON CONFLICT (...) DO UPDATE.")),
     };
     Ok(Insert { columns, rows, conflict, ..Insert::of_table(table, binder)? })
@@ -139,32 +141,54 @@ fn bare_values(query: &ast::Query) -> Option<&ast::Values> {
     if let (SetExpr::Values(values), true) = (&*query.body, is_bare) { Some(values) } else { None }
 }
 
-fn on_conflict(
+/// The key of an `ON CONFLICT`, as [`OnConflict`] names it.
+fn conflict_key(
     conflict: &ast::OnConflict,
-    table: &Table,
+    (schema, table): (&Schema, &Table),
     scope: &Relation,
     binder: &mut Binder<'_>,
-) -> Result<OnConflict> {
+) -> Result<Option<IndexId>> {
     let mut keys = table.indexes.iter().filter(|index| index.kind <= IndexKind::Unique);
-    let key = match (&conflict.conflict_target, &conflict.action) {
-        (None, ast::OnConflictAction::DoNothing) => return Ok(OnConflict::SkipAny),
-        (None, _) => {
+    let key = match (&conflict.conflict_target, IndexInference::of(conflict)) {
+        (_, Some(target)) => {
+            let scope = slice::from_ref(scope);
+            target.elements.iter().try_for_each(|element| binder.expression(element, scope).map(drop))?;
+            binder.assignment(target.predicate, scope, &Column::new("WHERE", Type::Bool))?;
+            arbiter::infer(&target, &schema.catalog, table)?
+        }
+        (None, None) => {
             return Err(Error::syntax("ON CONFLICT DO UPDATE requires inference specification or constraint name"));
         }
-        (Some(ast::ConflictTarget::Columns(names)), _) => {
+        (Some(ast::ConflictTarget::Columns(names)), None) => {
             let columns = positions(table, names)?;
             keys.find(|key| key.columns.len() == columns.len() && columns.iter().all(|at| key.columns.contains(at)))
         }
-        (Some(ast::ConflictTarget::OnConstraint(name)), _) => {
+        (Some(ast::ConflictTarget::OnConstraint(name)), None) => {
             let name = object_name(name)?;
             keys.find(|key| name == [key.name.as_str()])
         }
     };
     let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
-    let key = key.ok_or_else(|| Error::new(SqlState::INVALID_COLUMN_REFERENCE, message))?.id;
+    key.map(|key| key.id).ok_or_else(|| Error::new(SqlState::INVALID_COLUMN_REFERENCE, message))
+}
+
+fn on_conflict(
+    conflict: &ast::OnConflict,
+    (schema, table): (&Schema, &Table),
+    scope: &Relation,
+    binder: &mut Binder<'_>,
+) -> Result<OnConflict> {
+    if conflict.conflict_target.is_none() && matches!(conflict.action, ast::OnConflictAction::DoNothing) {
+        return Ok(OnConflict::SkipAny);
+    }
+    let key = conflict_key(conflict, (schema, table), scope, binder)?;
     let ast::OnConflictAction::DoUpdate(update) = &conflict.action else { return Ok(OnConflict::Skip(key)) };
+    let given = IndexInference::of(conflict).map_or(&update.assignments[..], |target| target.assignments);
+    if given.is_empty() {
+        return Ok(OnConflict::Skip(key));
+    }
     let scope = [scope.clone(), relation(Some("excluded".to_owned()), table)];
-    let assignments = assignments(&update.assignments, table, &scope, binder)?;
+    let assignments = Assignments::bind(given, table, &scope, binder)?;
     let condition =
         update.selection.as_ref().map(|each| binder.assignment(each, &scope, &Column::new("WHERE", Type::Bool)));
     let condition = condition.transpose()?;
@@ -176,58 +200,16 @@ fn on_conflict(
     Ok(OnConflict::Update(key, Upsert { assignments, condition, defaults }))
 }
 
-fn assignments(
-    given: &[ast::Assignment],
-    table: &Table,
-    scope: &[Relation],
-    binder: &mut Binder<'_>,
-) -> Result<Assignments> {
-    if table.links.is_some() {
-        return Err(Error::unsupported("updating a link table").with_hint("Delete the row, and insert another."));
-    }
-    let (mut names, mut values) = (Vec::new(), Vec::new());
-    for ast::Assignment { target, value } in given {
-        match (target, value) {
-            (ast::AssignmentTarget::ColumnName(name), value) => {
-                names.push(name);
-                values.push(value);
-            }
-            (ast::AssignmentTarget::Tuple(tuple), Expr::Tuple(row)) if tuple.len() == row.len() => {
-                names.extend(tuple);
-                values.extend(row);
-            }
-            _ => {
-                return Err(Error::unsupported("assigning several columns at once").with_hint("Assign each by itself."));
-            }
-        }
-    }
-    let columns = positions(table, names.into_iter().map(column_name).collect::<Result<Vec<_>>>()?)?;
-    let bind = |(at, value): (usize, &Expr)| {
-        let column = &table.columns[at];
-        let expression = match (&column.insert_default, &column.filled) {
-            _ if !is_default(value) && is_always_generated(table, at) => {
-                return Err(always_generated(format!("column \"{}\" can only be updated to DEFAULT", column.sql.name)));
-            }
-            _ if !is_default(value) => Some(binder.assignment(value, scope, &column.sql)?),
-            (Some(text), _) | (_, Filled::Default(text)) => Some(bind_text(text, &column.sql, binder)?),
-            (None, Filled::Not) => None,
-            _ => return Err(Error::unsupported(format_args!("setting column \"{}\" to DEFAULT", column.sql.name))),
-        };
-        Ok((at, expression))
-    };
-    columns.into_iter().zip(values).map(bind).collect::<Result<_>>().map(Assignments)
-}
-
-fn is_always_generated(table: &Table, column: usize) -> bool {
+pub(super) fn is_always_generated(table: &Table, column: usize) -> bool {
     table.columns[column].sequence.as_ref().is_some_and(|sequence| sequence.kind == SequenceKind::Always)
 }
 
-fn always_generated(message: String) -> Error {
+pub(super) fn always_generated(message: String) -> Error {
     Error::new(SqlState::GENERATED_ALWAYS, message).with_detail("It is an identity column defined as GENERATED ALWAYS.")
 }
 
 /// Binds a default of the schema.
-fn bind_text(text: &str, column: &Column, binder: &mut Binder<'_>) -> Result<Expression> {
+pub(super) fn bind_text(text: &str, column: &Column, binder: &mut Binder<'_>) -> Result<Expression> {
     let statements = parse(&format!("VALUES ({text})"))?;
     let values = if let [Statement::Query(query)] = &statements[..] { bare_values(query) } else { None };
     match values.map(|values| &values.rows[..]) {
@@ -237,7 +219,7 @@ fn bind_text(text: &str, column: &Column, binder: &mut Binder<'_>) -> Result<Exp
 }
 
 /// The table to change, and its name with its schema, which no `WITH` query can hide.
-fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins) -> Result<(&'s Table, ast::TableWithJoins)> {
+fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins, binder: &Binder<'_>) -> Result<(&'s Table, ast::TableWithJoins)> {
     let ast::TableFactor::Table { name, args: None, alias, sample: None, with_hints, .. } = &from.relation else {
         return Err(other_dialect());
     };
@@ -245,7 +227,7 @@ fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins) -> Result<(&'s Tab
     {
         return Err(other_dialect());
     }
-    let (table, mut from) = (schema.table(&object_name(name)?)?, from.clone());
+    let (table, mut from) = (schema.table(&binder.local_name(name)?)?, from.clone());
     if let ast::TableFactor::Table { name, .. } = &mut from.relation {
         *name = ast::ObjectName::from(Vec::from(table.path().map(|part| Ident::with_quote('"', part))));
     }
@@ -258,7 +240,7 @@ fn relation(alias: Option<String>, table: &Table) -> Relation {
     Relation { schema: alias.is_none().then_some(schema), name: alias.unwrap_or(name), columns }
 }
 
-fn column_name(name: &ast::ObjectName) -> Result<&Ident> {
+pub(super) fn column_name(name: &ast::ObjectName) -> Result<&Ident> {
     let single = if let [part] = &name.0[..] { part.as_ident() } else { None };
     single.ok_or_else(|| {
         Error::new(SqlState::UNDEFINED_COLUMN, format!("{name} is not a column name: omit the table name"))

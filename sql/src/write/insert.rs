@@ -127,7 +127,7 @@ impl Insert {
 
 impl Upsert {
     fn expressions(&self) -> impl Iterator<Item = &Expression> {
-        self.assignments.0.iter().filter_map(|(_, value)| value.as_ref()).chain(&self.condition)
+        self.assignments.expressions().chain(&self.condition)
     }
 
     fn apply(

@@ -2,6 +2,8 @@
 //!
 //! Invariant: a write has computed all its rows before it writes the first, and never reads its own writes.
 
+mod arbiter;
+mod assignments;
 mod bind;
 mod deferred;
 mod input;
@@ -22,6 +24,7 @@ pub(crate) use truncate::truncate;
 
 use crate::scan::{Schema, TableSource};
 use crate::tables::{Start, Table};
+use assignments::Assignments;
 use statement::Place;
 use std::collections::BTreeSet;
 use target::Target;
@@ -46,9 +49,6 @@ enum Action {
     Update(Query, Assignments),
     Delete(Query),
 }
-
-/// Positions of columns, and their new values; `None` is null.
-struct Assignments(Vec<(usize, Option<Expression>)>);
 
 /// What a statement has done.
 pub(crate) struct Written {
@@ -89,15 +89,15 @@ impl Write {
         let (query, assigned, returned) = match &mut self.action {
             Action::Insert(_) => return Ok(()),
             // An update reads the rows that it returns again.
-            Action::Update(query, assignments) => (query, &assignments.0[..], None),
-            Action::Delete(query) => (query, &[][..], self.returning.as_deref()),
+            Action::Update(query, assignments) => (query, Some(&*assignments), None),
+            Action::Delete(query) => (query, None, self.returning.as_deref()),
         };
         let keys = schema.tables.tables.iter().flat_map(|table| &table.foreign_keys);
         let keys = keys.filter(|key| key.target == table.collection && !mutant("write-skips-referenced-columns"));
         let referenced = BTreeSet::from_iter(keys.flat_map(|key| &key.target_columns));
-        let expressions = assigned.iter().filter_map(|(_, value)| value.as_ref()).chain(returned.unwrap_or_default());
+        let expressions = assigned.into_iter().flat_map(Assignments::expressions).chain(returned.unwrap_or_default());
         let mut read = BTreeSet::from_iter(expressions.flat_map(Expression::positions));
-        read.extend(assigned.iter().map(|(at, _)| *at));
+        read.extend(assigned.into_iter().flat_map(Assignments::columns));
         query.narrow(|at| {
             // References and embedded values are written as a whole.
             let is_alone = matches!(&table.columns[at].start, Start::Field(path) if path.len() == 1)
@@ -167,17 +167,6 @@ impl Write {
             memory.add(&returned).map(|()| returned)
         };
         rows()?.into_iter().map(evaluate).collect()
-    }
-}
-
-impl Assignments {
-    fn evaluate(&self, table: &Table, execution: &Execution, row: &[Value]) -> Result<Cells> {
-        let mut cells = vec![None; table.columns.len()];
-        for (column, value) in &self.0 {
-            cells[*column] =
-                Some(value.as_ref().map(|value| execution.evaluate(value, row)).transpose()?.unwrap_or_default());
-        }
-        Ok(cells)
     }
 }
 

@@ -5,13 +5,13 @@ use super::target::Target;
 use crate::scan::{TableScan, TableSource};
 use crate::tables::{ForeignKey, Table};
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
-use vivarium_sql_engine::{Error, Result, Row, Scan, SqlState, Value, object_name};
+use vivarium_sql_engine::{Error, Result, Row, Scan, SqlState, Value, local_name};
 
 pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()> {
     if statement.partitions.is_some() {
         return Err(Error::unsupported("TRUNCATE with this clause"));
     }
-    let named = statement.table_names.iter().map(|each| source.schema.table(&object_name(&each.name)?));
+    let named = statement.table_names.iter().map(|each| source.schema.table(&local_name(&each.name, source)?));
     let mut tables: Vec<&Table> = named.collect::<Result<_>>()?;
     let is_outside = |table: &&Table, tables: &[&Table]| {
         tables.iter().all(|each| each.path() != table.path()) && tables.iter().any(|each| keys(table, each).count() > 0)

@@ -6,6 +6,7 @@
 use super::{Field, FieldKind, Scalar};
 use crate::{Input, scalar};
 use serde::{Deserialize, Serialize};
+use vivarium_pattern::inet::Inet;
 use vivarium_storage::runtime::{Runtime, mutant};
 use vivarium_storage::{DocumentId, Value};
 
@@ -40,11 +41,13 @@ pub enum ColumnType {
     Jsonb,
     /// The type of the field's enum, and not `text`.
     Enum,
+    /// An IP address with an optional prefix length, stored as the text that PostgreSQL writes.
+    Inet,
 }
 
 impl ColumnType {
     /// Every type, with its name in `@column(type:)` and the scalar that holds its values.
-    pub const ALL: [(ColumnType, &str, Option<Scalar>); 11] = [
+    pub const ALL: [(ColumnType, &str, Option<Scalar>); 12] = [
         (ColumnType::SmallInt, "smallint", Some(Scalar::Int)),
         (ColumnType::Real, "real", Some(Scalar::Float)),
         (ColumnType::Numeric, "numeric", Some(Scalar::Decimal)),
@@ -56,6 +59,7 @@ impl ColumnType {
         (ColumnType::Json, "json", Some(Scalar::Json)),
         (ColumnType::Jsonb, "jsonb", Some(Scalar::Json)),
         (ColumnType::Enum, "enum", None),
+        (ColumnType::Inet, "inet", Some(Scalar::String)),
     ];
 
     /// Reads a type with its modifiers, such as `numeric(38,2)`. `None` if it is unknown, or does not take those.
@@ -101,10 +105,15 @@ impl ColumnType {
     /// Whether [`Field::fit`] could refuse or change a value of `old`, if it had this type with these modifiers.
     pub fn narrows(self, modifiers: &[u32], old: &Field) -> bool {
         match (modifiers, old.column_type()) {
-            ([], _) => false,
+            _ if !self.fits_every_value(modifiers) => false,
             ([new], Some((was, [old]))) if self == was => new < old,
             (_, old) => old != Some((self, modifiers)),
         }
+    }
+
+    /// Whether every stored value has passed [`Field::fit`], and not only those of newer releases.
+    pub fn fits_every_value(self, modifiers: &[u32]) -> bool {
+        !modifiers.is_empty() || self == ColumnType::Inet
     }
 
     fn row(self) -> (ColumnType, &'static str, Option<Scalar>) {
@@ -131,8 +140,8 @@ impl Field {
         }
     }
 
-    /// A value, or an element of a list, as the field's SQL type keeps it: a timestamp or a `real` is rounded, and a
-    /// text or a time loses the spaces or zeros at its end that do not count.
+    /// A value, or an element of a list, as the field's SQL type keeps it: a timestamp or a `real` is rounded, an
+    /// address gets its usual form, and a text or a time loses the spaces or zeros at its end that do not count.
     ///
     /// # Errors
     /// A message, if it is too long, has too many digits, or is none that SQL could read or load.
@@ -160,6 +169,10 @@ impl Field {
                 }
                 Ok(Value::String(shortest_time(time)))
             }
+            (Value::String(text), _) if ty == ColumnType::Inet => match Inet::parse(&text) {
+                Some(inet) => Ok(Value::String(inet.to_string())),
+                None => refusal("an IP address with an optional prefix length, such as 10.0.0.1 or 2001:db8::/32"),
+            },
             (value, _) if ty == ColumnType::Jsonb => outside_jsonb(&value).map_or(Ok(value), refusal),
             (Value::String(text), _) if ty != ColumnType::Json && text.contains('\0') => refusal(NO_NUL),
             (Value::String(mut text), [length]) => {

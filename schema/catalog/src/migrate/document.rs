@@ -359,7 +359,7 @@ impl<'a> DocumentMigrator<'a> {
             }
             (FieldKind::Scalar(_), _)
                 if field.vector.is_some()
-                    || field.column_type().is_some_and(|(_, modifiers)| !modifiers.is_empty()) =>
+                    || field.column_type().is_some_and(|(ty, modifiers)| ty.fits_every_value(modifiers)) =>
             {
                 let fits = field.fit(value.to_value());
                 let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;

@@ -1,7 +1,7 @@
 //! The ways in which an existing record can violate a new schema. SQL reports each with a code of its own.
 
 use crate::Code;
-use crate::catalog::{Field, FieldKind, Scalar};
+use crate::catalog::{ColumnType, Field, FieldKind, Scalar};
 use vivarium_storage::ValueRef;
 
 /// Why a record cannot be migrated.
@@ -46,6 +46,7 @@ impl Violation {
                 Violation::Inexact
             }
             _ if value.is_null() => Violation::Missing,
+            _ if matches!(field.column_type(), Some((ColumnType::Inet, _))) => Violation::Unconvertible,
             FieldKind::Scalar(Scalar::String) if field.column_type().is_some() => Violation::TooLong,
             FieldKind::Scalar(Scalar::Decimal) => Violation::OutOfRange,
             FieldKind::Enum(_) => Violation::Unconvertible,

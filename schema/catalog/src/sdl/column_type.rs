@@ -121,6 +121,9 @@ fn check_default(field: &Field) -> Result<(), String> {
             let mut items = items.iter().filter(|item| **item != Input::Null);
             items.try_for_each(|item| field.fit(field.coerce(scalar, item)?).map(drop))
         }
+        (Some(Default::Uuid), _) if matches!(field.column_type(), Some((ColumnType::Inet, _))) => {
+            Err("A UUID is no IP address.".to_owned())
+        }
         (Some(Default::Uuid), _) if matches!(field.column_type(), Some((_, [length])) if *length < UUID_LENGTH) => {
             Err(format!("A UUID has {UUID_LENGTH} characters."))
         }

@@ -34,7 +34,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn function(&mut self, function: &ast::Function) -> Result<Typed> {
-        let name = function_name(&function.name)?;
+        let name = self.function_name(&function.name)?;
         let (distinct, order) = modifiers(function)?;
         let is_plain = !distinct && order.is_empty() && function.filter.is_none() && function.over.is_none();
         if is_plain && let Some(typed) = self.construct(&name, function)? {
@@ -91,6 +91,15 @@ impl Binder<'_> {
             )));
         }
         Ok(Typed::new(Expr::slot(slot), ty))
+    }
+
+    /// Returns the name of a function without its schema.
+    pub(super) fn function_name(&self, name: &ast::ObjectName) -> Result<String> {
+        match &mut self.local_name(name)?[..] {
+            [name] => Ok(std::mem::take(name)),
+            [schema, name] if schema == "pg_catalog" || schema == "information_schema" => Ok(std::mem::take(name)),
+            path => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {} does not exist", path.join(".")))),
+        }
     }
 
     /// Binds a construct that has the syntax of a call but is not a function.
@@ -258,15 +267,6 @@ impl Binder<'_> {
         let slot = scope.new_slot();
         scope.expansions.push(Invocation { slot, ..call });
         Ok(slot)
-    }
-}
-
-/// Returns the name of a function without its schema.
-pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
-    match &mut object_name(name)?[..] {
-        [name] => Ok(std::mem::take(name)),
-        [schema, name] if schema == "pg_catalog" || schema == "information_schema" => Ok(std::mem::take(name)),
-        path => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {} does not exist", path.join(".")))),
     }
 }
 

@@ -66,6 +66,10 @@ impl Binder<'_> {
             Ast::Cast { kind: ast::CastKind::Cast | ast::CastKind::DoubleColon, expr, data_type, format: None } => {
                 let typed = match (&**expr, self.data_type(data_type)?.0) {
                     (Ast::Array(array), Type::Array(element)) => self.array(array, Some(*element))?,
+                    (Ast::Array(array), ty @ (Type::Int2Vector | Type::OidVector)) => {
+                        let array = self.array(array, ty.element())?;
+                        Typed::new(Expr::new(Op::Cast(array.ty, ty), [array.expr]), ty)
+                    }
                     _ => self.expr(expr)?,
                 };
                 self.cast_to(typed, data_type)
@@ -185,9 +189,15 @@ impl Binder<'_> {
     }
 
     fn data_type(&self, data_type: &ast::DataType) -> Result<(Type, i32)> {
+        if let ast::DataType::Custom(name, modifiers) = data_type
+            && name.0.len() > 2
+        {
+            self.local_name(name)?;
+            return self.data_type(&ast::DataType::Custom(ast::ObjectName(name.0[1..].to_vec()), modifiers.clone()));
+        }
         let hosted = |data_type: &ast::DataType| match data_type {
             ast::DataType::Custom(name, _) => {
-                let path = object_name(name).ok()?;
+                let path = self.local_name(name).ok()?;
                 let (name, schemas) = path.split_last()?;
                 self.source.named_type(schemas.last().map(String::as_str), name)
             }
@@ -196,8 +206,7 @@ impl Binder<'_> {
         if let ast::DataType::Interval { fields: None, precision: Some(places) } = data_type {
             return Ok((Type::Interval, INTERVAL_ALL_FIELDS | (*places).min(6) as i32));
         }
-        // An enum of the host may have the name of a position.
-        let is_shadowed = |ty: Type| ty.is_spatial().then(|| hosted(data_type)).flatten();
+        let is_shadowed = |ty: Type| ty.yields_its_name().then(|| hosted(data_type)).flatten();
         let own = Type::from_ast(data_type).map(|own| is_shadowed(own.0).map_or(own, |ty| (ty, NO_MODIFIER)));
         own.or_else(|error| {
             let ty = match data_type {

@@ -6,7 +6,7 @@ use sqlparser::ast::{self, JoinConstraint, JoinOperator, TableFactor};
 
 use super::{
     Binder, Typed,
-    call::function_name,
+    name::without_database,
     refuse,
     scope::{Clause, Field, Namespace},
 };
@@ -153,11 +153,11 @@ impl Binder<'_> {
                 ])?;
                 let Some(args) = args else { return self.table(&object_name(name)?, alias.as_ref()) };
                 let args = args.args.iter().map(|arg| self.argument(arg)).collect::<Result<_>>()?;
-                self.functions(&function_name(name)?, args, *with_ordinality, alias.as_ref())
+                self.functions(&self.function_name(name)?, args, *with_ordinality, alias.as_ref())
             }
             TableFactor::Function { name, args, with_ordinality, alias, .. } => {
                 let args = args.iter().map(|arg| self.argument(arg)).collect::<Result<_>>()?;
-                self.functions(&function_name(name)?, args, *with_ordinality, alias.as_ref())
+                self.functions(&self.function_name(name)?, args, *with_ordinality, alias.as_ref())
             }
             TableFactor::UNNEST { alias, array_exprs, with_offset: false, with_ordinality, .. } => {
                 let args = self.exprs(array_exprs)?;
@@ -195,19 +195,8 @@ impl Binder<'_> {
     }
 
     fn table(&mut self, path: &[String], alias: Option<&ast::TableAlias>) -> Result<Item> {
-        let (schema, name) = match path {
-            [name] => (None, name),
-            [schema, name] => (Some(schema.as_str()), name),
-            [database, schema, name] if self.source.call("current_database", &[]) == Ok(database.as_str().into()) => {
-                (Some(schema.as_str()), name)
-            }
-            _ => {
-                return Err(Error::unsupported(format_args!(
-                    "a table of another database, {},",
-                    excerpt(path.join("."))
-                )));
-            }
-        };
+        let (name, schemas) = without_database(path, self.source)?.split_last().expect("a name has a part");
+        let schema = schemas.first().map(String::as_str);
         if schema.is_none()
             && let Some((leaf, columns)) = self.common_table(name)?
         {

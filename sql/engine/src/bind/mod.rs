@@ -5,6 +5,7 @@ mod coerce;
 mod expr;
 mod from;
 mod group;
+mod name;
 mod operator;
 mod query;
 mod scope;
@@ -14,6 +15,8 @@ mod window;
 mod write;
 
 pub(crate) use coerce::common_type;
+pub use name::local_name;
+pub use operator::row_fields;
 pub use write::is_default;
 
 use crate::{

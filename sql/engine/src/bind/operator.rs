@@ -9,10 +9,10 @@ use super::{
     coerce::{common_type, comparison_type},
 };
 use crate::{
-    Comparison, Error, Result, SqlState, Type, Value,
+    Column, Comparison, Error, Result, SqlState, Type, Value,
     error::excerpt,
     function::resolve,
-    plan::{Expr, Op, Quantified, Subquery, SubqueryKind, Test},
+    plan::{Expr, Node, Op, Quantified, Subquery, SubqueryKind, Test},
 };
 
 impl Binder<'_> {
@@ -106,6 +106,20 @@ impl Binder<'_> {
         Ok(Typed::new(Expr::new(Op::Subquery(Arc::new(subquery)), captured), ty))
     }
 
+    /// Binds a subquery whose only row is assigned to columns, and returns it as a record.
+    pub(super) fn row_subquery(&mut self, query: &ast::Query, targets: &[Column]) -> Result<Typed> {
+        let (bound, captured, volatile) = self.inner_query(query)?;
+        if bound.columns.len() != targets.len() {
+            return Err(Error::syntax("number of columns does not match number of values"));
+        }
+        let bound = self.settle_columns(bound)?;
+        let bound = self.convert_columns(bound, |binder, at, typed| binder.assign(typed, &targets[at]))?;
+        let record = Expr::new(Op::Record(targets.into()), Vec::from_iter((0..targets.len()).map(Expr::slot)));
+        let plan = Node::Project(bound.plan, 0, vec![record].into()).plan();
+        let subquery = Subquery { id: self.count(1)?, plan, kind: SubqueryKind::Scalar, tested: 0, volatile };
+        Ok(Typed::new(Expr::new(Op::Subquery(Arc::new(subquery)), captured), Type::Record))
+    }
+
     /// Returns a subquery, what it captures, and whether it is volatile.
     fn inner_query(&mut self, query: &ast::Query) -> Result<(Bound, Vec<Expr>, bool)> {
         let volatile_calls = self.volatile_calls;
@@ -149,12 +163,9 @@ impl Binder<'_> {
 
     /// Binds the fields of a row constructor, or else a single value.
     fn operands(&mut self, expr: &Ast) -> Result<Vec<Typed>> {
-        match expr {
-            Ast::Tuple(items) => self.exprs(items),
-            Ast::Function(function) if function.name.to_string().eq_ignore_ascii_case("row") => {
-                self.exprs(super::call::plain_arguments(function)?)
-            }
-            _ => self.exprs([expr]),
+        match row_fields(expr)? {
+            Some(fields) => self.exprs(fields),
+            None => self.exprs([expr]),
         }
     }
 
@@ -265,6 +276,20 @@ impl Binder<'_> {
         let subquery = Subquery { id: self.count(1)?, plan, kind, tested: operands.len(), volatile };
         operands.extend(captured);
         Ok(boolean(Op::Subquery(Arc::new(subquery)), operands))
+    }
+}
+
+/// Returns the fields of `(a, b)` or `ROW(a, b)`, and `None` for any other expression.
+///
+/// # Errors
+/// 42601 or 0A000 for an argument of `ROW` that is no plain expression.
+pub fn row_fields(expr: &Ast) -> Result<Option<Vec<&Ast>>> {
+    match expr {
+        Ast::Tuple(items) => Ok(Some(items.iter().collect())),
+        Ast::Function(function) if function.name.to_string().eq_ignore_ascii_case("row") => {
+            super::call::plain_arguments(function).map(Some)
+        }
+        _ => Ok(None),
     }
 }
 

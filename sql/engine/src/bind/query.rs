@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     Column, Error, Order, Result, SqlState, Supplied, Type, deeper, identifier,
+    parse::has_count_in_limit,
     plan::{Common, Expr, Leaf, Limit, Node, Plan, Recursive},
 };
 
@@ -262,10 +263,11 @@ impl Binder<'_> {
             Some(ast::OrderBy { kind: ast::OrderByKind::Expressions(keys), interpolate: None }) => keys,
             Some(_) => return Err(Error::unsupported("ORDER BY ALL")),
         };
+        let fetch = query.fetch.as_ref().filter(|fetch| !has_count_in_limit(fetch));
         let (count, offset) = match &query.limit_clause {
             None => (None, None),
             Some(ast::LimitClause::LimitOffset { limit, offset, limit_by })
-                if limit_by.is_empty() && (limit.is_none() || query.fetch.is_none()) =>
+                if limit_by.is_empty() && (limit.is_none() || fetch.is_none()) =>
             {
                 (limit.as_ref(), offset.as_ref().map(|offset| &offset.value))
             }
@@ -279,7 +281,7 @@ impl Binder<'_> {
             self.scoped(Clause::plain("LIMIT"), bind).map(|bound| bound.0)
         };
         let limit = Limit {
-            count: match &query.fetch {
+            count: match fetch {
                 Some(fetch) => number(fetch.quantity.as_ref())?.or(Some(Expr::constant(1))),
                 None => number(count)?,
             },

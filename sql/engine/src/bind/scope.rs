@@ -1,6 +1,6 @@
 //! Name resolution in one `SELECT`. A column gets its slot on first use, so scans read only the columns that are used.
 
-use super::{Binder, Typed};
+use super::{Binder, Typed, name::without_database};
 use crate::{
     Column, Error, Result, SqlState, Type,
     plan::{Aggregate, Expr, Invocation, Op, Window},
@@ -249,6 +249,7 @@ impl Binder<'_> {
     }
 
     fn relation(&self, path: &[String]) -> Result<(usize, Named)> {
+        let path = without_database(path, self.source)?;
         let is_meant = |relation: &&Named| match path {
             [name] => relation.name == *name,
             [.., schema, name] => relation.name == *name && relation.schema.as_ref() == Some(schema),

@@ -9,7 +9,6 @@ use crate::{
     Column, Error, Result, SqlState, Table, Type,
     error::excerpt,
     function::{Body, Callee},
-    object_name,
     plan::{Expr, Invocation, Op},
 };
 
@@ -50,7 +49,7 @@ impl Binder<'_> {
             .try_with_sql(name)
             .ok()
             .and_then(|mut parser| parser.parse_object_name(false).ok().filter(|_| parser.peek_token() == Token::EOF));
-        let table = match parsed.as_ref().map(object_name).transpose()?.as_deref() {
+        let table = match parsed.as_ref().map(|name| self.local_name(name)).transpose()?.as_deref() {
             Some([name]) => self.source.table(None, name)?,
             Some([schema, name]) => self.source.table(Some(schema), name)?,
             _ => None,

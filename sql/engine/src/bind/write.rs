@@ -71,6 +71,11 @@ impl Binder<'_> {
         self.assign(typed, target).map(|typed| named(&target.name, typed))
     }
 
+    /// Binds the subquery of `SET (a, b) = (SELECT ...)`. Its value is a record for `targets`, or null without a row.
+    pub fn row_assignment(&mut self, query: &ast::Query, scope: &[Relation], targets: &[Column]) -> Result<Expression> {
+        self.over(scope, |binder| binder.row_subquery(query, targets)).map(|typed| named("row", typed))
+    }
+
     /// Binds a `RETURNING` list.
     pub fn returning(&mut self, items: &[ast::SelectItem], scope: &[Relation]) -> Result<Vec<Expression>> {
         let outputs = self.over(scope, |binder| binder.select_list(items))?;

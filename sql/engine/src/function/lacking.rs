@@ -6,9 +6,13 @@ use crate::value::cast::{Coercion, coercion};
 /// A line for each name, after the comments.
 const POSTGRESQL: &str = include_str!("postgresql.txt");
 
+/// The usual functions of `pgcrypto` and `uuid-ossp`, which `CREATE EXTENSION` accepts.
+const OF_EXTENSIONS: &str = "crypt decrypt digest encrypt gen_random_bytes gen_salt hmac pgp_sym_decrypt \
+    pgp_sym_encrypt uuid_generate_v1 uuid_generate_v1mc uuid_generate_v3 uuid_generate_v5 uuid_nil";
+
 /// Whether PostgreSQL has a function or an operator of this name.
-pub(super) fn has_name(name: &str) -> bool {
-    overloads(name).is_some()
+pub fn is_postgresql_function(name: &str) -> bool {
+    overloads(name).is_some() || OF_EXTENSIONS.split(' ').any(|known| known == name)
 }
 
 /// Whether it has an overload for these arguments, among those whose parameters all have types of ours.

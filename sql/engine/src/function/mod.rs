@@ -8,6 +8,7 @@ mod format;
 mod json;
 mod json_text;
 mod lacking;
+mod network;
 mod number;
 mod overload;
 mod pattern;
@@ -18,6 +19,7 @@ mod string;
 use std::sync::Arc;
 
 pub(crate) use aggregate::{Accumulator, Fold};
+pub use lacking::is_postgresql_function;
 pub(crate) use overload::resolve;
 pub(crate) use pattern::like_literals;
 pub use spatial::is_distance;
@@ -42,6 +44,8 @@ static TABLES: &[&[Definition]] = &[
     pattern::FUNCTIONS,
     spatial::FUNCTIONS,
     string::FUNCTIONS,
+    // Last, so that it loses a tie between overloads of untyped operands.
+    network::FUNCTIONS,
 ];
 
 #[derive(Clone, Copy, Debug)]

@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use super::{Body, Callee, TABLES, lacking};
+use super::{Body, Callee, TABLES, is_postgresql_function, lacking};
 use crate::{
     Column, DataSource, Error, Result, Returns, Signature, SqlState, Type,
     bind::common_type,
@@ -72,12 +72,12 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Re
                 .with_hint("Cast one of the operands."))
         }
         Some((_, callee)) => Ok(Arc::new(callee)),
-        None if lacking::has_name(name) && (name.ends_with("to_tsquery") || name.ends_with("to_tsvector")) => {
+        None if is_postgresql_function(name) && (name.ends_with("to_tsquery") || name.ends_with("to_tsvector")) => {
             Err(Error::unsupported(&call).with_hint(crate::hint::TEXT_SEARCH))
         }
         None if name == "search" => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
             .with_hint("It stands in FROM: SELECT * FROM search('posts', $1).")),
-        None if is_unknown && lacking::has_name(name) || lacking::has_overload(name, types) => {
+        None if is_unknown && is_postgresql_function(name) || lacking::has_overload(name, types) => {
             Err(Error::unsupported(&call).with_hint("See the SQL reference for the functions that Vivarium has."))
         }
         None if name == "last_insert_id" => {
@@ -206,6 +206,7 @@ mod tests {
             Type::Array(_) => "{}|{0,NULL,1}|[2147483647:2147483647]={1}|[-2147483648:-2147483648]={1}",
             Type::Point => "(0,0)|(NaN,-inf)|(1e308,-1.5)",
             Type::Vector => "[0]|[3e38,-3e38]",
+            Type::Inet => "0.0.0.0/0|255.255.255.255|::|ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff/0",
             Type::Record => "",
             _ => "|é\\|%é%1$|epoch|week|millennium|hex|+15|FM0,.|HH12thIYYYMonTZHUS\"|(é)?",
         }

@@ -52,6 +52,7 @@ impl Dialect for BoundedDialect {
         let (op, precedence) = match parser.peek_token_ref().token {
             _ if self.operands.get() == 0 => return Some(Err(ParserError::RecursionLimitExceeded)),
             Token::Word(ref word) if word.keyword == Keyword::INTERVAL => return precise_interval(parser),
+            Token::Word(ref word) if word.value.eq_ignore_ascii_case("inet") => return typed_address(parser),
             Token::Minus => (UnaryOperator::Minus, Precedence::Caret),
             Token::Tilde => (UnaryOperator::BitwiseNot, Precedence::Pipe),
             Token::AtSign => (UnaryOperator::PGAbs, Precedence::Pipe),
@@ -122,8 +123,16 @@ fn precise_interval(parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
     else {
         return None;
     };
-    Some(parser.parse_data_type().and_then(|data_type| {
-        let expr = Box::new(Expr::Value(parser.parse_value()?));
-        Ok(Expr::Cast { kind: CastKind::Cast, expr, data_type, format: None })
-    }))
+    Some(literal_as_cast(parser))
+}
+
+/// Reads `inet '...'` as a cast. The parser knows no such type.
+fn typed_address(parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
+    matches!(parser.peek_nth_token_ref(1).token, Token::SingleQuotedString(_)).then(|| literal_as_cast(parser))
+}
+
+fn literal_as_cast(parser: &mut Parser) -> Result<Expr, ParserError> {
+    let data_type = parser.parse_data_type()?;
+    let expr = Box::new(Expr::Value(parser.parse_value()?));
+    Ok(Expr::Cast { kind: CastKind::Cast, expr, data_type, format: None })
 }

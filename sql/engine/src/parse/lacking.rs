@@ -65,12 +65,6 @@ const LACKING: &[(&str, &[&str], Option<&str>)] = &[
     ("insert update with prepare explain", &["]", "= ."], Some("Assign the whole array.")),
     ("insert", &["]", ", )"], Some("Assign the whole array.")),
     ("", &["overriding", "user"], None),
-    ("insert with", &["(", "_", ")", ", )", "do where"], Some(CONFLICT_TARGET)),
-    ("", &["on", "conflict", "(", "("], Some(CONFLICT_TARGET)),
-    ("", &["on", "conflict", "(", "_", "_", ")"], Some(CONFLICT_TARGET)),
-    ("", &["on", "conflict", "(", "_", "( collate"], Some(CONFLICT_TARGET)),
-    ("", &["on", "conflict", "(", "_", ")", "where"], Some(CONFLICT_TARGET)),
-    ("", &["on", "conflict", "(", "_", ",", "_", ")", "where"], Some(CONFLICT_TARGET)),
     ("insert", &["(", "values", "("], None),
     ("", &["from join table update", "_", "*"], None),
     ("", &["from join update", "(", "_", ")"], None),
@@ -96,10 +90,7 @@ const LACKING: &[(&str, &[&str], Option<&str>)] = &[
     ("", &["operator treat xmlelement xmlexists xmlforest xmlparse xmlpi xmlroot xmlserialize xmltable", "("], None),
     ("", &["national", "character char"], None),
     ("", &["similar", "_", "escape"], None),
-    ("", &["fetch", "first next", "("], None),
 ];
-
-const CONFLICT_TARGET: &str = "The target of ON CONFLICT is a list of columns, or ON CONSTRAINT.";
 
 /// The first words of the kinds of objects that do not exist here.
 const OBJECTS: &str = "access aggregate cast collation conversion database domain event extension foreign function \

@@ -2,6 +2,7 @@
 //! A tree may be a thousand levels deep, and `Clone` recurses unguarded: share a tree, do not clone it.
 
 mod block;
+mod clause_rewrite;
 mod command;
 mod dialect;
 mod lacking;
@@ -10,6 +11,8 @@ pub(crate) mod size;
 mod token_rewrite;
 
 pub use block::{Block, BlockStep};
+pub use clause_rewrite::IndexInference;
+pub(crate) use clause_rewrite::has_count_in_limit;
 pub use command::Command;
 pub use sequence::{SequenceChange, sequence_name};
 
@@ -157,7 +160,7 @@ fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
         return Err(too_long());
     }
     check_chains(&tokens)?;
-    Ok(token_rewrite::rewrite(tokens))
+    clause_rewrite::rewrite(tokens).map(token_rewrite::rewrite)
 }
 
 /// The parser reads `a + b + c` in a loop, so its own limit does not bound the tree, which is dropped by recursion.

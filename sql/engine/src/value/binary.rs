@@ -1,19 +1,22 @@
 //! The binary form of values in PostgreSQL's protocol.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use super::{
     Array, bounded,
     datetime::{self, DAY},
     json, spatial,
 };
-use crate::{Error, Interval, Numeric, Result, SqlState, Type, Utc, Value};
+use crate::{Error, Inet, Interval, Numeric, Result, SqlState, Type, Utc, Value};
 
 /// The protocol counts from the year 2000.
 const EPOCH_DAYS: i32 = 10_957;
 const EPOCH_MICROS: i64 = EPOCH_DAYS as i64 * DAY;
 const NEGATIVE: u16 = 0x4000;
 const JSONB_VERSION: u8 = 1;
+/// The families of addresses.
+const IPV4: u8 = 2;
+const IPV6: u8 = 3;
 
 impl Value {
     /// Reads the binary form of a type.
@@ -47,6 +50,11 @@ impl Value {
             Value::Text(text) | Value::Enum(_, text) => out.extend(text.as_bytes()),
             Value::Bytes(bytes) => out.extend(bytes.iter()),
             Value::Uuid(bytes) => out.extend(bytes),
+            Value::Inet(inet) => {
+                let length = inet.width() / 8;
+                out.extend([if inet.address().is_ipv4() { IPV4 } else { IPV6 }, inet.prefix(), 0, length]);
+                out.extend(&inet.bits().to_be_bytes()[16 - usize::from(length)..]);
+            }
             Value::Date(days @ (i32::MIN | i32::MAX)) => out.extend(days.to_be_bytes()),
             Value::Date(days) => out.extend(days.saturating_sub(EPOCH_DAYS).to_be_bytes()),
             Value::Time(micros) | Value::Timestamp(micros @ (i64::MIN | i64::MAX)) => out.extend(micros.to_be_bytes()),
@@ -118,6 +126,7 @@ impl Reader<'_> {
             Type::Numeric => self.numeric()?.into(),
             Type::Bytea => Value::Bytes(std::mem::take(&mut self.0).into()),
             Type::Uuid => Value::Uuid(self.take()?),
+            Type::Inet => Value::Inet(self.inet()?),
             Type::Point => Value::position([self.take()?, self.take()?].map(f64::from_be_bytes)),
             Type::Vector => match [self.take()?, self.take()?].map(u16::from_be_bytes) {
                 [length, 0] => spatial::vector((0..length).map(|_| self.take().map(f32::from_be_bytes)))?,
@@ -166,6 +175,16 @@ impl Reader<'_> {
         }
         let exponent = (i32::from(weight) + 1 - i32::from(count)) * 4;
         Ok(format!("{text}e{exponent}").parse::<Numeric>()?.truncate(scale.into()))
+    }
+
+    fn inet(&mut self) -> Result<Inet> {
+        let [family, prefix, _is_cidr, length] = self.take()?;
+        let address = match (family, length) {
+            (IPV4, 4) => IpAddr::from(self.take::<4>()?),
+            (IPV6, 16) => IpAddr::from(self.take::<16>()?),
+            _ => return Err(malformed()),
+        };
+        Inet::new(address, prefix).ok_or_else(malformed)
     }
 
     fn array(&mut self, element: Type) -> Result<Value> {

@@ -113,9 +113,13 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
     }
     Ok(match (value, to) {
         (Value::Text(text) | Value::Enum(_, text), _) => {
-            Value::from_text(if from == Type::Bpchar { text.trim_end_matches(' ') } else { &text }, to, session)?
+            Value::from_text(if from == Type::Bpchar && to != Type::Bytea { text.trim_end_matches(' ') } else { &text }, to, session)?
         }
         (Value::Bool(bool), _) if to.without_enum().is_string() => Value::from_text(&bool.to_string(), to, session)?,
+        // Unlike its text form, the cast always shows the prefix.
+        (Value::Inet(inet), Type::Text | Type::Varchar | Type::Bpchar) => {
+            format!("{}/{}", inet.host(), inet.prefix()).into()
+        }
         (value, _) if to.without_enum().is_string() || to == Type::Json => {
             Value::from_text(&value.to_text(from, session)?, to, session)?
         }
@@ -161,6 +165,10 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
             Value::Numeric(number) => Ok(number.to_f64() as f32),
             _ => Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "array must not contain nulls")),
         }))?,
+        (Value::Array(array), Type::Int2Vector | Type::OidVector) => {
+            let invalid = |_| Error::new(SqlState::DATATYPE_MISMATCH, format!("array is not a valid {to}"));
+            Value::vector(array.items.iter().map(Value::as_int).collect::<Result<Vec<_>>>().map_err(invalid)?)
+        }
         (Value::Array(array), Type::Array(element)) => {
             let from = from.element().ok_or_else(|| Error::mistyped(from))?;
             map_items(&array, |item| convert(item, from, *element, session))?

@@ -23,7 +23,7 @@ pub use interval::Interval;
 pub use numeric::Numeric;
 pub use style::{DateOrder, TextStyle};
 
-use crate::{Column, Error, Result, SqlState};
+use crate::{Column, Error, Inet, Result, SqlState};
 
 /// The largest value that a statement may compute: a quarter of its memory.
 pub(crate) const VALUE_BYTES_MAX: usize = 64 << 20;
@@ -55,6 +55,8 @@ pub enum Value {
     Bytes(Arc<[u8]>),
     /// `uuid`.
     Uuid([u8; 16]),
+    /// `inet`.
+    Inet(Inet),
     /// `date`: days since 1970. `i32::MIN` and `i32::MAX` are the infinities.
     Date(i32),
     /// `time`: microseconds since midnight.
@@ -202,7 +204,8 @@ impl Value {
             Value::Array(_) => 12,
             Value::Record(_) => 13,
             Value::Enum(..) => 14,
-            Value::Null => 15,
+            Value::Inet(_) => 15,
+            Value::Null => 16,
         }
     }
 }
@@ -222,6 +225,7 @@ impl Ord for Value {
             (Value::Enum(left, one), Value::Enum(right, other)) => left.cmp(right).then_with(|| one.cmp(other)),
             (Value::Bytes(left), Value::Bytes(right)) => left.cmp(right),
             (Value::Uuid(left), Value::Uuid(right)) => left.cmp(right),
+            (Value::Inet(left), Value::Inet(right)) => left.cmp(right),
             (Value::Date(left), Value::Date(right)) => left.cmp(right),
             (Value::Interval(left), Value::Interval(right)) => left.span().cmp(&right.span()),
             (Value::Jsonb(left), Value::Jsonb(right)) => json::compare_documents(left, right),
@@ -259,6 +263,7 @@ impl Hash for Value {
             Value::Text(text) | Value::Enum(_, text) => text.hash(state),
             Value::Bytes(bytes) => bytes.hash(state),
             Value::Uuid(bytes) => bytes.hash(state),
+            Value::Inet(inet) => inet.hash(state),
             Value::Date(days) => days.hash(state),
             Value::Interval(interval) => interval.span().hash(state),
             Value::Jsonb(json) => json::hash(json, state),

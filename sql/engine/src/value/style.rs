@@ -1,4 +1,4 @@
-//! The settings that choose among the text forms of floats, intervals and dates.
+//! The settings that choose among the text forms of floats, intervals, dates and bytes.
 
 use super::datetime::{HOUR, MINUTE, SECOND};
 use crate::{Interval, Type};
@@ -10,6 +10,8 @@ pub struct TextStyle {
     pub fewer_float_digits: Option<u8>,
     /// `IntervalStyle` is `iso_8601`.
     pub has_iso_intervals: bool,
+    /// `bytea_output` is `escape`.
+    pub has_escaped_bytes: bool,
     /// The second part of `DateStyle`.
     pub date_order: DateOrder,
 }
@@ -51,6 +53,19 @@ pub(super) fn iso_interval_text(Interval { months, days, micros }: Interval) -> 
         time += &format!("{}{}S", if micros < 0 { "-" } else { "" }, trimmed(&seconds));
     }
     if time.is_empty() { format!("P{date}") } else { format!("P{date}T{time}") }
+}
+
+/// Writes printable ASCII as it is, and other bytes in octal.
+pub(super) fn escaped_bytes_text(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for &byte in bytes {
+        match byte {
+            b'\\' => text += "\\\\",
+            b' '..=b'~' => text.push(byte.into()),
+            _ => text += &format!("\\{byte:03o}"),
+        }
+    }
+    text
 }
 
 /// Removes the zeros at the end of a fraction.

@@ -5,7 +5,7 @@ use std::{num::IntErrorKind, sync::Arc};
 use vivarium_pattern::float_text::{of_double, of_real};
 
 use super::{Array, cast::checked_int, check_size, datetime, json, spatial, style};
-use crate::{Error, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
+use crate::{Error, Inet, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
 impl Value {
     /// Reads the text form of a type.
@@ -35,6 +35,7 @@ impl Value {
                     from_hex(&bare.replace('-', "")).and_then(|bytes| bytes.try_into().ok()).ok_or_else(invalid)?,
                 )
             }
+            Type::Inet => Value::Inet(Inet::parse(text).ok_or_else(invalid)?),
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => datetime::parse(text, ty, session)?,
             Type::Interval => Value::Interval(text.parse()?),
             Type::Json => json::parse(text).map(|_| text.into())?,
@@ -81,8 +82,10 @@ impl Value {
             },
             Value::Numeric(number) => number.to_string(),
             Value::Text(text) | Value::Enum(_, text) => text.to_string(),
+            Value::Bytes(bytes) if session.style().has_escaped_bytes => style::escaped_bytes_text(bytes),
             Value::Bytes(bytes) => format!("\\x{}", to_hex(bytes)),
             Value::Uuid(bytes) => [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| to_hex(&bytes[part])).join("-"),
+            Value::Inet(inet) => inet.to_string(),
             Value::Date(days) => datetime::date_text(*days)?,
             Value::Time(micros) => datetime::clock_text(micros.unsigned_abs()),
             Value::Timestamp(micros) => {

@@ -41,7 +41,7 @@ fn compare_recorded_answers() {
 #[ignore = "needs PostgreSQL: tests/postgres.sh compare"]
 fn compare_binary_forms() {
     let sql = "SELECT *, -12345.678900, 0.00, 1e20, 0.00001, 'a'::\"char\", 7::oid, '1 2'::int2vector, '{}'::int[], \
-        ARRAY[1.5, NULL], 'infinity'::date, '-infinity'::timestamp FROM kinds";
+        ARRAY[1.5, NULL], 'infinity'::date, '-infinity'::timestamp, '10.1.2.3/8'::inet, '1::2'::inet FROM kinds";
     let (mut oracle, memory) = (Oracle::new(TABLES), Memory::new(TABLES, Pushdown::Ignored));
     let columns = prepare(&query(sql).unwrap(), &[], &*memory).unwrap().query.columns;
     let theirs: Vec<_> =

@@ -163,7 +163,7 @@ impl Translator<'_> {
             Type::Bpchar | Type::Time => self.shown_as.is_none(),
             // As its length. Only an interval that is passed on is shown with the months and days of its column.
             Type::Interval => self.shown_as.is_some_and(|shown_as| shown_as != ty),
-            Type::Json | Type::Jsonb => true,
+            Type::Json | Type::Jsonb | Type::Inet => true,
             _ => false,
         }
     }

@@ -85,7 +85,7 @@ pub(crate) fn deparse(expr: &Expr, names: Names<'_>) -> Option<Deparsed> {
 }
 
 /// As [`deparse`], for a text of the schema.
-pub(super) fn of_table(source: &str, catalog: &Catalog, table: &Table) -> Option<Deparsed> {
+pub(crate) fn of_table(source: &str, catalog: &Catalog, table: &Table) -> Option<Deparsed> {
     let shown = |column: &super::Column| match column.sql.ty {
         Type::Enum(id) if id.is_text => Column { ty: Type::Text, ..column.sql.clone() },
         _ => column.sql.clone(),

@@ -194,7 +194,8 @@ enums! {
     }
     Owner @ 0 { Collection(id), Embedded(id) }
     ColumnType @ 0 {
-        SmallInt, Real, Timestamp, Time, Json, TimestampTz @ 5, Varchar @ 5, Char @ 5, Numeric @ 5, Jsonb @ 5, Enum @ 5
+        SmallInt, Real, Timestamp, Time, Json, TimestampTz @ 5, Varchar @ 5, Char @ 5, Numeric @ 5, Jsonb @ 5, Enum @ 5,
+        Inet @ 9
     }
     SequenceKind @ 0 { Serial, ByDefault, Always }
     KeyConstraint @ 0 { Primary, Unique, None }

@@ -77,6 +77,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand the methods of a hook.",
     },
     Feature {
+        is_used: |catalog| fields(catalog).any(|field| matches!(field.column_type(), Some((ColumnType::Inet, _)))),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases cannot read a schema that has the SQL type inet.",
+    },
+    Feature {
         is_used: measures_bytes,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand the length of Bytes.",

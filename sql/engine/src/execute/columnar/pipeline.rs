@@ -194,7 +194,7 @@ fn scale_of_operation(expr: &Expr) -> Option<u32> {
 fn scale_of_type(ty: Type, modifier: i32) -> Option<u32> {
     match ty {
         Type::Numeric => (modifier >= 4).then(|| (modifier - 4).cast_unsigned() & 0xffff),
-        Type::Bool | Type::Uuid | Type::Bytea | Type::Enum(_) => Some(0),
+        Type::Bool | Type::Uuid | Type::Inet | Type::Bytea | Type::Enum(_) => Some(0),
         Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Some(0),
         _ => (ty.is_integer() || ty.is_string()).then_some(0),
     }
