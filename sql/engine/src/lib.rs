@@ -26,8 +26,8 @@ pub use function::{is_distance, is_postgresql_function, quote_identifier};
 pub use jiff::tz::TimeZone;
 pub use parse::size::reserve_to_parse;
 pub use parse::{
-    Block, BlockStep, Command, IndexInference, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse, parse_type,
-    sequence_name,
+    Block, BlockStep, Command, IndexInference, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse,
+    parse_type, sequence_name,
 };
 pub use source::{
     Column, Comparison, DataSource, Explained, Filter, Index, Lookup, MemoryAccount, Nearest, Order, Returns, Scan,

@@ -147,7 +147,7 @@ impl SystemCatalog {
         Ok(self.objects().relations.get(&oid).map(|relation| privileges.any(|it| self.allows(relation, it))))
     }
 
-    fn format_type(&self, oid: u32, modifier: i32) -> String {
+    pub(super) fn format_type(&self, oid: u32, modifier: i32) -> String {
         let known = Type::from_oid(oid).map(|ty| ty.with_modifier(modifier));
         known
             .or_else(|| self.object_name(Type::RegType, oid))
@@ -262,6 +262,7 @@ fn signature(name: &str) -> Option<(Overloads, Type)> {
         "to_regclass" => (&[&[Text]], RegClass),
         "to_regtype" => (&[&[Text]], Type::RegType),
         "to_regproc" => (&[&[Text]], Type::RegProc),
+        "to_regprocedure" => (&[&[Text]], Type::RegProcedure),
         "to_regnamespace" => (&[&[Text]], Type::RegNamespace),
         "to_regrole" => (&[&[Text]], Type::RegRole),
         "has_table_privilege"

@@ -30,6 +30,17 @@ impl Layout {
             .binary_search_by(|it| (it.table.schema.as_str(), it.table.name.as_str()).cmp(&(schema, name)))
             .ok()
     }
+
+    /// The position of one of its columns.
+    pub(super) fn column(&self, name: &str) -> usize {
+        let at = self.table.columns.iter().position(|each| each.name == name);
+        at.unwrap_or_else(|| panic!("{} has no column {name}", self.table.name))
+    }
+
+    /// Whether a column is `NOT NULL`.
+    pub(super) fn requires(&self, column: usize) -> bool {
+        !self.is_view && !self.blank[column].is_null()
+    }
 }
 
 impl Rows {
@@ -43,11 +54,19 @@ impl Rows {
         self
     }
 
+    /// Begins a row with these values.
+    pub(super) fn add_copy(&mut self, row: &Row) -> &mut Rows {
+        self.rows.push(row.clone());
+        self
+    }
+
     /// Sets a column of the last row.
     pub(super) fn set(&mut self, column: &str, value: impl Into<Value>) -> &mut Rows {
-        let at = self.layout.table.columns.iter().position(|each| each.name == column);
-        let row = self.rows.last_mut().expect("a row was begun");
-        row[at.unwrap_or_else(|| panic!("{} has no column {column}", self.layout.table.name))] = value.into();
+        self.set_at(self.layout.column(column), value)
+    }
+
+    pub(super) fn set_at(&mut self, column: usize, value: impl Into<Value>) -> &mut Rows {
+        self.rows.last_mut().expect("a row was begun")[column] = value.into();
         self
     }
 

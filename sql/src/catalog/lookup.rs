@@ -3,8 +3,9 @@
 //! Invariant: a name is written with its schema unless the session's search path finds the object without it.
 
 use super::SystemCatalog;
+use super::built_in::BuiltIn;
 use super::objects::{DATABASE_OWNER, HostType, Kind, Relation, Shape, USER_OID};
-use super::pg_type::procedures;
+use super::pg_proc::{function_name, only_function};
 use crate::tables::names::literal;
 use crate::tables::{PG_CATALOG, SearchPath, quote};
 use sqlparser::dialect::PostgreSqlDialect;
@@ -37,16 +38,18 @@ impl SystemCatalog {
         let objects = self.objects();
         match ty {
             Type::RegClass => objects.relations.get(&oid).map(|relation| self.reference(relation)),
-            Type::RegType if oid == super::pg_type::BIT_OID => Some("bit".to_owned()),
-            Type::RegType => match objects.types.get(&oid)? {
-                HostType { shape: Shape::Array { element }, .. } => Some(self.object_name(ty, *element)? + "[]"),
-                found => Some(written(&found.schema, &found.name, self.is_type_visible(oid)?)),
+            Type::RegType => match objects.types.get(&oid) {
+                Some(HostType { shape: Shape::Array { element }, .. }) => Some(self.object_name(ty, *element)? + "[]"),
+                Some(found) => Some(written(&found.schema, &found.name, self.is_type_visible(oid)?)),
+                None => BuiltIn::with_oid("pg_type", oid).map(|found| built_in_type_name(found.text("typname"))),
             },
             Type::RegNamespace => {
                 objects.namespaces.iter().find(|(_, each)| **each == oid).map(|(name, _)| quote(name))
             }
             Type::RegRole => self.role_name(oid).map(quote),
-            Type::RegProc => procedures().find(|(each, _)| *each == oid).map(|(_, name)| name),
+            Type::RegProc => function_name(oid),
+            Type::RegProcedure => self.function_signature(oid),
+            Type::RegCollation => BuiltIn::with_oid("pg_collation", oid).map(|found| quote(found.text("collname"))),
             _ => None,
         }
     }
@@ -68,8 +71,8 @@ impl SystemCatalog {
     /// `None` if there is no such type.
     pub(super) fn is_type_visible(&self, oid: u32) -> Option<bool> {
         let host = self.objects().types.get(&oid).map(|found| found.name.clone());
-        let name = host.or_else(|| Type::from_oid(oid).map(Type::name))?;
-        Some(self.search_path.find(None, |schema| self.type_named(schema, &name)) == Some(oid))
+        let name = host.or_else(|| Some(BuiltIn::with_oid("pg_type", oid)?.text("typname").to_owned()))?;
+        Some(self.find_type(&self.search_path, None, &name) == Some(oid))
     }
 
     /// Rewrites the names of enums and sequences in a declaration, which is written for the default search path, for
@@ -83,7 +86,11 @@ impl SystemCatalog {
             return text.to_owned();
         };
         let rename = |ty, name: &str| self.object_name(ty, self.resolve(&default, ty, name).ok()?);
-        let cast = |name: String| rename(Type::RegType, &name).map(|name| format!("::{name}"));
+        let cast = |name: String| {
+            // A built-in type is on every path, and its name may have further words.
+            let oid = self.resolve(&default, Type::RegType, &name).ok().filter(|oid| self.objects().types.contains_key(oid))?;
+            Some(format!("::{}", self.object_name(Type::RegType, oid)?))
+        };
         let (mut out, mut rest) = (String::new(), &tokens[..]);
         while let [first, others @ ..] = rest {
             let (replacement, after) = match rest {
@@ -105,51 +112,73 @@ impl SystemCatalog {
     }
 
     fn resolve(&self, search_path: &SearchPath, ty: Type, name: &str) -> Result<u32> {
+        if ty == Type::RegProcedure {
+            return self.function_with_signature(name);
+        }
         if ty == Type::RegType {
             let is_shadowed = |ty: Type| {
-                ty.is_spatial() && search_path.find(None, |schema| self.objects().type_named(schema, name)).is_some()
+                ty.yields_its_name()
+                    && search_path.find(None, |schema| self.objects().type_named(schema, name)).is_some()
             };
             if let Some((found, _)) = parse_type(name).ok().filter(|(found, _)| !is_shadowed(*found)) {
                 return Ok(found.oid());
             }
             let element = name.strip_suffix("[]").and_then(|element| self.resolve(search_path, ty, element).ok());
-            if let Some(Shape::Enum { array, .. }) = element.and_then(|it| Some(&self.objects().types.get(&it)?.shape))
-            {
-                return Ok(*array);
+            if let Some(array) = element.and_then(|element| self.array_of(element)) {
+                return Ok(array);
             }
         }
-        let (objects, path) = (self.objects(), path(name)?);
-        let (last, schemas) = path.split_last().ok_or_else(invalid_name)?;
-        let schema = schemas.last().map(String::as_str);
+        let (objects, (schema, last)) = (self.objects(), self.qualified_name(name)?);
+        let (schema, last) = (schema.as_deref(), last.as_str());
         let (found, code, what) = match ty {
             Type::RegClass => {
                 let found = search_path.find(schema, |schema| objects.relation_named(schema, last));
                 (found.map(|relation| relation.oid), SqlState::UNDEFINED_TABLE, "relation")
             }
-            Type::RegType => {
-                (search_path.find(schema, |schema| self.type_named(schema, last)), SqlState::UNDEFINED_OBJECT, "type")
-            }
+            Type::RegType => (self.find_type(search_path, schema, last), SqlState::UNDEFINED_OBJECT, "type"),
             Type::RegNamespace => (objects.namespaces.get(last).copied(), SqlState::INVALID_SCHEMA_NAME, "schema"),
             Type::RegRole => {
-                let found = self.roles().into_iter().find(|(_, name)| name == last);
+                let found = self.roles().into_iter().find(|(_, name)| *name == last);
                 (found.map(|(oid, _)| oid), SqlState::UNDEFINED_OBJECT, "role")
             }
-            Type::RegProc => {
-                let found = procedures().find(|(_, name)| name == last);
-                (found.map(|(oid, _)| oid), SqlState::UNDEFINED_FUNCTION, "function")
+            Type::RegProc => return only_function(schema, last),
+            _ => {
+                let found = BuiltIn::named("pg_collation", "collname", last).next();
+                (found.map(|collation| collation.oid("oid")), SqlState::UNDEFINED_OBJECT, "collation")
             }
-            _ => (None, SqlState::UNDEFINED_OBJECT, "object"),
         };
-        found.ok_or_else(|| Error::new(code, format!("{what} \"{}\" does not exist", path.join("."))))
+        let whole = || Vec::from_iter(schema.into_iter().chain([last])).join(".");
+        found.ok_or_else(|| Error::new(code, format!("{what} \"{}\" does not exist", whole())))
     }
 
-    fn type_named(&self, schema: &str, name: &str) -> Option<u32> {
-        if schema == PG_CATALOG {
-            // A declared type takes the name of a position.
-            let own = Type::from_name(name).filter(|ty| !ty.is_spatial());
-            own.map(Type::oid).or((name == "bit").then_some(super::pg_type::BIT_OID))
-        } else {
-            self.objects().type_named(schema, name)
+    /// The schema and the last part of a name that may be qualified and quoted.
+    pub(super) fn qualified_name(&self, name: &str) -> Result<(Option<String>, String)> {
+        let mut path = path(name)?;
+        let (last, schema) = (path.pop().ok_or_else(invalid_name)?, path.pop());
+        match &path[..] {
+            [] => Ok((schema, last)),
+            [database] if *database == self.session_user.database => Ok((schema, last)),
+            [_] => Err(Error::unsupported(format_args!("a name in another database, {name},"))),
+            _ => Err(Error::syntax(format!("improper qualified name (too many dotted names): {name}"))),
+        }
+    }
+
+    /// A declared type hides a built-in one that yields its name, or that no value has.
+    fn find_type(&self, search_path: &SearchPath, schema: Option<&str>, name: &str) -> Option<u32> {
+        let first = |schema: &str| match schema {
+            PG_CATALOG => Type::from_name(name).filter(|ty| !ty.yields_its_name()).map(Type::oid),
+            _ => self.objects().type_named(schema, name),
+        };
+        search_path.find(schema, first).or_else(|| {
+            let found = BuiltIn::named("pg_type", "typname", name).next();
+            found.filter(|_| schema.is_none_or(|schema| schema == PG_CATALOG)).map(|found| found.oid("oid"))
+        })
+    }
+
+    fn array_of(&self, element: u32) -> Option<u32> {
+        match self.objects().types.get(&element) {
+            Some(HostType { shape: Shape::Enum { array, .. }, .. }) => Some(*array),
+            _ => BuiltIn::with_oid("pg_type", element).map(|found| found.oid("typarray")).filter(|array| *array != 0),
         }
     }
 
@@ -160,6 +189,15 @@ impl SystemCatalog {
 
 fn written(schema: &str, name: &str, is_visible: bool) -> String {
     if is_visible { quote(name) } else { format!("{}.{}", quote(schema), quote(name)) }
+}
+
+/// For a type that the engine does not know.
+fn built_in_type_name(name: &str) -> String {
+    match name.strip_prefix('_') {
+        Some(element) => format!("{element}[]"),
+        None if name == "bit" => name.to_owned(),
+        None => quote(name),
+    }
 }
 
 /// The parts of a name that may be qualified and quoted.

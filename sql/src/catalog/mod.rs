@@ -2,6 +2,7 @@
 //!
 //! Invariant: everything here is derived from one role's [`Tables`], so nothing is listed that the role may not read.
 
+mod built_in;
 mod functions;
 mod information_schema;
 mod layout;
@@ -11,6 +12,7 @@ mod operator_class;
 mod pg_catalog;
 mod pg_depend;
 mod pg_index;
+mod pg_proc;
 mod pg_type;
 mod state;
 

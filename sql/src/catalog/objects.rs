@@ -192,12 +192,13 @@ impl Objects {
 
     fn add_system_table(&mut self, layout: &Layout) {
         let shown = layout.table.columns.iter().filter(|sql| !sql.hidden);
+        let attribute = |(at, sql)| Attribute { not_null: layout.requires(at), ..Attribute::plain(at, sql) };
         self.add(Relation {
             oid: layout.oid,
             schema: layout.table.schema.clone(),
             name: layout.table.name.clone(),
             kind: if layout.is_view { Kind::SystemView } else { Kind::SystemTable },
-            attributes: shown.enumerate().map(|(at, sql)| Attribute::plain(at, sql)).collect(),
+            attributes: shown.enumerate().map(attribute).collect(),
             description: None,
         });
     }

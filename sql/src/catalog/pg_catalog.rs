@@ -1,14 +1,15 @@
 //! The rows of `pg_catalog`. Its other tables are empty, as they are in a database without views, functions or triggers.
 
 use super::SystemCatalog;
+use super::built_in::BuiltIn;
 use super::functions::Style;
 use super::layout::Rows;
 use super::objects::{
     DATABASE_OID, DATABASE_OWNER, EXTENSION_OID, Kind, Objects, PG_CATALOG_OID, PUBLIC_OID, Relation, Rule, Shape,
     USER_OID, VECTOR_EXTENSION_OID,
 };
-use super::operator_class::{self, HEAP, method_oid};
-use super::pg_type::{self, DEFAULT_COLLATION, collation, is_by_value, procedures, storage};
+use super::operator_class::{HEAP, method_oid};
+use super::pg_type::{self, stored_like};
 use super::{pg_depend, pg_index};
 use crate::tables::{IndexKind, SequenceKind};
 use vivarium_schema::catalog::Deferral;
@@ -21,22 +22,26 @@ pub(super) const PG_NAMESPACE: u32 = 2615;
 pub(super) const PG_TYPE: u32 = 1247;
 /// That of a new database of PostgreSQL. `pg_dump` would write any other, or its absence, as a change.
 pub(super) const PUBLIC_DESCRIPTION: &str = "standard public schema";
+/// The columns of `pg_attribute` that repeat one of `pg_type`.
+const OF_TYPE: [(&str, &str); 4] = [
+    ("attbyval", "typbyval"),
+    ("attalign", "typalign"),
+    ("attstorage", "typstorage"),
+    ("attcollation", "typcollation"),
+];
 
 pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
     let (objects, session_user) = (catalog.objects(), &catalog.session_user);
     let (user, is_admin) = (&*session_user.name, session_user.is_admin);
+    BuiltIn::all(table).for_each(|built_in| _ = rows.add_copy(built_in.row));
     let mut add_named = |column: &str, named: &[(u32, &str)]| {
         named.iter().for_each(|(oid, name)| _ = rows.add().set("oid", *oid).set(column, *name));
     };
     match table {
         "pg_database" => add_named("datname", &[(DATABASE_OID, &session_user.database)]),
         "pg_tablespace" => add_named("spcname", &[(1663, "pg_default")]),
-        "pg_collation" => add_named("collname", &[(DEFAULT_COLLATION, "default"), (950, "C"), (951, "POSIX")]),
-        "pg_proc" => procedures().for_each(|(oid, name)| add_named("proname", &[(oid, &name)])),
         "pg_namespace" => namespaces(objects, rows),
         "pg_extension" => extensions(objects, rows),
-        "pg_am" => operator_class::methods(rows),
-        "pg_opclass" => operator_class::classes(rows),
         "pg_roles" => {
             rows.add().set("rolname", user).set("rolsuper", is_admin).set("rolbypassrls", is_admin);
             rows.add().set("oid", DATABASE_OWNER.0).set("rolname", DATABASE_OWNER.1).set("rolcanlogin", false);
@@ -49,7 +54,7 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_index" => objects.relations.values().for_each(|relation| pg_index::add(catalog, relation, rows)),
         "pg_constraint" => constraints(catalog, rows),
         "pg_description" => descriptions(catalog, rows),
-        "pg_type" => pg_type::types(catalog, rows),
+        "pg_type" => pg_type::declared_types(catalog, rows),
         "pg_enum" => pg_type::labels(catalog, rows),
         "pg_depend" => pg_depend::dependencies(objects, rows),
         _ => objects.relations.values().for_each(|relation| listed(catalog, table, relation, rows)),
@@ -113,8 +118,9 @@ fn attributes(relation: &Relation, rows: &mut Rows) {
         let ty = attribute.sql.ty;
         rows.add().set("attrelid", relation.oid).set("attname", &*attribute.sql.name).set("attnum", attribute.number);
         rows.set("atttypid", ty.oid()).set("atttypmod", attribute.sql.modifier).set("attlen", ty.length());
-        rows.set("attndims", i32::from(matches!(ty, Type::Array(_)))).set("attbyval", is_by_value(ty));
-        rows.set("attstorage", storage(ty)).set("attcollation", collation(ty)).set("attnotnull", attribute.not_null);
+        rows.set("attndims", i32::from(matches!(ty, Type::Array(_)))).set("attnotnull", attribute.not_null);
+        let stored = stored_like(ty);
+        OF_TYPE.iter().for_each(|(own, of_type)| _ = rows.set(own, stored.get(of_type).clone()));
         rows.set("atthasdef", attribute.default.is_some());
         let identity = attribute.identity.as_ref().map(|it| if it.kind == SequenceKind::Always { "a" } else { "d" });
         rows.set("attidentity", identity.unwrap_or_default());

@@ -1,54 +1,44 @@
 //! The rows of `pg_type` and `pg_enum`, and what other catalogs repeat of a type.
 
 use super::SystemCatalog;
+use super::built_in::BuiltIn;
 use super::layout::Rows;
-use super::objects::{PG_CATALOG_OID, Shape};
+use super::objects::Shape;
+use super::pg_proc::only_function;
 use vivarium_sql_engine::Type;
 
-pub(super) const DEFAULT_COLLATION: u32 = 100;
-/// No value has the type `bit`, but pgvector's clients look it up when they connect.
-pub(super) const BIT_OID: u32 = 1560;
 /// Nothing refers to a label by OID. Their OIDs are above all others.
 const FIRST_LABEL_OID: u32 = 7 << 28;
+/// The columns that name a type's functions, and how those names end.
+const FUNCTIONS: [(&str, &str); 4] =
+    [("typinput", "in"), ("typoutput", "out"), ("typreceive", "recv"), ("typsend", "send")];
 
-/// The type input functions, which drivers use to distinguish arrays and enums from other types.
-pub(super) fn procedures() -> impl Iterator<Item = (u32, String)> {
-    let of_types = Type::all().filter(|ty| !matches!(ty, Type::Array(_))).map(Type::name);
-    let stems = ["array_".to_owned(), "enum_".to_owned()].into_iter().chain(of_types);
-    (9_000..).zip(stems.flat_map(|stem| [format!("{stem}in"), format!("{stem}recv")]))
-}
-
-pub(super) fn types(catalog: &SystemCatalog, rows: &mut Rows) {
-    let (objects, procedures) = (catalog.objects(), Vec::from_iter(procedures()));
-    let read_by = |rows: &mut Rows, stem: &str| {
-        for (column, suffix) in [("typinput", "in"), ("typreceive", "recv")] {
-            let found = procedures.iter().find(|(_, name)| name.strip_suffix(suffix) == Some(stem));
-            rows.set(column, found.map_or(0, |(oid, _)| *oid));
-        }
-    };
-    for ty in Type::all() {
-        rows.add().set("oid", ty.oid()).set("typname", ty.name()).set("typnamespace", PG_CATALOG_OID);
-        rows.set("typlen", ty.length()).set("typbyval", is_by_value(ty)).set("typcategory", ty.category().to_string());
-        rows.set("typelem", ty.element().map_or(0, Type::oid)).set("typarray", ty.array().map_or(0, Type::oid));
-        rows.set("typstorage", storage(ty)).set("typcollation", collation(ty));
-        rows.set("typtype", if matches!(ty.category(), 'P' | 'X') { "p" } else { "b" });
-        read_by(rows, &if let Type::Array(_) = ty { "array_".to_owned() } else { ty.name() });
-    }
-    rows.add().set("oid", BIT_OID).set("typname", "bit").set("typnamespace", PG_CATALOG_OID).set("typtype", "b");
-    rows.set("typlen", -1).set("typcategory", "V").set("typstorage", "x");
+/// The types of the schema: its enums, their arrays, and the rows of its tables.
+pub(super) fn declared_types(catalog: &SystemCatalog, rows: &mut Rows) {
+    let objects = catalog.objects();
+    let [of_enums, of_rows] = ["enum", "record"].map(|stem| {
+        let oid = |suffix| only_function(None, &format!("{stem}_{suffix}")).expect("the function is recorded");
+        FUNCTIONS.map(|(column, suffix)| (column, oid(suffix)))
+    });
     for (oid, each) in &objects.types {
-        rows.add().set("oid", *oid).set("typname", &*each.name).set("typnamespace", objects.namespaces[&each.schema]);
-        rows.set("typlen", -1).set("typstorage", "x");
-        match each.shape {
+        let functions = match each.shape {
             Shape::Enum { array, .. } => {
-                rows.set("typtype", "e").set("typcategory", "E").set("typarray", array);
-                read_by(rows.set("typlen", 4).set("typbyval", true).set("typstorage", "p"), "enum_");
+                rows.add().set("typtype", "e").set("typcategory", "E").set("typarray", array);
+                rows.set("typlen", 4).set("typbyval", true).set("typstorage", "p");
+                &of_enums[..]
             }
-            Shape::Array { element } => read_by(rows.set("typcategory", "A").set("typelem", element), "array_"),
+            Shape::Array { element } => {
+                rows.add_copy(stored_like(Type::Array(&Type::Oid)).row).set("typelem", element);
+                &[]
+            }
             Shape::Row { table } => {
-                read_by(rows.set("typtype", "c").set("typcategory", "C").set("typrelid", table), "record")
+                rows.add().set("typtype", "c").set("typcategory", "C").set("typrelid", table);
+                rows.set("typlen", -1).set("typalign", "d").set("typstorage", "x");
+                &of_rows[..]
             }
-        }
+        };
+        rows.set("oid", *oid).set("typname", &*each.name).set("typnamespace", objects.namespaces[&each.schema]);
+        functions.iter().for_each(|(column, function)| _ = rows.set(column, *function));
     }
 }
 
@@ -63,18 +53,16 @@ pub(super) fn labels(catalog: &SystemCatalog, rows: &mut Rows) {
     }
 }
 
-pub(super) fn is_by_value(ty: Type) -> bool {
-    (1..=8).contains(&ty.length())
-}
-
-pub(super) fn storage(ty: Type) -> &'static str {
-    match ty {
-        Type::Numeric => "m",
-        _ if ty.length() == -1 => "x",
-        _ => "p",
-    }
+/// The row of a built-in type, or of one that is stored as this enum or array of enums is.
+pub(super) fn stored_like(ty: Type) -> BuiltIn {
+    let built_in = match ty {
+        Type::Enum(id) if !id.is_text => Type::Oid,
+        Type::Array(Type::Enum(id)) if !id.is_text => Type::Array(&Type::Oid),
+        _ => ty,
+    };
+    BuiltIn::with_oid("pg_type", built_in.oid()).expect("every type of the engine is recorded")
 }
 
 pub(super) fn collation(ty: Type) -> u32 {
-    if ty.element().unwrap_or(ty).category() == 'S' { DEFAULT_COLLATION } else { 0 }
+    stored_like(ty).oid("typcollation")
 }

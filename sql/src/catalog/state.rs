@@ -1,9 +1,11 @@
 //! The catalogs that show the state of a session or of the data, and are therefore read anew by each scan.
 
 use super::SystemCatalog;
+use super::built_in::BuiltIn;
 use super::layout::Rows;
 use super::objects::{DATABASE_OID, Kind};
 use crate::tables::Table;
+use std::net::IpAddr;
 use std::sync::Arc;
 use vivarium_schema::interactive::{AdvisoryLock, LockOwner};
 use vivarium_sql_engine::{Result, Value};
@@ -51,7 +53,7 @@ pub struct SessionEntry {
     pub(crate) pid: u32,
     pub(crate) user: String,
     pub(crate) application: String,
-    pub(crate) address: String,
+    pub(crate) address: IpAddr,
     pub(crate) state: &'static str,
     /// Its type and its name.
     pub(crate) wait_event: Option<(&'static str, &'static str)>,
@@ -73,11 +75,7 @@ pub struct LockEntry {
 /// Adds the rows of a table. Returns false if the table is not one of these.
 pub(super) fn fill(catalog: &SystemCatalog, table: &str, state: &dyn SessionState, rows: &mut Rows) -> Result<bool> {
     match table {
-        "pg_settings" => {
-            for (name, value) in state.settings() {
-                rows.add().set("name", name).set("setting", value);
-            }
-        }
+        "pg_settings" => state.settings().into_iter().for_each(|(name, value)| add_setting(name, value, rows)),
         "pg_cursors" => {
             for cursor in state.cursors() {
                 rows.add().set("name", &*cursor.name).set("statement", &*cursor.statement);
@@ -93,10 +91,32 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, state: &dyn SessionStat
     Ok(true)
 }
 
+fn add_setting(name: String, value: String, rows: &mut Rows) {
+    let Some(built_in) = BuiltIn::named("pg_settings", "name", &name).next() else {
+        rows.add().set("name", name).set("setting", value);
+        return;
+    };
+    let number = in_unit(&value, built_in.text("unit"));
+    rows.add_copy(built_in.row).set("setting", number.map_or(value, |number| number.to_string()));
+}
+
+/// A value such as `2s` as a number of its setting's unit.
+fn in_unit(value: &str, unit: &str) -> Option<u64> {
+    let factors: &[(&str, u64)] = match unit {
+        "ms" => &[("ms", 1), ("s", 1_000), ("min", 60_000), ("h", 3_600_000), ("d", 86_400_000)],
+        "kB" => &[("kB", 1), ("MB", 1 << 10), ("GB", 1 << 20), ("TB", 1 << 30)],
+        _ => &[],
+    };
+    factors
+        .iter()
+        .find_map(|(suffix, factor)| value.strip_suffix(suffix)?.trim().parse::<u64>().ok()?.checked_mul(*factor))
+}
+
 fn add_session(catalog: &SystemCatalog, session: SessionEntry, rows: &mut Rows) {
     let (wait_type, wait_event) = session.wait_event.unzip();
     rows.add().set("datid", DATABASE_OID).set("datname", &*catalog.session_user.database).set("pid", session.pid);
-    rows.set("usename", session.user).set("application_name", session.application).set("client_addr", session.address);
+    rows.set("usename", session.user).set("application_name", session.application);
+    rows.set("client_addr", Value::Inet(session.address.to_canonical().into()));
     rows.set("wait_event_type", wait_type).set("wait_event", wait_event).set("state", session.state);
     rows.set("query", session.query).set("backend_type", "client backend");
     rows.set("backend_start", Value::Timestamp(session.began_micros));

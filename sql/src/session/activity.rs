@@ -26,7 +26,7 @@ impl Context {
                 pid: backend.id,
                 user: report.user,
                 application: report.application,
-                address: address.to_string(),
+                address,
                 state: if activity == Activity::Sending { Activity::Active } else { activity }.name(),
                 wait_event,
                 query: report.statement.as_ref().map(|(running, _)| running.without_literals()).unwrap_or_default(),

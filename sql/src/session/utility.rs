@@ -11,7 +11,8 @@ use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax
 use std::rc::Rc;
 use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{
-    Binder, Column, Command, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, local_name, object_name,
+    Binder, Column, Command, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, local_name,
+    object_name,
 };
 
 impl Session<'_> {

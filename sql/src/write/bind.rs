@@ -7,7 +7,8 @@ use crate::tables::{Filled, IndexKind, SequenceKind, Table};
 use sqlparser::ast::{self, Ident, SetExpr, Statement};
 use std::slice;
 use vivarium_sql_engine::{
-    Binder, Column, Error, Expression, IndexInference, Relation, Result, SqlState, Type, identifier, is_default, object_name, parse,
+    Binder, Column, Error, Expression, IndexInference, Relation, Result, SqlState, Type, identifier, is_default,
+    object_name, parse,
 };
 use vivarium_storage::IndexId;
 
@@ -20,7 +21,12 @@ impl Write {
                 let table = schema.table(&binder.local_name(name)?)?;
                 let alias = insert.table_alias.as_ref().map(|alias| identifier(&alias.alias));
                 let scope = relation(alias, table);
-                (table, Action::Insert(bind_insert(insert, (schema, table), &scope, binder)?), vec![scope], &insert.returning)
+                (
+                    table,
+                    Action::Insert(bind_insert(insert, (schema, table), &scope, binder)?),
+                    vec![scope],
+                    &insert.returning,
+                )
             }
             Statement::Update(update) => {
                 let (table, from) = target(schema, &update.table, binder)?;
@@ -84,7 +90,12 @@ pub(crate) fn positions<'i>(table: &Table, names: impl IntoIterator<Item = &'i I
     Ok(positions)
 }
 
-fn bind_insert(insert: &ast::Insert, (schema, table): (&Schema, &Table), scope: &Relation, binder: &mut Binder<'_>) -> Result<Insert> {
+fn bind_insert(
+    insert: &ast::Insert,
+    (schema, table): (&Schema, &Table),
+    scope: &Relation,
+    binder: &mut Binder<'_>,
+) -> Result<Insert> {
     let is_foreign = insert.or.is_some() || insert.ignore || insert.replace_into;
     if is_foreign || !insert.assignments.is_empty() || insert.partitioned.is_some() || insert.output.is_some() {
         return Err(other_dialect());
@@ -219,7 +230,11 @@ pub(super) fn bind_text(text: &str, column: &Column, binder: &mut Binder<'_>) ->
 }
 
 /// The table to change, and its name with its schema, which no `WITH` query can hide.
-fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins, binder: &Binder<'_>) -> Result<(&'s Table, ast::TableWithJoins)> {
+fn target<'s>(
+    schema: &'s Schema,
+    from: &ast::TableWithJoins,
+    binder: &Binder<'_>,
+) -> Result<(&'s Table, ast::TableWithJoins)> {
     let ast::TableFactor::Table { name, args: None, alias, sample: None, with_hints, .. } = &from.relation else {
         return Err(other_dialect());
     };

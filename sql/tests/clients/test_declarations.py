@@ -1,12 +1,13 @@
-"""The answers that the server's own test of declarations expects are those of PostgreSQL."""
+"""The answers that the server's own transcripts expect are those of PostgreSQL."""
 
 from pathlib import Path
 
 import psycopg
+import pytest
 
-from servers import Server
+import servers
 
-TRANSCRIPT = Path(__file__).parents[3] / "server/tests/it/sql/declarations.txt"
+TRANSCRIPTS = Path(__file__).parents[3] / "server/tests/it/sql"
 
 
 def answer(connection: psycopg.Connection[tuple[object, ...]], text: str) -> str:
@@ -22,10 +23,12 @@ def answer(connection: psycopg.Connection[tuple[object, ...]], text: str) -> str
     return error or " ".join(rows).strip()
 
 
-def test_the_transcript_has_the_answers_of_postgresql(postgres: Server) -> None:
-    lines = [line for line in TRANSCRIPT.read_text().splitlines() if line and not line.startswith("#")]
-    postgres.psql("CREATE DATABASE declarations")
-    with psycopg.connect(postgres.url(), dbname="declarations", options="-c TimeZone=UTC") as connection:
+@pytest.mark.parametrize("name", ["declarations", "dialect"])
+def test_the_transcript_has_the_answers_of_postgresql(name: str) -> None:
+    transcript = (TRANSCRIPTS / f"{name}.txt").read_text()
+    lines = [line for line in transcript.splitlines() if line and not line.startswith("#")]
+    # A server of its own, since a transcript names the database `main`.
+    with servers.postgres() as postgres, psycopg.connect(postgres.url()) as connection:
         for text, following in zip(lines, [*lines[1:], ""], strict=True):
             if not text.startswith(" "):
                 assert answer(connection, text) == (following.strip() if following.startswith(" ") else ""), text

@@ -6,14 +6,16 @@ use crate::app::{data, query};
 use crate::instance::cli;
 use serde_json::json;
 
-/// Statements, each followed by PostgreSQL's answer on an indented line unless that is empty.
-const TRANSCRIPT: &str = include_str!("declarations.txt");
-
 #[test]
 fn statements_have_the_answers_of_postgresql() {
+    replay(include_str!("declarations.txt"));
+}
+
+/// Runs statements, each followed by PostgreSQL's answer on an indented line unless that is empty.
+pub(super) fn replay(transcript: &str) {
     let server = SqlServer::start();
     let mut session = server.session("");
-    let mut lines = TRANSCRIPT.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
+    let mut lines = transcript.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
     while let Some(text) = lines.next() {
         let (expected, answer) = (lines.next_if(|line| line.starts_with(' ')).unwrap_or_default(), session.query(text));
         let actual = if answer.code().is_empty() { answer.rows() } else { format!("ERROR {}", answer.code()) };

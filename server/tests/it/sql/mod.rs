@@ -9,6 +9,7 @@ pub mod client;
 mod constraints;
 mod databases;
 mod declarations;
+mod dialect;
 pub mod fixture;
 mod keys;
 mod memory_figure;
@@ -48,6 +49,7 @@ fn planted_bugs_are_detected() {
         ),
         ("column-type-not-enforced", "sql::declarations::graphql_obeys_the_types_and_gets_the_defaults"),
         ("stale-spelling-is-shown", "sql::values::an_export_and_an_undrop_keep_spellings_and_both_kinds_of_null"),
+        ("conflict-target-ignores-its-predicate", "sql::dialect::what_would_differ_from_postgresql_is_refused"),
         ("block-outlives-a-restart", "sql::declarations::statements_have_the_answers_of_postgresql"),
         (
             "advisory-lock-is-stolen",

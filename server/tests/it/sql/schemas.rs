@@ -4,6 +4,13 @@ use super::fixture::SqlServer;
 use crate::app::query;
 
 #[test]
+fn a_default_keeps_the_name_of_a_built_in_type_on_any_search_path() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (a varchar DEFAULT 'x'); SET search_path = ''");
+    assert_eq!(session.rows("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef"), "'x'::character varying");
+}
+
+#[test]
 fn tables_of_one_name_stay_apart_in_sql_and_in_graphql() {
     let server = SqlServer::with(
         r#"extend schema @sqlSchema(name: "archive")

@@ -29,6 +29,7 @@ pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
             let pads = |ty: &Type| matches!(ty, Type::Bpchar | Type::Varchar | Type::Unknown);
             Ok(if types.contains(&Type::Bpchar) && types.iter().all(pads) { Type::Bpchar } else { Type::Text })
         }
+        None if types.iter().all(|ty| ty.is_oid()) => Ok(Type::Oid),
         Some(Type::Float4) if types.iter().any(|ty| ty.is_number() && *ty != Type::Float4) => Ok(Type::Float8),
         Some(Type::Int2Vector) if types.iter().any(|ty| matches!(ty, Type::Array(_))) => Ok(Type::Array(&Type::Int2)),
         Some(ty) if !matches!(ty, Type::Json | Type::Point) => Ok(ty),

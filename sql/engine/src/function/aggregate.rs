@@ -96,7 +96,9 @@ impl Accumulator {
             (Fold::Sum | Fold::Average, Some(value)) => self.value = sum(&self.value, value, callee.result)?,
             (Fold::Bits, Some(value)) => self.value = bits(&self.value, value, callee)?,
             (Fold::Least, Some(value)) if replaces(value, &self.value, Less, callee) => self.keep(value, memory)?,
-            (Fold::Greatest, Some(value)) if replaces(value, &self.value, Greater, callee) => self.keep(value, memory)?,
+            (Fold::Greatest, Some(value)) if replaces(value, &self.value, Greater, callee) => {
+                self.keep(value, memory)?
+            }
             _ => {}
         }
         self.count += 1;

@@ -95,7 +95,11 @@ fn append_target<'t>(
     insert("DO UPDATE SET \"\" = ARRAY [", action, out);
     out.extend_from_slice(elements);
     insert("] , \"\" = (", action, out);
-    if has_condition { out.extend_from_slice(&condition[1..]) } else { insert("TRUE", action, out) }
+    if has_condition {
+        out.extend_from_slice(&condition[1..])
+    } else {
+        insert("TRUE", action, out)
+    }
     insert(if updates { ") ," } else { ")" }, action, out);
     // These would continue the `DO UPDATE` that stands for `DO NOTHING`.
     if !updates && rest.first().is_some_and(|next| next.token == Token::Comma || is(Some(next), "where")) {

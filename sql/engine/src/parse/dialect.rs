@@ -89,6 +89,11 @@ impl Dialect for BoundedDialect {
         }
     }
 
+    /// The parser would take the first word of a locking clause for an alias, where no `FROM` precedes it.
+    fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser) -> bool {
+        *keyword != Keyword::FOR && PostgreSqlDialect {}.is_column_alias(keyword, parser)
+    }
+
     forward! {
         dialect() -> TypeId;
         identifier_quote_style(identifier: &str) -> Option<char>;

@@ -112,9 +112,11 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
         return Ok(value);
     }
     Ok(match (value, to) {
-        (Value::Text(text) | Value::Enum(_, text), _) => {
-            Value::from_text(if from == Type::Bpchar && to != Type::Bytea { text.trim_end_matches(' ') } else { &text }, to, session)?
-        }
+        (Value::Text(text) | Value::Enum(_, text), _) => Value::from_text(
+            if from == Type::Bpchar && to != Type::Bytea { text.trim_end_matches(' ') } else { &text },
+            to,
+            session,
+        )?,
         (Value::Bool(bool), _) if to.without_enum().is_string() => Value::from_text(&bool.to_string(), to, session)?,
         // Unlike its text form, the cast always shows the prefix.
         (Value::Inet(inet), Type::Text | Type::Varchar | Type::Bpchar) => {
