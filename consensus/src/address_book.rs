@@ -1,14 +1,15 @@
-//! The locations of peers and shards: the member table and the shard map as applied locally, plus addresses learned
-//! from peers.
+//! The locations of peers and shards: the member table, the shard map and the regions as applied locally, plus
+//! addresses learned from peers.
 
 use crate::options::VOTERS_MAX;
-use crate::shards::ShardMap;
+use crate::shards::{Regions, ShardMap};
 use crate::state_machine::{MemberTable, stored_configuration};
 use crate::transport::Transport;
 use crate::{Result, raft};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{DataFolder, Error, Replacement, Snapshot};
 
@@ -19,6 +20,7 @@ const LEARNED_MAX: usize = 32;
 pub(crate) struct AddressBook {
     member_table: ArcSwap<MemberTable>,
     shard_map: ArcSwapOption<ShardMap>,
+    regions: ArcSwap<Regions>,
     network: Option<Network>,
 }
 
@@ -53,7 +55,7 @@ impl Network {
 impl AddressBook {
     /// The address book of a standalone node.
     pub fn standalone() -> AddressBook {
-        AddressBook { member_table: ArcSwap::default(), shard_map: ArcSwapOption::empty(), network: None }
+        AddressBook { member_table: ArcSwap::default(), shard_map: ArcSwapOption::empty(), regions: ArcSwap::default(), network: None }
     }
 
     /// The address book of a clustered node.
@@ -61,6 +63,7 @@ impl AddressBook {
         AddressBook {
             member_table: ArcSwap::default(),
             shard_map: ArcSwapOption::empty(),
+            regions: ArcSwap::default(),
             network: Some(Network {
                 transport,
                 folder,
@@ -81,6 +84,16 @@ impl AddressBook {
     /// The shard map as applied locally; `None` while every node holds all data.
     pub fn shard_map(&self) -> Option<Arc<ShardMap>> {
         self.shard_map.load_full()
+    }
+
+    /// The regions as applied locally.
+    pub fn regions(&self) -> Arc<Regions> {
+        self.regions.load_full()
+    }
+
+    /// A timeout for `peer`: `nearby`, or more if the peer is far away.
+    pub fn timeout_for(&self, peer: u64, nearby: Duration) -> Duration {
+        self.transport().map_or(nearby, |transport| transport.timeout_min(peer).max(nearby))
     }
 
     /// How many members vote, by this node's settings.
@@ -196,12 +209,14 @@ impl AddressBook {
         network.transport.set_peers(peers);
     }
 
-    /// Loads the member table and the shard map from a snapshot. While the table is empty, the saved peers stay in effect.
+    /// Loads the member table, the shard map and the regions from a snapshot. While the table is empty, the saved peers
+    /// stay in effect.
     ///
     /// # Errors
     /// Storage errors from reading the table or saving the peer list.
     pub fn refresh(&self, snapshot: &Snapshot) -> Result<()> {
         let member_table = MemberTable::read(snapshot)?;
+        self.regions.store(Arc::new(Regions::read(snapshot)?));
         self.shard_map.store(ShardMap::read(snapshot)?.map(Arc::new));
         if let Some(network) = &self.network {
             let configured = configured(snapshot)?;

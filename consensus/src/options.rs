@@ -1,6 +1,7 @@
 //! The settings of a node, and the limits that follow from them.
 
-use crate::transport::PeerTls;
+use crate::transport::{LinkDelay, PeerTls};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{StoreOptions, WalOptions};
@@ -32,6 +33,10 @@ pub struct ClusterOptions {
     /// Its failure domain: the replicas of a shard are placed in different ones. At most
     /// [`crate::shards::ZONE_BYTES_MAX`] bytes.
     pub zone: String,
+    /// The group of zones that it is in, with the same limit. Replicas and voters are spread over regions first.
+    pub region: String,
+    /// Simulated links to peers, by their addresses.
+    pub link_delays: BTreeMap<String, LinkDelay>,
     /// How many members vote while this node leads, up to [`VOTERS_MAX`]. All members should agree.
     pub voters_max: usize,
     /// When and how large transactions are committed in two phases.
@@ -74,6 +79,8 @@ impl ClusterOptions {
             advertise: None,
             others: Vec::new(),
             zone: String::new(),
+            region: String::new(),
+            link_delays: BTreeMap::new(),
             voters_max: VOTERS_MAX,
             two_phase: TwoPhaseOptions::default(),
             tls: None,

@@ -26,6 +26,12 @@ pub(crate) const RETRY_WHILE_REOPENING: Duration = Duration::from_millis(500);
 /// How long clients wait for a checkpoint. That of a small store arrives sooner.
 const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(2);
 
+/// A shorter bound on staleness is not kept in the background: that would take more than ten read indexes a second.
+pub(crate) const RENEWAL_INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// A bound is kept for so many times its length after its last read, and for a minute at most.
+const BOUNDS_KEPT: u32 = 10;
+const BOUND_KEPT_MAX: Duration = Duration::from_secs(60);
+
 /// The applied position and run state of a node.
 pub(crate) struct Progress {
     applied: AtomicU64,
@@ -41,6 +47,8 @@ pub(crate) struct Progress {
     /// Wakes the driver when something that it reads from here has changed.
     driver_wakeup: Notify,
     sole_leader: AtomicBool,
+    /// The leader that the driver knows of; 0 for none.
+    leader: AtomicU64,
     /// Mirrors [`NodeState::Reopening`] for reads, which must not take a lock.
     reopening: AtomicBool,
     waiting: Mutex<Waiters>,
@@ -51,6 +59,8 @@ struct Waiters {
     state: NodeState,
     /// All commits acknowledged before this instant are readable locally.
     fresh: Option<Instant>,
+    /// The least bound on staleness of the recent reads, and until when it is kept.
+    bound: Option<(Duration, Instant)>,
     /// The entry that a leader's checkpoint must bring, and since when this node has needed one.
     checkpoint_needed: Option<(u64, Instant)>,
     next_waiter_id: u64,
@@ -99,6 +109,7 @@ impl Progress {
             wake_driver_at: AtomicU64::new(u64::MAX),
             driver_wakeup: Notify::new(),
             sole_leader: AtomicBool::new(false),
+            leader: AtomicU64::new(0),
             reopening: AtomicBool::new(false),
             waiting: Mutex::default(),
         }
@@ -210,6 +221,15 @@ impl Progress {
         self.sole_leader.store(alone && matches!(waiting.state, NodeState::Running), Ordering::Release);
     }
 
+    /// The leader, for the layers that do not see the driver's status.
+    pub fn leader(&self) -> Option<u64> {
+        Some(self.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0)
+    }
+
+    pub fn set_leader(&self, leader: Option<u64>) {
+        self.leader.store(leader.unwrap_or_default(), Ordering::Relaxed);
+    }
+
     /// A channel that closes at the next [`Progress::announce_election`], and when the node stops or reopens.
     ///
     /// # Errors
@@ -237,9 +257,26 @@ impl Progress {
         waiting.fresh = waiting.fresh.max(Some(asked));
     }
 
-    /// True if all commits acknowledged at least `age` ago are readable locally.
+    /// True if all commits acknowledged at least `age` ago are readable locally. The driver then tries for a while to
+    /// keep that so: see [`Progress::renewal_due`].
     pub fn is_fresh(&self, age: Duration) -> bool {
-        self.is_sole_leader() || self.waiting().fresh.is_some_and(|fresh| fresh.elapsed() <= age)
+        if self.is_sole_leader() {
+            return true;
+        }
+        let (mut waiting, now) = (self.waiting(), now());
+        if age >= RENEWAL_INTERVAL_MIN && waiting.bound.is_none_or(|(least, until)| age <= least || until <= now) {
+            waiting.bound = Some((age, now + age.saturating_mul(BOUNDS_KEPT).min(BOUND_KEPT_MAX)));
+        }
+        waiting.fresh.is_some_and(|fresh| now.saturating_duration_since(fresh) <= age)
+    }
+
+    /// Whether half of the bound of recent reads has passed since a read index was asked for. `renewed_at` is when the
+    /// caller last did, which may not be answered yet.
+    pub fn renewal_due(&self, renewed_at: Option<Instant>, now: Instant) -> bool {
+        let waiting = self.waiting();
+        let Some((bound, _)) = waiting.bound.filter(|(_, until)| now < *until) else { return false };
+        let interval = RENEWAL_INTERVAL_MIN.max(bound / 2);
+        waiting.fresh.max(renewed_at).is_none_or(|asked| now.saturating_duration_since(asked) >= interval)
     }
 
     /// Records that the leader's log no longer reaches back to this node, which lacks the entry at `index`.

@@ -1,4 +1,5 @@
-//! A FIFO queue per contended key range, so that conflicting operations retry one at a time.
+//! A queue per contended key range, so that conflicting operations retry one at a time. Nodes take turns, and the
+//! operations of one node keep their order.
 //!
 //! Invariant: while an operation is at the front, no other operation of the queue writes its keys. An operation that
 //! does not finish in time loses the front to the next one.
@@ -9,12 +10,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_storage::runtime::{Instant, now, sometimes, timeout};
+use vivarium_storage::runtime::{Instant, mutant, now, sometimes, timeout};
 use vivarium_storage::{Key, KeyRange, Space};
 
 /// How long a local operation may hold the front. It releases the front when it ends, so this only bounds slow ones.
 const LOCAL_HOLD_TIME_MAX: Duration = Duration::from_secs(5);
-/// The same for a remote operation, which sends no release if it writes nothing or its node dies.
+/// The same for an operation of a nearby node, which sends no release if it writes nothing or its node dies.
 const REMOTE_HOLD_TIME_MAX: Duration = Duration::from_millis(250);
 /// How often a waiter checks whether the holder has timed out.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -59,6 +60,8 @@ struct Queue {
     holders: Vec<Contender>,
     until: Instant,
     waiting: VecDeque<Waiter>,
+    /// The nodes that have had the front, the latest last; `None` is this one.
+    served: Vec<Option<u64>>,
 }
 
 struct Waiter {
@@ -139,13 +142,21 @@ impl RetryQueues {
                     (queue.contended.space, &queue.contended.range.start) < (order.0, &order.1)
                 });
                 let until = now() + contender.hold_time();
-                queues.insert(at, Queue { contended, holders: vec![contender], until, waiting: VecDeque::new() });
+                let (holders, served) = (vec![contender], vec![contender.node()]);
+                queues.insert(at, Queue { contended, holders, until, waiting: VecDeque::new(), served });
             }
             return None;
         };
         let (wake, woken) = oneshot::channel();
         queue.waiting.push_back(Waiter { contender, mode, wake });
         Some(woken)
+    }
+
+    /// Lets `contender` keep the fronts that it has for at least `time` from now.
+    pub fn hold_for(&self, contender: Contender, time: Duration) {
+        for queue in self.queues().iter_mut().filter(|queue| queue.holders.contains(&contender)) {
+            queue.until = queue.until.max(now() + time);
+        }
     }
 
     /// Removes `contender` from all queues.
@@ -181,17 +192,19 @@ impl Queue {
     fn admit_next(&mut self) -> bool {
         self.holders.clear();
         let mut time = Duration::ZERO;
-        while let Some(next) = self.waiting.front() {
-            let alone = next.mode == AccessMode::Writes;
+        while let Some(at) = self.next_waiter() {
+            let alone = self.waiting[at].mode == AccessMode::Writes;
             if alone && !self.holders.is_empty() {
                 break;
             }
-            let next = self.waiting.pop_front().expect("the entry was just inspected");
+            let next = self.waiting.remove(at).expect("the entry was just inspected");
             // Skip a waiter that has timed out.
             if next.wake.send(()).is_err() {
                 continue;
             }
             self.holders.push(next.contender);
+            self.served.retain(|node| *node != next.contender.node());
+            self.served.push(next.contender.node());
             time = time.max(next.contender.hold_time());
             if alone {
                 break;
@@ -200,9 +213,24 @@ impl Queue {
         self.until = now() + time;
         !self.holders.is_empty()
     }
+
+    /// The first waiter of the node that has gone without the front for longest. A distant node spends a round trip outside
+    /// the queue after each commit, so by order of arrival it would get the fewest turns.
+    fn next_waiter(&self) -> Option<usize> {
+        let last_turn = |at: &usize| self.served.iter().position(|node| *node == self.waiting[*at].contender.node());
+        (0..self.waiting.len()).min_by_key(|at| last_turn(at).filter(|_| !mutant("leader-takes-most-turns")))
+    }
 }
 
 impl Contender {
+    /// Its node, unless that is this one.
+    fn node(self) -> Option<u64> {
+        match self {
+            Contender::Local(_) => None,
+            Contender::Remote(node) => Some(node),
+        }
+    }
+
     fn hold_time(self) -> Duration {
         match self {
             Contender::Local(_) => LOCAL_HOLD_TIME_MAX,
@@ -258,6 +286,36 @@ mod tests {
         waiting.join_all().await;
         assert_eq!(*order.lock().unwrap(), (1..6).map(Contender::Local).collect::<Vec<_>>());
         assert!(retry_queues.queues().is_empty());
+    }
+
+    #[test]
+    fn nodes_take_turns_however_many_operations_each_has() {
+        let retry_queues = RetryQueues::default();
+        let [first, second, third] = [(); 3].map(|()| retry_queues.contender());
+        let (near, far) = (Contender::Remote(2), Contender::Remote(3));
+        let _woken = [first, second, third, near, far].map(|it| retry_queues.enqueue(it, contended(1), AccessMode::Writes));
+        for contender in [first, near, far, second, third] {
+            assert!(retry_queues.holds(contender), "{contender:?}");
+            retry_queues.leave(contender);
+        }
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    fn the_planted_bug_is_detected() {
+        let test = "conflict_check::retry_queue::tests::nodes_take_turns_however_many_operations_each_has";
+        vivarium_storage::runtime::mutation_testing::assert_killed("leader-takes-most-turns", test);
+    }
+
+    #[test]
+    fn a_distant_holder_keeps_the_front_for_longer() {
+        let (retry_queues, hour) = (RetryQueues::default(), Duration::from_secs(3_600));
+        retry_queues.enqueue(Contender::Remote(2), contended(1), AccessMode::Writes);
+        let began = now();
+        retry_queues.hold_for(Contender::Remote(3), 2 * hour);
+        retry_queues.hold_for(Contender::Remote(2), hour);
+        retry_queues.hold_for(Contender::Remote(2), Duration::ZERO);
+        assert!((began + hour..began + 2 * hour).contains(&retry_queues.queues()[0].until));
     }
 
     #[tokio::test]

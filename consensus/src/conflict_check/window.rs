@@ -20,7 +20,7 @@ const KEY_OVERHEAD_BYTES: usize = 96;
 const COMMIT_BYTES: usize = 2 * size_of::<Commit>();
 
 /// Why a transaction cannot commit.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Conflict {
     /// The conflicting commit.
     pub version: Version,

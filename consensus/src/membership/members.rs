@@ -45,6 +45,8 @@ pub struct Connection {
     pub queued_bytes: usize,
     /// Total Raft messages dropped locally; Raft retransmits them.
     pub dropped_messages: u64,
+    /// The measured round trip; `None` before the first measurement, and to an earlier release.
+    pub round_trip: Option<Duration>,
 }
 
 /// The stage of a node's membership.
@@ -79,6 +81,7 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
         last_error: peer.last_error.clone(),
         queued_bytes: peer.queued_bytes,
         dropped_messages: peer.dropped_messages,
+        round_trip: peer.round_trip,
     };
     let member = |id: u64| {
         let follower = raft_status.followers.iter().find(|follower| follower.node == id);

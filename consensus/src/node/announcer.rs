@@ -1,11 +1,12 @@
-//! The background task that keeps this node's address and its peers' feature levels recorded in the cluster.
+//! The background task that keeps this node's address and region and its peers' feature levels recorded in the cluster.
 //!
-//! It also starts the work on shards, so that a cluster without a shard map has no task for that.
+//! It also moves leadership to a preferred region, and starts the work on shards,
+//! so that a cluster without a shard map has no task for that.
 
 use super::lifecycle::NodeLifecycle;
 use super::{BackgroundTasks, lock};
 use crate::membership::{
-    FeatureLevelNegotiator, MajorityWatch, check_not_removed, discover_peers, find_duplicate, update_address,
+    FeatureLevelNegotiator, MajorityWatch, PreferredLeader, check_not_removed, discover_peers, find_duplicate, record_region, update_address,
 };
 use crate::rpc::{LeaderLocation, Request};
 use crate::running_node::RunningNode;
@@ -32,6 +33,7 @@ pub(super) async fn run(
     let mut asked = None;
     let mut levels = FeatureLevelNegotiator::default();
     let mut majority = MajorityWatch::default();
+    let mut preferred_leader = PreferredLeader::default();
     let mut has_rebalancer = false;
     loop {
         match lifecycle.upgrade().map(|lifecycle| lifecycle.running()) {
@@ -70,6 +72,12 @@ pub(super) async fn run(
                     tracing::debug!(%error, "the zones of the members are not known");
                 }
                 poll_voters_max(&node).await;
+                if node.leader.location() != LeaderLocation::Unknown
+                    && let Err(error) = record_region(&node).await
+                {
+                    tracing::debug!(%error, "could not record this node's region");
+                }
+                preferred_leader.round(&node).await;
             }
         }
         runtime::sleep(ANNOUNCE_EVERY).await;

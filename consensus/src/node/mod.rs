@@ -9,6 +9,7 @@ mod encryption;
 mod export;
 mod lifecycle;
 mod memory;
+mod regions;
 mod rpc_server;
 mod shards;
 #[cfg(test)]
@@ -20,6 +21,7 @@ pub use compaction::{NodeCompaction, Remnant};
 pub use encryption::MemberKeys;
 pub use export::ClusterExport;
 pub use memory::NodeMemory;
+pub use regions::RoundTrips;
 pub use shards::Moves;
 
 use crate::address_book::AddressBook;
@@ -118,6 +120,7 @@ impl Node {
             secret: token.secret.clone(),
             listen: cluster.listen.clone(),
             tls: cluster.tls.clone(),
+            link_delays: cluster.link_delays.clone(),
             runtime: options.runtime.clone(),
         };
         let transport = Transport::start(listen, server.clone()).await?;

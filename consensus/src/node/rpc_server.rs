@@ -210,6 +210,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             unreachable!("handled by the caller")
         }
         Request::VotersMax => Ok(Response::VotersMax(node.address_book.voters_max())),
+        Request::RoundTrips => Ok(Response::RoundTrips(node.leader.round_trips())),
         Request::MasterKeys => {
             node.keys.is_inquired.store(true, Ordering::Relaxed);
             Ok(Response::MasterKeys(node.keys.masters().configured()))

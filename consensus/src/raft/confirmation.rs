@@ -52,8 +52,7 @@ impl Group {
 
     /// Notes the sender of an answer that the round in flight still needs. Must precede the step of that message.
     pub(super) fn record_confirmation(&mut self, message: &Message) {
-        if message.get_msg_type() == MessageType::MsgHeartbeatResponse
-            && message.context == self.confirmation.context
+        if message.context == self.confirmation.context
             && !self.confirmation.fastest.contains(&message.from)
             && self.raw.raft.prs().conf().voters().contains(message.from)
             && self.is_confirming()

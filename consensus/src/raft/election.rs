@@ -36,6 +36,24 @@ impl ElectionInput {
     }
 }
 
+/// Slows the clock of elections and quorum checks, whose timeout raft-rs fixes when it opens. Heartbeats keep their pace.
+#[derive(Default)]
+pub(super) struct ElectionPace {
+    /// The ticks that the shortest timeout is to take, if that is more than [`ELECTION_TICKS_MIN`].
+    pub ticks_min: usize,
+    credit: usize,
+}
+
+impl ElectionPace {
+    /// Whether this tick counts towards the timeout.
+    pub fn counts_tick(&mut self) -> bool {
+        let period = self.ticks_min.max(ELECTION_TICKS_MIN);
+        let credit = self.credit + ELECTION_TICKS_MIN;
+        self.credit = credit % period;
+        credit >= period
+    }
+}
+
 // The finaliser of splitmix64: every bit of the input flips half of the bits of the output.
 fn mix(value: u64) -> u64 {
     let value = value.wrapping_add(0x9E37_79B9_7F4A_7C15);

@@ -6,12 +6,13 @@
 
 use super::coalesce::coalesce;
 use super::confirmation::Confirmation;
-use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, HEARTBEAT_TICKS};
+use super::election::{ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ElectionInput, ElectionPace, HEARTBEAT_TICKS};
 use super::entry::Committed;
 use super::liveness::Liveness;
 use super::log::RaftStorage;
 use super::logger;
 use super::message::Message;
+use super::probe::UnansweredProbes;
 use super::ready::Ready;
 use super::role::Role;
 use super::snapshot::SnapshotRequired;
@@ -119,6 +120,8 @@ pub(crate) struct Group {
     pub(super) required: Option<SnapshotRequired>,
     pub(super) liveness: Liveness,
     pub(super) confirmation: Confirmation,
+    pub(super) unanswered_probes: UnansweredProbes,
+    election_pace: ElectionPace,
     /// Ticks since each lagging follower was sent a snapshot notice.
     pub(super) snapshot_wait_ticks: BTreeMap<u64, u32>,
     failure: Option<GroupFailed>,
@@ -185,6 +188,8 @@ impl Group {
             required: None,
             liveness: Liveness::default(),
             confirmation: Confirmation::default(),
+            unanswered_probes: UnansweredProbes::default(),
+            election_pace: ElectionPace::default(),
             snapshot_wait_ticks: BTreeMap::new(),
             failure: None,
         };
@@ -201,6 +206,7 @@ impl Group {
             GroupInput::Tick => {
                 group.liveness.tick();
                 group.confirmation = Confirmation::default();
+                group.unanswered_probes.tick();
                 group.tick();
                 group.retry_snapshots();
                 Vec::new()
@@ -211,9 +217,9 @@ impl Group {
             }
             GroupInput::Message(message) => {
                 group.liveness.record_message(message.0.from);
-                group.record_confirmation(&message.0);
                 match message.0.get_msg_type() {
-                    MessageType::MsgReadIndex => group.queue_read(|group| group.receive(message)),
+                    MessageType::MsgReadIndex => group.receive_read_request(message.0),
+                    MessageType::MsgHeartbeatResponse => group.receive_heartbeat_response(message.0),
                     _ => group.receive(message),
                 }
                 Vec::new()
@@ -226,7 +232,7 @@ impl Group {
                 Vec::new()
             }
             GroupInput::ReadIndex(number) => {
-                group.queue_read(|group| group.raw.read_index(group.read_context(number)));
+                group.ask_for_read_index(group.read_context(number));
                 Vec::new()
             }
             GroupInput::Transfer(to) => {
@@ -275,6 +281,11 @@ impl Group {
             let ready = group.raw.ready();
             Some(group.take(ready))
         })
+    }
+
+    /// Makes election timeouts and quorum checks take at least so many ticks.
+    pub fn set_election_ticks_min(&mut self, ticks: usize) {
+        self.election_pace.ticks_min = ticks;
     }
 
     /// Pauses or resumes the delivery of committed entries, as backpressure from the applier.
@@ -390,6 +401,13 @@ impl Group {
     /// all at once (raft-rs #530), and a new leader must apply them before serving anyway.
     fn tick(&mut self) {
         let raft = &mut self.raw.raft;
+        if !self.election_pace.counts_tick() {
+            // Only the heartbeats advance.
+            let elapsed = std::mem::take(&mut raft.election_elapsed);
+            self.raw.tick();
+            self.raw.raft.election_elapsed = elapsed;
+            return;
+        }
         let is_due = raft.state != StateRole::Leader && raft.election_elapsed + 1 >= raft.randomized_election_timeout();
         if is_due && raft.raft_log.applied < raft.raft_log.committed {
             sometimes("an election waits for the applier");
@@ -411,7 +429,7 @@ impl Group {
         }
     }
 
-    fn receive(&mut self, Message(mut message): Message) {
+    pub(super) fn receive(&mut self, Message(mut message): Message) {
         // Forwarded proposals would carry versions that this leader did not assign.
         if message.get_msg_type() == MessageType::MsgPropose {
             return;

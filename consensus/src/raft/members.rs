@@ -166,6 +166,11 @@ impl Group {
         followers
     }
 
+    /// True if this node leads, or has heard from its leader within the last second.
+    pub fn hears_leader(&self) -> bool {
+        self.role() == Role::Leader || self.leader().is_some_and(|leader| self.liveness.has(leader))
+    }
+
     /// True if this node is the only voter.
     pub fn is_sole_voter(&self) -> bool {
         self.raw.raft.prs().is_singleton() && self.is_voter()

@@ -1,5 +1,6 @@
 //! Raft messages and their wire encoding.
 
+use crate::transport::Channel;
 use protobuf::Message as _;
 use raft::eraftpb::MessageType;
 
@@ -26,6 +27,15 @@ impl Message {
             MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex => false,
             MessageType::MsgAppendResponse => !self.0.reject,
             _ => true,
+        }
+    }
+
+    /// The connection that it travels on. Raft needs no order among its messages. The acknowledgements of entries stay
+    /// with the data, where they share their writes with forwarded commits.
+    pub fn channel(&self) -> Channel {
+        match self.0.get_msg_type() {
+            MessageType::MsgAppend | MessageType::MsgAppendResponse | MessageType::MsgSnapshot => Channel::Data,
+            _ => Channel::Control,
         }
     }
 

@@ -1,5 +1,6 @@
 //! The only module that uses raft-rs. Other code sees only a `Group`, its `Ready` and its `Payload`s.
 
+mod asker;
 mod backpressure;
 mod coalesce;
 mod confirmation;
@@ -12,6 +13,7 @@ mod log;
 mod logger;
 mod members;
 mod message;
+mod probe;
 mod ready;
 mod role;
 mod snapshot;

@@ -12,7 +12,7 @@ pub(crate) trait MessageSink: Send + Sync {
 
 impl MessageSink for Transport {
     fn send(&self, group: GroupId, message: Message) {
-        Transport::send(self, message.to(), group, message.encode());
+        Transport::send(self, message.to(), message.channel(), group, message.encode());
     }
 }
 

@@ -13,6 +13,7 @@ mod message_sink;
 mod proposal;
 mod read_index;
 mod reconfiguration;
+mod renewal;
 mod replica;
 mod snapshot_installer;
 mod status;
@@ -50,7 +51,7 @@ use vivarium_storage::runtime::{DiskWriter, Instant, Runtime, disk_latency, muta
 use vivarium_storage::wal::{GROUP, GroupId};
 use vivarium_storage::{Store, Wal};
 
-/// The Raft tick. An election timeout is 10 to 20 ticks, the heartbeat interval 2.
+/// The Raft tick. An election timeout is 10 to 20 ticks, or more between distant voters; the heartbeat interval is 2.
 const TICK: Duration = Duration::from_millis(50);
 /// The longest sleep of an idle driver.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
@@ -220,6 +221,7 @@ impl Driver {
         let raft_status = RaftStatus::of(self.replica(GROUP).group());
         if **self.raft_status.load() != raft_status {
             let leads = raft_status.role == Role::Leader;
+            self.progress.set_leader(raft_status.leader);
             let before = self.raft_status.swap(Arc::new(raft_status));
             if leads && before.role != Role::Leader {
                 self.progress.announce_election();

@@ -17,7 +17,7 @@ const READERS_MAX: usize = 1 << 16;
 /// Ticks after which another round follows an unanswered one: messages get lost, and leaders change.
 const ROUND_TICKS_MAX: u64 = 4;
 /// Ticks that a reader waits for a leader before it gets `Unavailable`: two elections.
-const LEADER_TICKS_MAX: u64 = 40;
+pub(super) const LEADER_TICKS_MAX: u64 = 40;
 
 /// The readers of one group.
 #[derive(Default)]
@@ -115,6 +115,14 @@ impl PendingReads {
         for waiting in std::mem::replace(&mut self.rounds, later).into_values().flatten() {
             // The receiver may be dropped.
             let _ = waiting.reader.send(Ok(index));
+        }
+    }
+
+    /// Answers all readers with `Unavailable`.
+    pub fn reject_all(&mut self) {
+        for waiting in std::mem::take(&mut self.rounds).into_values().flatten().chain(self.waiting.drain(..)) {
+            // The receiver may be dropped.
+            let _ = waiting.reader.send(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
         }
     }
 

@@ -1,10 +1,11 @@
 //! Chooses the leader's next step in reconciling the Raft configuration with the member table.
 //!
 //! Each step is safe on its own, so a new leader continues where the previous one stopped. Voters are spread over
-//! zones by exchange: a learner is promoted, and the surplus voter is then demoted.
+//! regions, and then zones, by exchange: a learner is promoted, and the surplus voter is then demoted.
 
 use crate::address_book::AddressBook;
 use crate::raft::{Follower, Group, MembershipChange, Role};
+use crate::shards::Regions;
 use crate::state_machine::MemberTable;
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
@@ -36,6 +37,7 @@ pub(super) fn next_step(group: &Group, address_book: &AddressBook) -> Option<Rec
         followers: &followers,
         committed: group.committed_index(),
         zones: &address_book.zones(),
+        regions: &address_book.regions(),
     };
     view.next_step(&member_table)
 }
@@ -48,6 +50,7 @@ struct GroupView<'a> {
     committed: u64,
     /// The zones of the members, as far as they are known.
     zones: &'a BTreeMap<u64, String>,
+    regions: &'a Regions,
 }
 
 impl GroupView<'_> {
@@ -80,14 +83,14 @@ impl GroupView<'_> {
             .map(|successor| ReconfigurationStep::TransferLeadership(successor.node))
     }
 
-    /// Completes an exchange, or follows a lower setting: a voter of the zone that has most becomes a learner.
+    /// Completes an exchange, or follows a lower setting: a voter of the most crowded place becomes a learner.
     fn next_demotion(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
         let staying = self.staying_voters(member_table);
         if staying.len() <= self.voters_max {
             return None;
         }
         let voters = self.followers.iter().filter(|follower| staying.contains(&follower.node));
-        let surplus = voters.max_by_key(|voter| (self.neighbours(&staying, voter.node), !voter.active))?.node;
+        let surplus = voters.max_by_key(|voter| (self.crowding(&staying, voter.node), !voter.active))?.node;
         self.has_quorum_without(surplus).then_some(ReconfigurationStep::Change(MembershipChange::Demote(surplus)))
     }
 
@@ -102,29 +105,35 @@ impl GroupView<'_> {
                 && follower.matched + BEHIND_MAX >= self.committed
                 && member_table.get(follower.node).is_some_and(|row| !row.removed)
         });
-        let learner = ready.min_by_key(|learner| self.neighbours(&staying, learner.node))?.node;
-        let is_wanted = staying.len() < self.voters_max || self.is_exchange_due(&staying, learner);
-        is_wanted.then_some(ReconfigurationStep::Change(MembershipChange::Promote(learner)))
+        let wanted = ready.filter(|learner| staying.len() < self.voters_max || self.is_exchange_due(&staying, learner.node));
+        let learner = wanted.min_by_key(|learner| self.crowding(&staying, learner.node))?.node;
+        Some(ReconfigurationStep::Change(MembershipChange::Promote(learner)))
     }
 
     /// True if the voters would be spread more evenly with `learner`. An exchange can wait for a healthy cluster.
     fn is_exchange_due(&self, staying: &[u64], learner: u64) -> bool {
-        let most = staying.iter().map(|voter| self.neighbours(staying, *voter)).max().unwrap_or_default();
+        let replaces = |voter: &u64| {
+            let others = Vec::from_iter(staying.iter().copied().filter(|other| other != voter));
+            *voter != self.own && self.crowding(&others, learner) < self.crowding(&others, *voter)
+        };
         staying.len() == self.voters_max
             && staying.iter().chain([&learner]).all(|node| self.zones.contains_key(node))
             && self.followers.iter().all(|follower| follower.active || !follower.voter)
-            && self.neighbours(staying, learner) + 1 < most
+            && staying.iter().any(replaces)
     }
 
     fn staying_voters(&self, member_table: &MemberTable) -> Vec<u64> {
         self.voters.iter().copied().filter(|voter| !member_table.is_removed(*voter)).collect()
     }
 
-    /// How many of `voters` are in the zone of `node`.
-    fn neighbours(&self, voters: &[u64], node: u64) -> usize {
-        let zone = self.zones.get(&node);
-        // A planted bug: the first learners to catch up vote, wherever they are.
-        voters.iter().filter(|voter| self.zones.get(*voter) == zone || mutant("voters-ignore-zones")).count()
+    /// Orders nodes by how little their vote adds to `voters`: by the number of those in their region, then by the
+    /// region's preference, then by the number in their zone.
+    fn crowding(&self, voters: &[u64], node: u64) -> (usize, usize, usize) {
+        // Planted bugs: the first learners to catch up vote, wherever they are.
+        let shares_region = |voter: &&u64| self.regions.of(**voter) == self.regions.of(node) || mutant("voters-ignore-regions");
+        let shares_zone = |voter: &&u64| self.zones.get(*voter) == self.zones.get(&node) || mutant("voters-ignore-zones");
+        let in_region = || voters.iter().filter(shares_region);
+        (in_region().count(), self.regions.rank(node), in_region().filter(shares_zone).count())
     }
 
     fn next_learner(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
@@ -161,6 +170,7 @@ mod tests {
             followers,
             committed: 1000,
             zones: &BTreeMap::new(),
+            regions: &Regions::default(),
         };
         view.next_step(member_table)
     }
@@ -178,6 +188,7 @@ mod tests {
             followers: &[follower(2, false, 0, true)],
             committed: 9,
             zones: &BTreeMap::new(),
+            regions: &Regions::default(),
         };
         assert_eq!(view.next_step(&member_table), None, "it was never heard from, and a vote of its would be missed");
         let caught_up = [follower(2, false, 990, true)];
@@ -204,6 +215,10 @@ mod tests {
     }
 
     fn spread_up_to(voters_max: usize, zones: &str, voters: u64, down: Option<u64>) -> String {
+        spread_across(&Regions::default(), voters_max, zones, voters, down)
+    }
+
+    fn spread_across(regions: &Regions, voters_max: usize, zones: &str, voters: u64, down: Option<u64>) -> String {
         let zones: BTreeMap<u64, String> = (1..).zip(zones.chars().map(String::from)).collect();
         let member_table = MemberTable::of(&zones.keys().map(|node| (*node, false)).collect::<Vec<_>>());
         let mut voters: Vec<u64> = (1..=voters).collect();
@@ -218,6 +233,7 @@ mod tests {
                 followers: &followers,
                 committed: 1000,
                 zones: &zones,
+                regions,
             };
             match view.next_step(&member_table) {
                 Some(ReconfigurationStep::Change(MembershipChange::Promote(node))) => voters.push(node),
@@ -245,6 +261,22 @@ mod tests {
     }
 
     #[test]
+    fn voters_are_spread_over_regions_first_and_the_preferred_get_the_odd_ones() {
+        // Each node has a zone of its own, so that the result names the nodes.
+        let spread = |members: &str, preferred: &str, voters_max: usize| {
+            let regions = Regions::lettered(members, preferred);
+            let voters = spread_across(&regions, voters_max, &"123456789"[..members.len()], voters_max as u64, None);
+            String::from_iter(voters.chars().map(|node| regions.of(node.to_digit(10).unwrap().into())))
+        };
+        assert_eq!(spread("aaabbbccc", "", 3), "abc");
+        assert_eq!(spread("aaabbbccc", "", 5), "aabbc");
+        assert_eq!(spread("aaabbbccc", "", 7), "aaabbcc");
+        assert_eq!(spread("aaabbbccc", "cb", 5), "abbcc");
+        assert!(spread("abcd", "d", 3).ends_with('d'));
+        assert_eq!(spread_across(&Regions::lettered("aaabbbc", ""), 5, "ppqrrst", 5, None), "pqrst");
+    }
+
+    #[test]
     fn the_number_of_voters_follows_the_setting() {
         assert_eq!(spread_up_to(3, "aabbcc", 6, None), "abc");
         assert_eq!(spread_up_to(3, "aabbcc", 1, None), "abc");
@@ -257,6 +289,8 @@ mod tests {
     fn the_planted_bug_is_detected() {
         let test = "raft_loop::reconfiguration::tests::voters_are_spread_over_zones";
         vivarium_storage::runtime::mutation_testing::assert_killed("voters-ignore-zones", test);
+        let test = "raft_loop::reconfiguration::tests::voters_are_spread_over_regions_first_and_the_preferred_get_the_odd_ones";
+        vivarium_storage::runtime::mutation_testing::assert_killed("voters-ignore-regions", test);
     }
 
     #[test]

@@ -70,8 +70,8 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
         is_placed && node.report.as_ref().is_none_or(has_followed)
     };
     let unpaused = ShardMap { is_paused: false, ..map.clone() };
-    let is_planned =
-        map.is_settled() && map.members.len() == ids.len() && next_step(&unpaused, &views(&map, |_| true)).is_none();
+    let views = views(&map, &node.address_book.regions(), |_| true);
+    let is_planned = map.is_settled() && map.members.len() == ids.len() && next_step(&unpaused, &views).is_none();
     Ok(ShardStatus {
         replicas: map.replicas,
         is_paused: map.is_paused,

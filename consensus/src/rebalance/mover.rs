@@ -4,6 +4,7 @@
 
 use super::{COMMIT_TIME_MAX, NextRound};
 use crate::disk_health::DiskSpace;
+use crate::membership::record_region;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::{ReplicaPoll, ShardRequest, ShardResponse};
 use crate::shards::{Assignment, ShardMap};
@@ -70,14 +71,16 @@ impl Mover {
         }
     }
 
-    /// Finds the peer that has most of `shards`, and copies those.
+    /// Finds the peer that has most of `shards`, in this region if there is one, and copies those.
     async fn choose_source(&mut self, node: &RunningNode, shards: ShardSet) -> Result<NextRound> {
         let (id, index) = (node.identity.node, node.progress.applied());
         let poll = node.shards.poll_replicas(index, Some(id), |_| false).await?;
         let offers = poll.0.iter().filter(|(_, report)| report.index >= index);
         let offers = offers.map(|(peer, report)| (*peer, report.held & shards)).filter(|(_, held)| !held.is_empty());
+        let regions = node.address_book.regions();
+        let is_near = |peer: u64| regions.of(peer) == regions.of(id);
         // Break ties so that different nodes choose different sources.
-        let best = offers.max_by_key(|(peer, held)| (held.len(), id.wrapping_sub(*peer)));
+        let best = offers.max_by_key(|(peer, held)| (is_near(*peer), held.len(), id.wrapping_sub(*peer)));
         let Some((source, shards)) = best else { return Ok(NextRound::AfterPause) };
         tracing::info!(source, %shards, "copying shards");
         fatal(node, node.shards.assign(|holdings| holdings.held | shards))?;
@@ -114,6 +117,8 @@ impl Mover {
 
 /// Records this node's zone and its completed copies in the map.
 async fn report(node: &Arc<RunningNode>) -> Result<NextRound> {
+    // Without its region, a new node would be given shards that must move again.
+    record_region(node).await?;
     let id = node.identity.node;
     let record = |map: &mut ShardMap| {
         map.members.entry(id).or_default().zone.clone_from(&node.shards.zone);

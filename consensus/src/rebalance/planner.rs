@@ -7,7 +7,7 @@ use crate::raft::Role;
 use crate::rpc::Request;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::ReplicaPoll;
-use crate::shards::{Assignment, NodeView, Placement, PlacementStep, ShardMap, next_step};
+use crate::shards::{Assignment, NodeView, Placement, PlacementStep, Regions, ShardMap, next_step};
 use crate::state_machine::MemberTable;
 use crate::transaction::{CommitOptions, Consistency, Transaction};
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ impl Planner {
     /// # Errors
     /// Transaction errors.
     pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<NextRound> {
-        let has_work = |map: Arc<ShardMap>| has_work(&map, &node.address_book.member_table());
+        let has_work = |map: Arc<ShardMap>| has_work(&map, &node.address_book.regions(), &node.address_book.member_table());
         if node.raft_status.load().role != Role::Leader || !node.address_book.shard_map().is_some_and(has_work) {
             self.unhealthy.clear();
             return Ok(NextRound::AfterPause);
@@ -42,7 +42,7 @@ impl Planner {
         let (member_table, mut map) = (read_table(&mut transaction).await?, before.clone());
         map.members.retain(|id, _| !member_table.is_removed(*id));
         let poll = node.shards.poll_replicas(transaction.index(), None, |_| false).await?;
-        self.take_steps(&mut map, &poll, transaction.index());
+        self.take_steps(&mut map, &transaction.regions()?, &poll, transaction.index());
         if map != before {
             transaction.put_shard_map(&map);
             return transaction.commit(CommitOptions::default(), deadline).await.map(|_| NextRound::Now);
@@ -57,15 +57,15 @@ impl Planner {
         Ok(NextRound::AfterPause)
     }
 
-    fn take_steps(&mut self, map: &mut ShardMap, poll: &ReplicaPoll, index: u64) {
+    fn take_steps(&mut self, map: &mut ShardMap, regions: &Regions, poll: &ReplicaPoll, index: u64) {
         let is_healthy = |id: &u64| {
             let is_complete = |held| (map.assignment(*id).holds - held).is_empty();
             poll.0.get(id).is_some_and(|report| report.index >= index && is_complete(report.held))
         };
         let unhealthy = map.members.keys().filter(|id| !is_healthy(id));
         self.unhealthy = unhealthy.map(|id| (*id, self.unhealthy.get(id).copied().unwrap_or_else(now))).collect();
-        let healthy = views(map, |id| !self.unhealthy.contains_key(&id));
-        let recently_healthy = views(map, |id| self.unhealthy.get(&id).is_none_or(|since| now() < *since + GRACE));
+        let healthy = views(map, regions, |id| !self.unhealthy.contains_key(&id));
+        let recently_healthy = views(map, regions, |id| self.unhealthy.get(&id).is_none_or(|since| now() < *since + GRACE));
         // A step needs the nodes to be healthy now, except that a copy outlasts a short outage of its source.
         while let Some(step) = next_step(map, &healthy) {
             let ends_copy = matches!(step, PlacementStep::Remove { node, shards } if !(shards & map.assignment(node).copies).is_empty());
@@ -79,16 +79,17 @@ impl Planner {
 }
 
 /// False if the map is done, or paused.
-fn has_work(map: &ShardMap, member_table: &MemberTable) -> bool {
+fn has_work(map: &ShardMap, regions: &Regions, member_table: &MemberTable) -> bool {
     map.members.iter().any(|(id, member)| member.is_leaving || member_table.is_removed(*id))
         || !map.is_paused && !map.is_settled()
-        || next_step(map, &views(map, |_| true)).is_some()
+        || next_step(map, &views(map, regions, |_| true)).is_some()
 }
 
-pub(super) fn views(map: &ShardMap, is_reachable: impl Fn(u64) -> bool) -> Vec<NodeView> {
+pub(super) fn views(map: &ShardMap, regions: &Regions, is_reachable: impl Fn(u64) -> bool) -> Vec<NodeView> {
     let view = |(id, member): (&u64, &Placement)| NodeView {
         id: *id,
         zone: member.zone.clone(),
+        region: regions.of(*id).to_owned(),
         is_leaving: member.is_leaving,
         is_reachable: is_reachable(*id),
     };

@@ -48,7 +48,9 @@ impl LeaderClient {
         deadline: Instant,
     ) -> Result<Response> {
         let contender = commit.contender;
-        self.wait_if_contended(&commit, deadline).await?;
+        if self.wait_if_contended(&commit, deadline).await.is_err() {
+            return Ok(self.turn_of(contender, Conflict { version: commit.snapshot, contended: None }, AccessMode::Writes));
+        }
         let reply_at = ReplyAt::of_forwarded(&commit);
         let CommitReply::Decided(outcome) = self.commit_locally(commit, reply_at, deadline).await else {
             // The forwarding node resends it.
@@ -61,15 +63,21 @@ impl LeaderClient {
             }
             Err(CommitRejection::Failed(error)) => Err(error),
             Err(CommitRejection::Conflict(conflict, mode)) => {
-                let (version, contended) = (conflict.version.0, conflict.contended.clone());
-                let conflict = self.await_retry(contender, conflict, mode, deadline).await;
-                if queue_position.is_some() {
-                    Ok(Response::Conflict { version, contended, mode })
-                } else {
-                    Err(conflict)
-                }
+                let error = self.await_retry(contender, conflict.clone(), mode, deadline).await;
+                if queue_position.is_some() { Ok(self.turn_of(contender, conflict, mode)) } else { Err(error) }
             }
         }
+    }
+
+    /// The conflict for another node. If its operation has waited here, the version includes the commits of those before
+    /// it, so that its retry needs no strong read, and it keeps the front for as long as its distance needs.
+    fn turn_of(&self, contender: Option<Contender>, conflict: Conflict, mode: AccessMode) -> Response {
+        let Conflict { mut version, contended } = conflict;
+        if let Some(contender @ Contender::Remote(node)) = contender {
+            version = version.max(self.progress.version());
+            self.retry_queues.hold_for(contender, self.address_book.timeout_for(node, Duration::ZERO));
+        }
+        Response::Conflict { version: version.0, contended, mode }
     }
 
     /// Waits in the retry queue if another operation holds a key that this commit writes. That operation invalidates

@@ -12,6 +12,7 @@ use crate::state_machine::FeatureLevel;
 use crate::transport::{Lane, RequestError, Transport, WaitPolicy};
 use crate::{Error, Result};
 use arc_swap::ArcSwap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -234,8 +235,9 @@ impl LeaderClient {
         }
     }
 
-    /// Requests the feature level of a peer; `None` if it does not respond within `wait`.
+    /// Requests the feature level of a peer; `None` if it does not respond within `wait`, which distance extends.
     pub async fn probe_feature_level(&self, peer: u64, wait: Duration) -> Option<FeatureLevel> {
+        let wait = self.address_book.timeout_for(peer, wait);
         match self.call(peer, Request::FeatureLevel.encode(wait), now() + wait).await {
             Ok(Response::FeatureLevel(level)) => Some(FeatureLevel(level)),
             // A release of level 0 refuses requests that it cannot decode.
@@ -262,8 +264,23 @@ impl LeaderClient {
         }
     }
 
+    /// The round trips to the peers that this node is connected to, as far as they are measured.
+    pub fn round_trips(&self) -> BTreeMap<u64, Duration> {
+        let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
+        peers.iter().filter(|peer| peer.connected).filter_map(|peer| Some((peer.node, peer.round_trip?))).collect()
+    }
+
+    /// Requests the [`LeaderClient::round_trips`] of a peer; `None` if it does not respond, or runs an older release.
+    pub async fn probe_round_trips(&self, peer: u64) -> Option<BTreeMap<u64, Duration>> {
+        match self.call(peer, Request::RoundTrips.encode(PEER_CALL_TIME_MAX), now() + PEER_CALL_TIME_MAX).await {
+            Ok(Response::RoundTrips(round_trips)) => Some(round_trips),
+            Ok(_) | Err(_) => None,
+        }
+    }
+
     /// Reads the wall clock of a peer; `None` if it does not respond within `wait`, or runs an older release.
     pub async fn probe_clock(&self, peer: u64, wait: Duration) -> Option<u64> {
+        let wait = self.address_book.timeout_for(peer, wait);
         match self.call(peer, Request::Clock.encode(wait), now() + wait).await {
             Ok(Response::Clock(micros)) => Some(micros),
             Ok(_) | Err(_) => None,

@@ -45,6 +45,7 @@ impl LeaderClient {
             | Request::FeatureLevel
             | Request::VotersMax
             | Request::MasterKeys
+            | Request::RoundTrips
             | Request::Clock => {
                 unreachable!("these requests are handled elsewhere")
             }

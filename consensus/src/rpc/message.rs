@@ -11,6 +11,7 @@ use crate::state_machine::{EncodedCommit, FeatureLevel};
 use crate::transport::Lane;
 use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::{Key, Space, Version};
@@ -67,6 +68,8 @@ pub(crate) enum Request {
     VotersMax,
     /// Report the fingerprints of the receiver's master keys.
     MasterKeys,
+    /// Report the round trips to the peers that the receiver is connected to.
+    RoundTrips,
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -106,6 +109,7 @@ pub(crate) enum Response {
     LogEnd(LogEnd),
     VotersMax(usize),
     MasterKeys(Vec<Fingerprint>),
+    RoundTrips(BTreeMap<u64, Duration>),
 }
 
 /// The wire form of an [`Error`].
@@ -147,6 +151,7 @@ enum RequestKind {
     LogEnd,
     VotersMax,
     MasterKeys,
+    RoundTrips,
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -189,6 +194,7 @@ impl Request {
             Request::LogEnd => (RequestKind::LogEnd, &[]),
             Request::VotersMax => (RequestKind::VotersMax, &[]),
             Request::MasterKeys => (RequestKind::MasterKeys, &[]),
+            Request::RoundTrips => (RequestKind::RoundTrips, &[]),
             Request::Clock => (RequestKind::Clock, &[]),
             Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
             Request::Standing(node) => (RequestKind::Standing(*node), &[]),
@@ -233,6 +239,7 @@ impl Request {
             RequestKind::LogEnd => Request::LogEnd,
             RequestKind::VotersMax => Request::VotersMax,
             RequestKind::MasterKeys => Request::MasterKeys,
+            RequestKind::RoundTrips => Request::RoundTrips,
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
@@ -403,6 +410,8 @@ mod tests {
         assert_eq!(Response::VotersMax(5).encode(), [1, 9, 5]);
         assert_eq!(Request::MasterKeys.encode(Duration::ZERO), [1, 0, 17]);
         assert_eq!(Response::MasterKeys(Vec::new()).encode(), [1, 10, 0]);
+        assert_eq!(Request::RoundTrips.encode(Duration::ZERO), [1, 0, 18]);
+        assert_eq!(Response::RoundTrips([(2, Duration::from_nanos(5))].into()).encode(), [1, 11, 1, 2, 0, 5]);
         assert_eq!(Response::LogEnd(LogEnd { index: 5, term: 2, micros: 300 }).encode(), [1, 8, 5, 2, 0xAC, 2]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);

@@ -58,6 +58,8 @@ pub(crate) struct RunningNode {
     /// The peers' addresses.
     pub address_book: Arc<AddressBook>,
     pub identity: Identity,
+    /// By its settings. The cluster may not have recorded it yet.
+    pub region: String,
     pub keys: Arc<NodeKeys>,
     pub runtime: Runtime,
     /// The maximum size of a transaction's writes.
@@ -207,6 +209,7 @@ impl RunningNode {
             store_repair,
 
             identity,
+            region: options.cluster.as_ref().map(|cluster| cluster.region.clone()).unwrap_or_default(),
             keys: access.keys.clone(),
             runtime: options.runtime.clone(),
             transaction_bytes_max: transaction_bytes_max(&options.wal),

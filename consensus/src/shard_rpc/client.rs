@@ -3,6 +3,7 @@
 use super::message::{ShardRequest, ShardResponse};
 use crate::address_book::AddressBook;
 use crate::progress::Progress;
+use crate::shards::Reader;
 use crate::transport::Transport;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -58,6 +59,13 @@ impl ShardClient {
         let member_table = self.address_book.member_table();
         let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
         peers.into_iter().map(|peer| peer.node).filter(|node| !member_table.is_removed(*node)).collect()
+    }
+
+    /// The replicas from which this node reads `shards`: see [`crate::shards::ShardMap::cover`].
+    pub(super) fn cover(&self, shards: ShardSet, is_usable: impl Fn(u64) -> bool) -> Result<Vec<(u64, ShardSet)>, ShardSet> {
+        let map = self.address_book.shard_map().ok_or(shards)?;
+        let regions = self.address_book.regions();
+        map.cover(shards, Reader { node: self.node, leader: self.progress.leader(), regions: &regions }, is_usable)
     }
 
     /// True if `peer` knew [`ShardRequest::HintedRead`] when it last connected.

@@ -59,7 +59,7 @@ impl LocalShards {
         };
         // Query the replicas first, for disjoint shards; then every peer, since the map may have changed.
         let is_usable = |node| node != client.node && !client.suspects(node);
-        let cover = client.address_book.shard_map().and_then(|map| map.cover(shards, client.node, is_usable).ok());
+        let cover = client.cover(shards, is_usable).ok();
         let parts = join_all(cover.into_iter().flatten().map(|(peer, shards)| ask(peer, shards))).await;
         parts.iter().flatten().for_each(|part| found.merge(part));
         let mut peers = client.peers();

@@ -1,9 +1,9 @@
 //! A layout: the target nodes of each shard. Starts from the current placement, and moves single replicas while that
 //! improves the balance.
 //!
-//! In a balanced layout each shard has its number of replicas, spread over the zones as evenly as their sizes allow,
-//! and nodes of one zone differ by at most one shard. Each move lowers the sum of squares of one of these, so balancing
-//! terminates.
+//! In a balanced layout each shard has its number of replicas, spread over the regions and then over the zones as
+//! evenly as their sizes allow, and nodes of one zone differ by at most one shard. Each move lowers the sum of squares
+//! of one of these, and raises none of an earlier one, so balancing terminates.
 
 use super::placement::NodeView;
 use std::cmp::Reverse;
@@ -19,6 +19,8 @@ pub(super) struct Layout {
     replicas: Vec<NodeSet>,
     /// The nodes that already have each shard: a replica there needs no copy.
     present: Vec<NodeSet>,
+    /// For each node, the nodes of its region.
+    regions: Vec<NodeSet>,
     /// For each node, the nodes of its zone.
     zones: Vec<NodeSet>,
     /// For each node, its number of shards.
@@ -44,7 +46,8 @@ impl Layout {
         Layout {
             present: replicas.clone(),
             replicas,
-            zones: nodes.iter().map(|node| set(&|other| other.zone == node.zone)).collect(),
+            regions: nodes.iter().map(|node| set(&|other| other.region == node.region)).collect(),
+            zones: nodes.iter().map(|node| set(&|other| other.region == node.region && other.zone == node.zone)).collect(),
             loads: nodes.iter().map(|node| shards_of(node.id).len()).collect(),
         }
     }
@@ -81,7 +84,7 @@ impl Layout {
         }
     }
 
-    /// Prefers, in this order: zones, balance, no copy, and sets of replicas that are common. Few distinct sets keep
+    /// Prefers, in this order: regions, zones, balance, no copy, and sets of replicas that are common. Few distinct sets keep
     /// covers small, and make it less likely that several failures destroy all replicas of a shard.
     fn best_move(&self) -> Option<Move> {
         let mut uses = BTreeMap::<NodeSet, usize>::new();
@@ -99,21 +102,24 @@ impl Layout {
             self.members(*set).flat_map(move |from| self.members(!set).map(move |to| Move { shard, from, to }))
         });
         // Between nodes that differ by one shard, a move would only swap their roles.
-        moves.filter(|step| self.gains(*step) > (0, 1))
+        moves.filter(|step| self.gains(*step) > (0, 0, 1))
     }
 
     /// The gain of a move, as the old node's count minus the new node's: first of the shard's other replicas in the
-    /// node's zone, then of the node's shards.
-    fn gains(&self, Move { shard, from, to }: Move) -> (isize, isize) {
+    /// node's region, then of those in its zone, then of the node's shards.
+    fn gains(&self, Move { shard, from, to }: Move) -> (isize, isize, isize) {
         let others = self.replicas[shard] ^ 1 << from;
         let fewer = |old: usize, new: usize| old.cast_signed() - new.cast_signed();
-        (fewer(self.neighbours(others, from), self.neighbours(others, to)), fewer(self.loads[from], self.loads[to]))
+        let (old, new) = (self.neighbours(others, from), self.neighbours(others, to));
+        (fewer(old.0, new.0), fewer(old.1, new.1), fewer(self.loads[from], self.loads[to]))
     }
 
-    /// How many of `set` are in the zone of `node`.
-    fn neighbours(&self, set: NodeSet, node: usize) -> usize {
-        // A planted bug: zones are ignored.
-        if mutant("placement-ignores-zones") { 0 } else { (set & self.zones[node]).count_ones() as usize }
+    /// How many of `set` are in the region of `node`, and how many in its zone.
+    fn neighbours(&self, set: NodeSet, node: usize) -> (usize, usize) {
+        let among = |nodes: NodeSet| (set & nodes).count_ones() as usize;
+        // Planted bugs: regions or zones are ignored.
+        let in_region = if mutant("placement-ignores-regions") { 0 } else { among(self.regions[node]) };
+        (in_region, if mutant("placement-ignores-zones") { 0 } else { among(self.zones[node]) })
     }
 
     fn members(&self, set: NodeSet) -> impl Iterator<Item = usize> + use<> {

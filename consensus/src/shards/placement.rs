@@ -1,4 +1,4 @@
-//! The next change to the shard map. It follows membership, zones and the number of replicas, never load or liveness.
+//! The next change to the shard map. It follows membership, regions, zones and the number of replicas, never load or liveness.
 //!
 //! The map keeps its target until that no longer suits the nodes, and every other step leads towards it, so the steps
 //! terminate. A replica is removed only when all replicas of the target hold its shard, and a majority of them can be
@@ -20,6 +20,8 @@ pub struct NodeView {
     pub id: u64,
     /// Its failure domain. Nodes without one share the empty name.
     pub zone: String,
+    /// The region of that zone, likewise.
+    pub region: String,
     /// Its removal was requested: it gives up all shards.
     pub is_leaving: bool,
     /// The leader has heard from it recently.

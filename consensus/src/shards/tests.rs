@@ -11,6 +11,12 @@ const NODES_MAX: usize = 16;
 /// A plan; then, for each pair of nodes, a copy, its end and the removals after it.
 const STEPS_MAX: usize = 1 + 3 * NODES_MAX * NODES_MAX;
 
+static NO_REGIONS: Regions = Regions { members: BTreeMap::new(), preferred: Vec::new() };
+
+fn reader(node: u64) -> Reader<'static> {
+    Reader { node, leader: None, regions: &NO_REGIONS }
+}
+
 struct Cluster {
     map: ShardMap,
     nodes: Vec<NodeView>,
@@ -28,9 +34,20 @@ impl Cluster {
         cluster
     }
 
+    /// Nodes in these regions and zones, at rest with `replicas`.
+    fn across(regions: &Regions, zones: &str, replicas: Replicas) -> Cluster {
+        let mut cluster = Cluster::new(zones, replicas);
+        for node in &mut cluster.nodes {
+            node.region = regions.of(node.id).to_owned();
+            cluster.map.members.insert(node.id, Placement { zone: node.zone.clone(), is_leaving: false });
+        }
+        cluster.settle();
+        cluster
+    }
+
     fn add(&mut self, zone: char) {
         self.last_id += 1;
-        self.nodes.push(NodeView { id: self.last_id, zone: zone.into(), is_leaving: false, is_reachable: true });
+        self.nodes.push(NodeView { id: self.last_id, zone: zone.into(), region: String::new(), is_leaving: false, is_reachable: true });
     }
 
     fn staying(&self) -> impl Iterator<Item = &NodeView> {
@@ -121,7 +138,7 @@ impl Cluster {
         let is_usable = |id| self.nodes.iter().any(|node| node.id == id && node.is_reachable);
         let lost: ShardSet =
             shards.iter().filter(|shard| !self.holders(*shard).any(|node| node.is_reachable)).collect();
-        match self.map.cover(shards, local, is_usable) {
+        match self.map.cover(shards, reader(local), is_usable) {
             Err(missing) => assert!(missing == lost && !lost.is_empty()),
             Ok(cover) => {
                 assert_eq!(cover.iter().flat_map(|(_, part)| part.iter()).collect::<ShardSet>(), shards);
@@ -137,7 +154,7 @@ impl Cluster {
 
     /// The largest number of peers that any node needs to read all shards.
     fn widest_cover(&self) -> usize {
-        self.staying().map(|node| self.map.cover(ShardSet::ALL, node.id, |_| true).unwrap().len() - 1).max().unwrap()
+        self.staying().map(|node| self.map.cover(ShardSet::ALL, reader(node.id), |_| true).unwrap().len() - 1).max().unwrap()
     }
 }
 
@@ -165,6 +182,82 @@ fn planted_bugs_are_detected() {
     for bug in ["replica-released-before-copy-ends", "placement-ignores-zones", "cover-assigns-shard-twice"] {
         let test = "shards::tests::every_step_is_safe_and_the_steps_end_in_balance";
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
+    }
+}
+
+#[test]
+fn each_region_holds_all_data_and_no_read_leaves_it() {
+    // Zones alone would put two replicas into one region, and equal names in two regions are different zones.
+    for (members, zones) in [("aabbcc", "uvwxyz"), ("aaaabbbcc", "xxyyxyzxx"), ("abcabcabcabc", "xxxxxxyyyyyy")] {
+        let regions = Regions::lettered(members, "");
+        let cluster = Cluster::across(&regions, zones, Replicas::Three);
+        for shard in ShardSet::ALL.iter() {
+            let mut holders = Vec::from_iter(cluster.holders(shard).map(|node| node.region.as_str()));
+            holders.sort_unstable();
+            assert_eq!(holders, ["a", "b", "c"], "{members}");
+        }
+        for node in &cluster.nodes {
+            let cover = cluster.map.cover(ShardSet::ALL, Reader { regions: &regions, ..reader(node.id) }, |_| true);
+            assert!(cover.unwrap().iter().all(|(replica, _)| regions.of(*replica) == node.region), "{members}");
+        }
+    }
+}
+
+#[test]
+fn a_read_stays_in_its_zone_unless_the_replica_there_fails() {
+    let cluster = Cluster::across(&NO_REGIONS, "abcabc", Replicas::Three);
+    for (node, neighbour) in [(1, 4), (2, 5), (3, 6), (4, 1), (5, 2), (6, 3)] {
+        let missing = ShardSet::ALL - cluster.map.assignment(node).holds;
+        assert_eq!(cluster.map.cover(missing, reader(node), |_| true), Ok(vec![(neighbour, missing)]));
+        assert!(cluster.map.cover(missing, reader(node), |other| other != neighbour).is_ok());
+    }
+    // Also if one node of another zone could answer in place of three.
+    let cover = Cluster::across(&NO_REGIONS, "aaabc", Replicas::Three).map.cover(ShardSet::ALL, reader(1), |_| true);
+    assert!(cover.unwrap().iter().all(|(replica, _)| *replica <= 3));
+}
+
+#[test]
+fn readers_share_the_replicas_and_spare_the_leader() {
+    let cluster = Cluster::across(&NO_REGIONS, "aaaaaa", Replicas::Three);
+    let mut readers = [0; 6];
+    for node in 1..=6 {
+        let missing = ShardSet::ALL - cluster.map.assignment(node).holds;
+        for (replica, _) in cluster.map.cover(missing, Reader { leader: Some(1), ..reader(node) }, |_| true).unwrap() {
+            readers[replica as usize - 1] += 1;
+        }
+    }
+    assert!(matches!(readers, [0, 1..=2, 1..=2, 1..=2, 1..=2, 1..=2]), "{readers:?}");
+}
+
+#[test]
+fn a_survey_names_each_loss_that_the_cluster_does_not_survive() {
+    let survey = |members: &str, preferred: &str, voters: &[u64], replicas| {
+        let regions = Regions::lettered(members, preferred);
+        let cluster = Cluster::across(&regions, &"x".repeat(members.len()), replicas);
+        let nodes = Vec::from_iter(1..=members.len() as u64);
+        RegionSurvey::of(&regions, &nodes, voters, (replicas != Replicas::All).then_some(&cluster.map))
+    };
+    let losses = |survey: RegionSurvey| Vec::from_iter(survey.regions.iter().map(|region| region.loss));
+    assert_eq!(losses(survey("aabbcc", "", &[1, 2, 3, 4, 5], Replicas::Three)), [None; 3]);
+    assert_eq!(losses(survey("aabc", "", &[1, 2, 3, 4], Replicas::All)), [Some(RegionLoss::Majority), None, None]);
+    assert!(matches!(losses(survey("abc", "", &[1, 2, 3], Replicas::One))[0], Some(RegionLoss::Shards(_))));
+    assert!(matches!(losses(survey("aaabc", "", &[1, 4, 5], Replicas::Five))[0], Some(RegionLoss::Replicas(_))));
+    assert!(survey("aaa", "a", &[1, 2, 3], Replicas::All).warnings().is_empty(), "one region promises nothing");
+    let warnings = survey("aab", "c", &[1, 2, 3], Replicas::All).warnings();
+    assert!(warnings[0].starts_with("After the loss of a, writes stop"), "{warnings:?}");
+    assert!(warnings[1].starts_with("The preferred region c has no voter"), "{warnings:?}");
+}
+
+#[test]
+#[cfg(all(not(madsim), debug_assertions))]
+fn planted_bugs_of_regions_are_detected() {
+    for (bug, test) in [
+        ("placement-ignores-regions", "each_region_holds_all_data_and_no_read_leaves_it"),
+        ("cover-ignores-regions", "each_region_holds_all_data_and_no_read_leaves_it"),
+        ("cover-ignores-zones", "a_read_stays_in_its_zone_unless_the_replica_there_fails"),
+        ("half-survives-a-region", "a_survey_names_each_loss_that_the_cluster_does_not_survive"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("shards::tests::{test}"));
     }
 }
 
@@ -221,7 +314,7 @@ fn a_node_with_the_last_copy_stays_until_it_can_be_read() {
     let only_there = cluster.map.assignment(1).holds;
     (cluster.nodes[0].is_leaving, cluster.nodes[0].is_reachable) = (true, false);
     assert_eq!((cluster.settle(), cluster.map.assignment(1).holds), (0, only_there));
-    assert_eq!(cluster.map.cover(ShardSet::ALL, 2, |node| node == 2), Err(only_there));
+    assert_eq!(cluster.map.cover(ShardSet::ALL, reader(2), |node| node == 2), Err(only_there));
     cluster.nodes[0].is_reachable = true;
     assert_eq!((cluster.settle(), cluster.map.assignment(1)), (32, Assignment::default()));
     cluster.nodes[1].is_leaving = true;
@@ -265,7 +358,7 @@ proptest! {
         row.truncate(length);
         if let Ok(map) = ShardMap::decode(&row) {
             prop_assert_eq!(map.encode(), row);
-            prop_assert!(map.cover(ShardSet::ALL, 1, |_| true).is_ok());
+            prop_assert!(map.cover(ShardSet::ALL, reader(1), |_| true).is_ok());
         }
     }
 }

@@ -24,7 +24,7 @@ pub use vivarium_storage::engine::FeatureLevel;
 use crate::Result;
 use crate::conflict_check::WriteSet;
 use crate::raft::Payload;
-use crate::shards::ShardMap;
+use crate::shards::{Regions, ShardMap};
 use crate::watch::WrittenKey;
 use command::{Command, Commit};
 use configuration::{CONFIGURATION_KEY, configuration_mutation};
@@ -236,7 +236,7 @@ fn has_documents(commit: &Commit) -> bool {
 
 fn changes_members(mutation: &Mutation) -> bool {
     let is_member_row = matches!(mutation.key.first(), Some(&(MEMBER_PREFIX | CONFIGURATION_KEY)));
-    mutation.space == Space::Meta && (is_member_row || *mutation.key == *ShardMap::KEY)
+    mutation.space == Space::Meta && (is_member_row || [ShardMap::KEY, Regions::KEY].contains(&&*mutation.key))
 }
 
 fn corrupt(index: u64, detail: String) -> crate::Error {

@@ -77,7 +77,9 @@ impl Transaction {
             return Ok(CommitOutcome { version: self.version, answer });
         }
         self.node.progress.check()?;
+        // At an older snapshot the leader has to validate the reads first: they may include a credential.
         if let Some(key) = &idempotency
+            && self.is_newest
             && let Some(earlier) = self.earlier_outcome(key)?
         {
             sometimes("a retry finds its first outcome");

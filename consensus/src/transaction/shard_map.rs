@@ -1,8 +1,8 @@
-//! Transactions on the shard map.
+//! Transactions on the shard map and the regions.
 
 use super::{CommitOptions, Consistency, Transaction};
 use crate::running_node::RunningNode;
-use crate::shards::ShardMap;
+use crate::shards::{Regions, ShardMap};
 use crate::{Error, Result};
 use std::sync::Arc;
 use vivarium_storage::Space;
@@ -19,6 +19,13 @@ impl Transaction {
     pub(crate) fn put_shard_map(&mut self, map: &ShardMap) {
         debug_assert!(map.is_consistent(), "a shard has no holder, or its holder copies it: {map:?}");
         self.put(Space::Meta, ShardMap::KEY.into(), map.encode());
+    }
+
+    /// The regions. They join the read set.
+    pub(crate) fn regions(&mut self) -> Result<Regions> {
+        let key = Regions::KEY.into();
+        self.depend_on(Space::Meta, &key);
+        Ok(self.peek(&key)?.map(|cell| Regions::decode(&cell.value)).transpose()?.unwrap_or_default())
     }
 
     /// The last entry of the log that its snapshot has.

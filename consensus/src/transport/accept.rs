@@ -8,7 +8,7 @@ use super::frame::{self, BODY_BYTES_MAX, FRAME_BYTES_MAX, Frame, RefusalReason};
 use super::handshake::{Credentials, accept};
 use super::peers::Peers;
 use super::send_queue::{BATCH_BYTES_MAX, COMMITS_IN_FLIGHT_MAX, IN_FLIGHT_MAX};
-use super::{InboundHandler, Lane, ResponseFuture};
+use super::{Channel, InboundHandler, Lane, ResponseFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -43,6 +43,7 @@ pub(super) struct InboundConnections {
 struct InboundConnection {
     /// 0 during the handshake, and for a non-member.
     from: u64,
+    channel: Channel,
     remote: SocketAddr,
     task: Task,
 }
@@ -81,17 +82,18 @@ impl InboundConnections {
         let _ = self.handlers.acquire_many(HANDLERS_MAX as u32).await;
     }
 
-    /// Records the peer of a connection, and closes its older connection, which is or will be half-open.
-    fn identify_peer(&self, number: u64, from: u64) {
+    /// Records the peer of a connection, and closes its older connection of that channel, which is or will be half-open.
+    fn identify_peer(&self, number: u64, from: u64, channel: Channel) {
         let mut connections = self.connections();
         let Some(remote) = connections.get_mut(&number).map(|connection| {
             connection.from = from;
+            connection.channel = channel;
             connection.remote
         }) else {
             return;
         };
         connections.retain(|other, older| {
-            let replaced = from != 0 && older.from == from && *other < number;
+            let replaced = from != 0 && older.from == from && older.channel == channel && *other < number;
             if replaced && older.remote.ip() != remote.ip() && self.throttle.is_due(from, "two addresses") {
                 tracing::warn!(from, %remote, earlier = %older.remote, "a peer connected from another address: is its data \
                      directory used by two processes?");
@@ -133,8 +135,8 @@ pub(super) async fn listen(inbound: Arc<InboundConnections>, listener: TcpListen
             inbound.log_disconnect(0, remote, &DisconnectReason::TooManyConnections(CONNECTIONS_MAX));
             continue;
         }
-        let serving = serve(inbound.clone(), number, stream, remote);
-        connections.insert(number, InboundConnection { from: 0, remote, task: spawn("peer connection", serving) });
+        let task = spawn("peer connection", serve(inbound.clone(), number, stream, remote));
+        connections.insert(number, InboundConnection { from: 0, channel: Channel::Data, remote, task });
     }
 }
 
@@ -150,8 +152,8 @@ async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream,
         None => Box::new(stream),
     };
     let (mut incoming, mut outgoing) = halves(stream);
-    let from = match accept(local, &mut incoming, &mut outgoing).await {
-        Ok(from) => from,
+    let (from, channel) = match accept(local, &mut incoming, &mut outgoing).await {
+        Ok(accepted) => accepted,
         Err(disconnect) => {
             if matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == RefusalReason::OtherNode)
             {
@@ -160,10 +162,10 @@ async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream,
             return inbound.log_disconnect(0, remote, &disconnect);
         }
     };
-    inbound.identify_peer(number, from);
+    inbound.identify_peer(number, from, channel);
     inbound.peers.on_inbound_connection(from);
     let responses = Arc::new(ResponseQueue::default());
-    let reading = read_loop(from, &inbound, &responses, &mut incoming);
+    let reading = read_loop(from, channel, &inbound, &responses, &mut incoming);
     let disconnect = first(reading, write_loop(local, from, &responses, &mut outgoing)).await;
     if let Some(refusal) = disconnect.goodbye(local) {
         outgoing.goodbye(&mut incoming, &Frame::Refusal(refusal).bytes()).await;
@@ -263,6 +265,7 @@ impl Drop for InFlightRequest {
 
 async fn read_loop(
     from: u64,
+    channel: Channel,
     inbound: &InboundConnections,
     responses: &Arc<ResponseQueue>,
     incoming: &mut Incoming,
@@ -278,7 +281,12 @@ async fn read_loop(
                 handlers.push(inbound.threads.spawn("reads of a peer", serve_batch(std::mem::take(&mut reads))));
             }
         }
-        match incoming.frame(FRAME_BYTES_MAX).await {
+        let frame = match channel {
+            Channel::Data => incoming.frame_or_ping(FRAME_BYTES_MAX).await,
+            // A pong without a ping would count as a short round trip.
+            Channel::Control => incoming.frame(FRAME_BYTES_MAX).await,
+        };
+        match frame {
             Ok(Frame::Messages(messages)) if from != 0 => inbound.receiver.messages(from, messages),
             Ok(Frame::Request { number, body }) => {
                 let open = responses.change(|state| {

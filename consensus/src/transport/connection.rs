@@ -9,12 +9,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf, split};
-use vivarium_storage::runtime::{Instant, now, timeout};
+use vivarium_storage::runtime::{Instant, mutant, now, timeout};
 
 /// The idle timeout. The dialer pings every second, and the acceptor responds.
 const SILENCE_MAX: Duration = Duration::from_millis(2_500);
 /// The assumed minimum bandwidth, which extends the timeout while written bytes may still be in transit.
 const BYTES_PER_SECOND_MIN: u64 = 1 << 20;
+/// So many bytes received count as a ping, since the real one may wait behind them for longer than the idle timeout.
+const PING_BYTES: usize = 256 << 10;
 /// The default read size.
 const READ_BYTES: usize = 64 << 10;
 /// The maximum read size, so that memory grows with the bytes received rather than the length announced.
@@ -54,6 +56,8 @@ pub(super) struct Incoming {
     buffer: Vec<u8>,
     /// Where in the buffer the next frame starts.
     start: usize,
+    /// Bytes received since they last counted as a ping.
+    unacknowledged_bytes: usize,
     last_heard: Arc<LastHeard>,
 }
 
@@ -68,7 +72,7 @@ pub(super) fn halves(stream: Box<dyn Duplex>) -> (Incoming, Outgoing) {
     let (read, write) = split(stream);
     let last_heard = Arc::new(LastHeard(Mutex::new((now(), 0))));
     (
-        Incoming { half: read, buffer: Vec::new(), start: 0, last_heard: last_heard.clone() },
+        Incoming { half: read, buffer: Vec::new(), start: 0, unacknowledged_bytes: 0, last_heard: last_heard.clone() },
         Outgoing { half: write, last_heard },
     )
 }
@@ -102,14 +106,34 @@ impl Incoming {
     /// The connection closed or timed out, or the frame is malformed.
     pub async fn frame(&mut self, bytes_max: usize) -> Result<Frame, DisconnectReason> {
         loop {
-            match Frame::take(&self.buffer[self.start..], bytes_max)? {
-                Ok((frame, taken)) => {
-                    self.start += taken;
-                    return Ok(frame);
-                }
+            match self.buffered_frame(bytes_max)? {
+                Ok(frame) => return Ok(frame),
                 Err(missing) => self.fill_buffer(missing).await?,
             }
         }
+    }
+
+    /// As [`Incoming::frame`], but also returns a ping after each [`PING_BYTES`], even in the middle of a frame.
+    ///
+    /// # Errors
+    /// As [`Incoming::frame`].
+    pub async fn frame_or_ping(&mut self, bytes_max: usize) -> Result<Frame, DisconnectReason> {
+        while self.unacknowledged_bytes < PING_BYTES || mutant("long-frame-is-silence") {
+            match self.buffered_frame(bytes_max)? {
+                Ok(frame) => return Ok(frame),
+                Err(missing) => self.fill_buffer(missing).await?,
+            }
+        }
+        self.unacknowledged_bytes = 0;
+        Ok(Frame::Ping)
+    }
+
+    /// The next frame if it has arrived, or else the least number of missing bytes.
+    fn buffered_frame(&mut self, bytes_max: usize) -> Result<Result<Frame, usize>, DisconnectReason> {
+        Ok(Frame::take(&self.buffer[self.start..], bytes_max)?.map(|(frame, taken)| {
+            self.start += taken;
+            frame
+        }))
     }
 
     /// True if a whole frame has arrived, so that [`Incoming::frame`] will not wait.
@@ -128,7 +152,10 @@ impl Incoming {
             let (limit, until) = self.last_heard.limit();
             match timeout(until.saturating_duration_since(now()), self.half.read_buf(&mut self.buffer)).await {
                 Ok(Ok(0)) => return Err(DisconnectReason::Closed),
-                Ok(Ok(_)) => break,
+                Ok(Ok(bytes)) => {
+                    self.unacknowledged_bytes = self.unacknowledged_bytes.saturating_add(bytes);
+                    break;
+                }
                 // TLS reports a close without `close_notify` as an error.
                 Ok(Err(error)) if error.kind() == ErrorKind::UnexpectedEof => return Err(DisconnectReason::Closed),
                 Ok(Err(error)) => return Err(super::tls::read_failure(&error)),

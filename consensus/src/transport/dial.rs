@@ -1,6 +1,7 @@
 //! The outbound connection to one peer, maintained for as long as the peer is in the address book.
 
 use super::connection::{Duplex, Incoming, Outgoing, first, halves};
+use super::control::{self, CONTROL_PROTOCOL, Channel, Control};
 use super::disconnect::{DisconnectReason, LogThrottle};
 use super::frame::{FRAME_BYTES_MAX, Frame};
 use super::handshake::{Credentials, Endpoint, identify, open};
@@ -10,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
-use vivarium_storage::runtime::{Instant, now, reset_due, sleep, sometimes, timeout};
+use vivarium_storage::runtime::{Instant, now, reset_due, sleep, sometimes, spawn, timeout};
 
 /// How long the operating system may take to connect.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
@@ -28,6 +29,7 @@ const BATCH_BYTES_KEPT: usize = 2 << 20;
 pub(super) struct Peer {
     pub node: u64,
     pub queue: SendQueue,
+    pub control: Control,
     state: Mutex<PeerState>,
     moved: Notify,
     /// Signalled when the peer connects to this node while the outbound connection is down.
@@ -47,14 +49,28 @@ impl Peer {
     pub fn new(node: u64, address: String, local: &Credentials) -> Peer {
         let since_micros = local.runtime.now_micros();
         let state = PeerState { address, connected: false, removed: false, since_micros, last_error: None };
-        Peer { node, queue: SendQueue::new(), state: Mutex::new(state), moved: Notify::new(), called: Notify::new() }
+        Peer {
+            node,
+            queue: SendQueue::new(),
+            control: Control::new(),
+            state: Mutex::new(state),
+            moved: Notify::new(),
+            called: Notify::new(),
+        }
+    }
+
+    pub fn queue_of(&self, channel: Channel) -> &SendQueue {
+        match channel {
+            Channel::Data => &self.queue,
+            Channel::Control => &self.control.queue,
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, PeerState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn address(&self) -> String {
+    pub fn address(&self) -> String {
         self.state().address.clone()
     }
 
@@ -112,6 +128,7 @@ impl Peer {
 
     pub fn status(&self) -> PeerStatus {
         let (queued_bytes, dropped_messages) = self.queue.statistics();
+        let (control_bytes, control_messages) = self.control.queue.statistics();
         let state = self.state();
         PeerStatus {
             node: self.node,
@@ -119,8 +136,9 @@ impl Peer {
             connected: state.connected,
             since_micros: state.since_micros,
             last_error: state.last_error.clone(),
-            queued_bytes,
-            dropped_messages,
+            queued_bytes: queued_bytes + control_bytes,
+            dropped_messages: dropped_messages + control_messages,
+            round_trip: self.control.round_trip(),
         }
     }
 }
@@ -136,9 +154,15 @@ pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>
                 if throttle.is_due_at(peer.node, peer.address(), "connected") {
                     tracing::info!(peer = peer.node, address = peer.address(), "connected to a peer");
                 }
+                let control = (peer.queue.protocol() >= CONTROL_PROTOCOL)
+                    .then(|| spawn("peer control", control::maintain(local.clone(), peer.clone())));
                 let disconnect = run_connection(&local, &peer, &mut incoming, &mut outgoing).await;
                 peer.queue.lost();
                 peer.set_connected(&local, false, Some(&disconnect));
+                if let Some(control) = control {
+                    control.end().await;
+                    peer.control.close();
+                }
                 if let Some(refusal) = disconnect.goodbye(&local) {
                     outgoing.goodbye(&mut incoming, &Frame::Refusal(refusal).bytes()).await;
                 }
@@ -180,7 +204,7 @@ pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>
 }
 
 /// Exponential backoff, jittered between half and all of its value.
-fn backoff(failures: u32, random: u64) -> Duration {
+pub(super) fn backoff(failures: u32, random: u64) -> Duration {
     let whole = BACKOFF_MS_MIN.saturating_mul(1 << failures.min(16)).min(BACKOFF_MS_MAX);
     Duration::from_millis(whole / 2 + random % (whole / 2 + 1))
 }
@@ -200,7 +224,7 @@ pub(super) async fn find(local: &Credentials, address: &str) -> Result<Endpoint,
     identify(local, &mut incoming, &mut outgoing).await
 }
 
-async fn connected(local: &Credentials, address: &str) -> Result<(Incoming, Outgoing), DisconnectReason> {
+pub(super) async fn connected(local: &Credentials, address: &str) -> Result<(Incoming, Outgoing), DisconnectReason> {
     let connecting = timeout(CONNECT_MAX, TcpStream::connect(address)).await;
     let unreachable = |error: std::io::Error| DisconnectReason::Unreachable(error.to_string());
     let stream = connecting.map_err(|_| DisconnectReason::TimedOut("connection", CONNECT_MAX))?.map_err(unreachable)?;
@@ -210,7 +234,10 @@ async fn connected(local: &Credentials, address: &str) -> Result<(Incoming, Outg
         Some(tls) => tls.dial(address, stream).await?,
         None => Box::new(stream),
     };
-    Ok(halves(stream))
+    Ok(halves(match local.link_delays.get(address) {
+        Some(delay) => delay.apply(stream),
+        None => stream,
+    }))
 }
 
 /// Sends queued data and receives responses until the connection ends.
@@ -228,17 +255,19 @@ async fn run_connection(
             DisconnectReason::AddressChanged
         }
     };
-    first(first(read_loop(local, peer, incoming), write_loop(local, peer, outgoing)), moved).await
+    let reading = read_loop(local, peer, Channel::Data, incoming);
+    first(first(reading, write_loop(local, peer, Channel::Data, outgoing)), moved).await
 }
 
-async fn read_loop(local: &Credentials, peer: &Peer, incoming: &mut Incoming) -> DisconnectReason {
+pub(super) async fn read_loop(local: &Credentials, peer: &Peer, channel: Channel, incoming: &mut Incoming) -> DisconnectReason {
     loop {
         match incoming.frame(FRAME_BYTES_MAX).await {
             Ok(Frame::Response { number, body }) => {
-                if !peer.queue.respond(number, body) {
+                if !peer.queue_of(channel).respond(number, body) {
                     return DisconnectReason::UnexpectedFrame("a response without a request");
                 }
             }
+            Ok(Frame::Pong) if channel == Channel::Control => peer.control.note_pong(),
             Ok(Frame::Pong) => {}
             Ok(Frame::Refusal(refusal)) => return refusal.refused(local, peer.node),
             Ok(_) => return DisconnectReason::UnexpectedFrame("a frame other than a response"),
@@ -247,16 +276,19 @@ async fn read_loop(local: &Credentials, peer: &Peer, incoming: &mut Incoming) ->
     }
 }
 
-async fn write_loop(local: &Credentials, peer: &Peer, outgoing: &mut Outgoing) -> DisconnectReason {
+pub(super) async fn write_loop(local: &Credentials, peer: &Peer, channel: Channel, outgoing: &mut Outgoing) -> DisconnectReason {
     let mut batch = Vec::new();
-    let mut ping_at = now() + PING_EVERY;
+    let mut ping_at = if channel == Channel::Control { now() } else { now() + PING_EVERY };
     loop {
         batch.clear();
         batch.shrink_to(BATCH_BYTES_KEPT);
-        let waited = timeout(ping_at.saturating_duration_since(now()), peer.queue.take(&mut batch)).await;
+        let waited = timeout(ping_at.saturating_duration_since(now()), peer.queue_of(channel).take(&mut batch)).await;
         if waited.is_err() || now() >= ping_at {
             Frame::Ping.put(&mut batch);
             ping_at = now() + PING_EVERY;
+            if channel == Channel::Control {
+                peer.control.note_ping();
+            }
         }
         if reset_due(local.node, peer.node) {
             return DisconnectReason::Simulated;

@@ -4,12 +4,14 @@
 //! nonce. It is valid once, in one direction, for these two nodes and this protocol.
 
 use super::connection::{Incoming, Outgoing};
+use super::control::{CONTROL_PROTOCOL, Channel};
 use super::disconnect::{DisconnectReason, refusal};
 use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, RefusalReason};
 use super::tls::Tls;
-use super::{Secret, UNASSIGNED};
+use super::{LinkDelay, Secret, UNASSIGNED};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use uuid::Uuid;
@@ -27,6 +29,8 @@ pub(super) struct Credentials {
     pub epoch: Epoch,
     pub secret: Secret,
     pub tls: Option<Tls>,
+    /// Simulated links, by the address that is dialled.
+    pub link_delays: BTreeMap<String, LinkDelay>,
     pub runtime: Runtime,
     pub loopback: LoopbackDetector,
 }
@@ -161,9 +165,21 @@ pub(super) async fn open(
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
 ) -> Result<u16, DisconnectReason> {
-    let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, local.hello(to), incoming, outgoing)).await;
-    let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
-    finished(local, opened, incoming, outgoing).await.map(|challenge| challenge.protocol)
+    greet(local, local.hello(to), incoming, outgoing).await.map(|challenge| challenge.protocol)
+}
+
+/// As [`open`], for a control connection. Its hello offers no protocol without such connections, so an earlier release
+/// refuses it, and does not take it for a newer data connection.
+///
+/// # Errors
+/// As [`open`].
+pub(super) async fn open_control(
+    local: &Credentials,
+    to: u64,
+    incoming: &mut Incoming,
+    outgoing: &mut Outgoing,
+) -> Result<(), DisconnectReason> {
+    greet(local, Hello { protocol_min: CONTROL_PROTOCOL, ..local.hello(to) }, incoming, outgoing).await.map(drop)
 }
 
 /// Performs a handshake as a non-member, to learn which node is listening.
@@ -177,10 +193,19 @@ pub(super) async fn identify(
 ) -> Result<Endpoint, DisconnectReason> {
     let hello = Hello { from: 0, ..local.hello(0) };
     *local.loopback.newest() = (hello.nonce, false);
+    let node = greet(local, hello, incoming, outgoing).await?.node;
+    Ok(if local.loopback.newest().1 { Endpoint::Itself } else { Endpoint::Node(node) })
+}
+
+async fn greet(
+    local: &Credentials,
+    hello: Hello,
+    incoming: &mut Incoming,
+    outgoing: &mut Outgoing,
+) -> Result<Challenge, DisconnectReason> {
     let opened = timeout(HANDSHAKE_MAX, dialer_handshake(local, hello, incoming, outgoing)).await;
     let opened = opened.unwrap_or(Err(DisconnectReason::TimedOut("answer to the handshake", HANDSHAKE_MAX)));
-    let node = finished(local, opened, incoming, outgoing).await?.node;
-    Ok(if local.loopback.newest().1 { Endpoint::Itself } else { Endpoint::Node(node) })
+    finished(local, opened, incoming, outgoing).await
 }
 
 /// Exchanges the handshake frames, and returns the peer's verified challenge.
@@ -209,7 +234,7 @@ async fn dialer_handshake(
     }
 }
 
-/// Performs the acceptor's handshake, and returns the peer's id: 0 for a non-member.
+/// Performs the acceptor's handshake, and returns the peer's id, 0 for a non-member, and what the connection is for.
 ///
 /// # Errors
 /// Either side refused. A local refusal is sent to the peer first.
@@ -217,7 +242,7 @@ pub(super) async fn accept(
     local: &Credentials,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<u64, DisconnectReason> {
+) -> Result<(u64, Channel), DisconnectReason> {
     let taken = timeout(HANDSHAKE_MAX, acceptor_handshake(local, incoming, outgoing)).await;
     finished(local, taken.unwrap_or(Err(DisconnectReason::TimedOut("handshake", HANDSHAKE_MAX))), incoming, outgoing)
         .await
@@ -227,7 +252,7 @@ async fn acceptor_handshake(
     local: &Credentials,
     incoming: &mut Incoming,
     outgoing: &mut Outgoing,
-) -> Result<u64, DisconnectReason> {
+) -> Result<(u64, Channel), DisconnectReason> {
     incoming.magic().await?;
     // Send the magic first, so that the peer can decode a refusal.
     outgoing.write(&MAGIC).await?;
@@ -246,7 +271,7 @@ async fn acceptor_handshake(
         return Err(RefusalReason::WrongSecret.refusing(&hello, local));
     }
     outgoing.write(&Frame::Welcome.bytes()).await?;
-    Ok(hello.from)
+    Ok((hello.from, if hello.protocol_min == CONTROL_PROTOCOL { Channel::Control } else { Channel::Data }))
 }
 
 /// The response to an HTTP client that connects to the peer port.
@@ -287,6 +312,7 @@ mod tests {
             epoch: Epoch(1_795_000_000_000_000),
             secret: Secret([secret; 32]),
             tls: None,
+            link_delays: BTreeMap::new(),
             runtime,
             loopback: LoopbackDetector::default(),
         }
@@ -339,11 +365,11 @@ mod tests {
             "the address belongs to node 2, not to node 3: correct the address of node 3, or, if its data is lost, run \
              `vivarium cluster remove 3`"
         );
-        let (here, there) = refused(Hello { protocol_min: 3, protocol_max: 4, ..hello.clone() });
-        assert_eq!(here, "node 1 speaks the peer protocols 3 to 4, this node 1 to 2: upgrade this node");
-        assert_eq!(there, "node 2 speaks the peer protocols 1 to 2, this node 1 to 2: upgrade node 2");
+        let (here, there) = refused(Hello { protocol_min: 4, protocol_max: 5, ..hello.clone() });
+        assert_eq!(here, "node 1 speaks the peer protocols 4 to 5, this node 1 to 3: upgrade this node");
+        assert_eq!(there, "node 2 speaks the peer protocols 1 to 3, this node 1 to 3: upgrade node 2");
         let (here, _) = refused(Hello { protocol_min: 0, protocol_max: 0, ..hello.clone() });
-        assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 2: upgrade node 1");
+        assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 3: upgrade node 1");
         let before = "belongs to the cluster before its recovery of 2026-11-18T11:06:40Z";
         let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
                     with an empty one";
@@ -355,7 +381,7 @@ mod tests {
         let after = "node 1 to the one after it";
         assert_eq!(here, format!("this node {before}, {after}: stop this node, {anew}"));
         assert_eq!(there, format!("node 2 {before}: stop node 2, {anew}"));
-        assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 2);
+        assert_eq!(local.challenge(&Hello { protocol_max: 9, ..hello.clone() }).unwrap().protocol, 3);
         assert_eq!(local.challenge(&Hello { protocol_max: 1, ..hello.clone() }).unwrap().protocol, 1);
         assert_eq!(local.challenge(&Hello { to: 0, from: 0, epoch: Epoch(0), ..hello }).unwrap().node, 2);
     }

@@ -1,10 +1,12 @@
 //! The peer transport: best-effort Raft messages, and requests whose errors state whether they may have been delivered.
 //!
-//! Each node dials every other node and sends on that connection; responses return on the same one. Both sides
-//! authenticate with the cluster secret first. See `docs/internals/wire.md`.
+//! Each node dials every other node and sends on that connection; responses return on the same one. Heartbeats have a
+//! second one. Both sides authenticate with the cluster secret first. See `docs/internals/wire.md`.
 
 mod accept;
 mod connection;
+mod control;
+mod delay;
 mod dial;
 mod disconnect;
 mod frame;
@@ -17,6 +19,8 @@ mod tests;
 #[cfg_attr(madsim, path = "tls_simulated.rs")]
 mod tls;
 
+pub(crate) use control::Channel;
+pub use delay::LinkDelay;
 pub(crate) use handshake::Endpoint;
 pub(crate) use lane::Lane;
 
@@ -43,6 +47,11 @@ use vivarium_storage::wal::GroupId;
 
 /// How often a request's wait policy is re-evaluated: a fraction of an election timeout.
 const WAIT_POLICY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A timeout that depends on a peer lasts at least so many round trips to it.
+const ROUND_TRIPS_PER_TIMEOUT: u32 = 4;
+/// The longest round trip that timeouts follow. The handshake's fixed timeout allows no more.
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 
 /// The id under which a new folder listens until it is assigned one. It accepts connections only from non-members.
 pub(crate) const UNASSIGNED: u64 = u64::MAX;
@@ -89,6 +98,8 @@ pub(crate) struct TransportOptions {
     pub listen: String,
     /// TLS, when the network is not private. All nodes of a cluster have it, or none.
     pub tls: Option<PeerTls>,
+    /// Simulated links, by the address that is dialled.
+    pub link_delays: BTreeMap<String, LinkDelay>,
     /// Nonces and the jitter between attempts.
     pub runtime: Runtime,
 }
@@ -154,6 +165,8 @@ pub(crate) struct PeerStatus {
     pub queued_bytes: usize,
     /// Total Raft messages dropped locally.
     pub dropped_messages: u64,
+    /// As last measured; `None` before that, and to a peer below protocol 3.
+    pub round_trip: Option<Duration>,
 }
 
 /// The connections of one node. Clones share them; they end with `close`, or with the last clone.
@@ -178,15 +191,15 @@ impl Transport {
     /// # Errors
     /// `Listen` when the address cannot be bound.
     pub async fn start(options: TransportOptions, receiver: Arc<dyn InboundHandler>) -> Result<Transport> {
-        let TransportOptions { cluster, node, epoch, secret, listen, tls, runtime } = options;
+        let TransportOptions { cluster, node, epoch, secret, listen, tls, link_delays, runtime } = options;
         assert!(node != 0, "a node that listens has a number");
         let tls = load_tls(&listen, tls.as_ref())?;
         let failed = |error: std::io::Error| Error::Listen { address: listen.clone(), reason: error.to_string() };
         let threads = runtime.priority_threads();
         let listener = bind(&threads, &listen).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?.to_string();
-        let local =
-            Arc::new(Credentials { cluster, node, epoch, secret, tls, runtime, loopback: LoopbackDetector::default() });
+        let loopback = LoopbackDetector::default();
+        let local = Arc::new(Credentials { cluster, node, epoch, secret, tls, link_delays, runtime, loopback });
         let throttle = Arc::new(LogThrottle::default());
         let peers = Arc::new(Peers::new(threads.clone()));
         let inbound = Arc::new(InboundConnections::new(local.clone(), receiver, peers.clone(), throttle.clone()));
@@ -212,21 +225,22 @@ impl Transport {
     }
 
     /// Sends a Raft message, or drops it if the peer is unknown or its queue is full. Never blocks.
-    pub fn send(&self, to: u64, group: GroupId, message: Vec<u8>) {
+    pub fn send(&self, to: u64, channel: Channel, group: GroupId, message: Vec<u8>) {
         let peer = match self.inner.peers.get(to) {
             Ok(peer) => peer,
             Err(error) => return tracing::debug!(to, group = group.0, %error, "a message is dropped"),
         };
+        let channel = if channel == Channel::Control && peer.control.is_open() { channel } else { Channel::Data };
         match message_fault(self.inner.local.node, to) {
-            MessageFault::Deliver => peer.queue.push(group, message),
+            MessageFault::Deliver => peer.queue_of(channel).push(group, message),
             MessageFault::Drop => {}
             MessageFault::Duplicate => {
-                peer.queue.push(group, message.clone());
-                peer.queue.push(group, message);
+                peer.queue_of(channel).push(group, message.clone());
+                peer.queue_of(channel).push(group, message);
             }
             MessageFault::Delay(duration) => spawn("delayed message", async move {
                 sleep(duration).await;
-                peer.queue.push(group, message);
+                peer.queue_of(channel).push(group, message);
             })
             .detach(),
         }
@@ -296,6 +310,12 @@ impl Transport {
     /// The protocol of the latest connection to `node`; 0 before the first.
     pub fn protocol(&self, node: u64) -> u16 {
         self.inner.peers.get(node).map_or(0, |peer| peer.queue.protocol())
+    }
+
+    /// The shortest timeout that suits the distance to `node`; zero while that is unknown.
+    pub fn timeout_min(&self, node: u64) -> Duration {
+        let round_trip = self.inner.peers.get(node).ok().and_then(|peer| peer.control.round_trip());
+        ROUND_TRIPS_PER_TIMEOUT * round_trip.unwrap_or_default().min(ROUND_TRIP_MAX)
     }
 
     /// The status of every peer, by ascending id.
@@ -372,6 +392,7 @@ pub(crate) async fn request_once(
         epoch: Epoch::default(),
         secret,
         tls,
+        link_delays: BTreeMap::new(),
         runtime,
         loopback: LoopbackDetector::default(),
     };

@@ -49,6 +49,7 @@ impl MockPeer {
             secret: token.secret.clone(),
             listen: options.cluster.as_ref().unwrap().listen.clone(),
             tls: None,
+            link_delays: BTreeMap::new(),
             runtime: options.runtime.clone(),
         };
         let transport = Transport::start(options, Arc::new(self)).await.unwrap();

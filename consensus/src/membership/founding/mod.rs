@@ -63,6 +63,7 @@ pub async fn found_or_join(dir: &Path, options: &ClusterOptions, token: &Token, 
         secret: token.secret.clone(),
         listen: options.listen.clone(),
         tls: options.tls.clone(),
+        link_delays: options.link_delays.clone(),
         runtime: runtime.clone(),
     };
     let transport = Transport::start(listen, newcomer.clone()).await?;

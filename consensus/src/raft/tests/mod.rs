@@ -1,6 +1,7 @@
 //! Groups of several nodes over real logs: nothing in this crate may assume that a node is alone.
 
 mod disks;
+mod distance;
 mod rounds;
 
 use super::snapshot::SnapshotMeta;

@@ -5,7 +5,7 @@ use crate::raft_loop::PendingReads;
 use tokio::sync::oneshot;
 
 /// A settled cluster, its leader and the followers.
-fn elected(size: u64) -> (Cluster, u64, Vec<u64>) {
+pub(super) fn elected(size: u64) -> (Cluster, u64, Vec<u64>) {
     let mut cluster = Cluster::new(size);
     let leader = cluster.elect();
     cluster.tick();
@@ -13,7 +13,7 @@ fn elected(size: u64) -> (Cluster, u64, Vec<u64>) {
 }
 
 /// Begins a read on each of `nodes`, and returns the number of messages until the cluster has settled.
-fn read(cluster: &mut Cluster, nodes: &[u64], number: u64) -> usize {
+pub(super) fn read(cluster: &mut Cluster, nodes: &[u64], number: u64) -> usize {
     cluster.delivered = 0;
     for node in nodes {
         cluster.node(*node).group.step(GroupInput::ReadIndex(number)).unwrap();
@@ -65,7 +65,8 @@ fn the_loss_of_the_fastest_voter_delays_a_read_until_the_next_tick() {
 
 #[test]
 fn a_request_behind_a_round_in_flight_sees_the_commits_before_it() {
-    let (mut cluster, leader, followers) = elected(3);
+    // Of three voters, the leader and the asker would be a quorum without a round.
+    let (mut cluster, leader, followers) = elected(5);
     let node = cluster.node(leader);
     node.group.step(GroupInput::ReadIndex(1)).unwrap();
     let (delayed, _) = node.perform().unwrap();

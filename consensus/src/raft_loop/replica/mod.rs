@@ -2,6 +2,7 @@
 //!
 //! Invariant: purged <= checkpoint <= applied <= committed <= last.
 
+mod distance;
 mod leadership;
 mod proposals;
 mod ready;
@@ -14,6 +15,7 @@ use super::message::{DriverHandle, DriverMessage, QueueDepths};
 use super::message_sink::MessageSink;
 use super::read_index::PendingReads;
 use super::reconfiguration::{self, ReconfigurationStep};
+use super::renewal::Renewals;
 use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
@@ -28,7 +30,7 @@ use proposals::PendingCommit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
-use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
+use vivarium_storage::runtime::{Instant, Runtime, mutant, now, sometimes};
 use vivarium_storage::wal::{Completion, GroupId, Record};
 use vivarium_storage::{Store, Wal};
 
@@ -62,6 +64,9 @@ pub(super) struct Replica {
     /// Proposals awaiting commit, by log index.
     pending: BTreeMap<u64, PendingCommit>,
     reads: PendingReads,
+    renewals: Renewals,
+    /// Ticks since this node last led or heard from a leader.
+    leaderless_ticks: u64,
     leader_state: Option<LeaderState>,
     /// The term that [`Replica::leader_state`] belongs to.
     leader_term: u64,
@@ -93,6 +98,8 @@ impl Replica {
             context,
             pending: BTreeMap::new(),
             reads: PendingReads::default(),
+            renewals: Renewals::default(),
+            leaderless_ticks: 0,
             leader_state: None,
             leader_term: 0,
             dispatched,
@@ -112,7 +119,7 @@ impl Replica {
     pub fn queues(&self) -> QueueDepths {
         let peers = self.context.address_book.transport().map(Transport::peers).unwrap_or_default();
         QueueDepths {
-            readers: self.reads.len(),
+            readers: self.reads.len().saturating_sub(self.renewals.unanswered()),
             commits: self.pending.len(),
             waiting: self.context.progress.waiting_count(),
             unapplied_bytes: self.context.progress.queued_bytes(),
@@ -148,6 +155,9 @@ impl Replica {
         if self.install_number.is_some() {
             return Ok(());
         }
+        self.refuse_reads_if_cut_off();
+        self.renewals.tick(&mut self.reads, &self.context.progress, now());
+        self.follow_round_trips();
         self.step(GroupInput::Tick)?;
         self.hand_over_if_stalled()?;
         self.reconcile_configuration()

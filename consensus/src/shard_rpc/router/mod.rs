@@ -17,7 +17,7 @@ use vivarium_storage::engine::{ShardRefusal, ShardSet};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{Snapshot, Version};
 
-/// How long to wait for a replica before asking another one too.
+/// How long to wait for a nearby replica before asking another one too.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// The pause after all replicas of a shard have failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -144,10 +144,9 @@ impl LocalShards {
     /// A cover by the peers that have not failed, without suspected ones if possible.
     fn cover(&self, shards: ShardSet, failed: &BTreeSet<u64>) -> std::result::Result<Vec<(u64, ShardSet)>, ShardSet> {
         let client = &self.client;
-        let map = client.address_book.shard_map().ok_or(shards)?;
         let is_usable = |node| !failed.contains(&node);
-        map.cover(shards, client.node, |node| is_usable(node) && !client.suspects(node))
-            .or_else(|_| map.cover(shards, client.node, is_usable))
+        client.cover(shards, |node| is_usable(node) && !client.suspects(node))
+            .or_else(|_| client.cover(shards, is_usable))
     }
 }
 
@@ -205,8 +204,9 @@ impl Routing<'_> {
     /// Asks a replica, and other replicas too for as long as it is slow.
     async fn race(&self, call: &Call) -> Outcome {
         let mut asked = pin!(self.ask(call));
+        let patience = self.local.client.address_book.timeout_for(call.node, self.patience);
         loop {
-            if let Either::Left((outcome, _)) = select(&mut asked, pin!(sleep(self.patience))).await {
+            if let Either::Left((outcome, _)) = select(&mut asked, pin!(sleep(patience))).await {
                 return outcome;
             }
             // A planted bug: the work of a slow replica is given up.

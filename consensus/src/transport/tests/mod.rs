@@ -3,6 +3,8 @@
 mod batches;
 mod bytes;
 #[cfg(not(madsim))]
+mod control;
+#[cfg(not(madsim))]
 mod costs;
 mod refusals;
 #[cfg(madsim)]
@@ -77,6 +79,7 @@ fn options(node: u64, listen: &str) -> TransportOptions {
         secret,
         listen: listen.to_owned(),
         tls: None,
+        link_delays: BTreeMap::new(),
         runtime,
     }
 }
@@ -117,7 +120,7 @@ async fn messages_keep_their_order_and_requests_are_answered() {
     one.set_peers(address_book([(1, one.address()), (2, two.address())]));
     two.set_peers(address_book([(1, one.address()), (2, two.address())]));
     for nth in 0..1000u32 {
-        one.send(2, GroupId(nth % 3), nth.to_le_bytes().to_vec());
+        one.send(2, Channel::Data, GroupId(nth % 3), nth.to_le_bytes().to_vec());
     }
     heard_two.until(|recorder| recorder.heard.lock().unwrap().len() == 1000).await;
     let expected: Vec<_> = (0..1000u32).map(|nth| (1, GroupId(nth % 3), nth.to_le_bytes().to_vec())).collect();
@@ -155,7 +158,7 @@ async fn large_bodies_pass_and_larger_ones_are_refused() {
     assert_eq!(one.request(2, b"l".to_vec(), soon()).await.unwrap().len(), frame::BODY_BYTES_MAX);
     let body = vec![b'l'; frame::BODY_BYTES_MAX];
     assert_eq!(one.request(2, body, soon()).await.unwrap().len(), frame::BODY_BYTES_MAX);
-    one.send(2, GroupId(1), vec![1; 17 << 20]);
+    one.send(2, Channel::Data, GroupId(1), vec![1; 17 << 20]);
     heard_two.until(|recorder| recorder.heard.lock().unwrap().len() == 1).await;
     let larger = vec![0; frame::BODY_BYTES_MAX + 1];
     assert_eq!(one.request(2, larger, soon()).await, Err(RequestError::TooLarge));
@@ -271,7 +274,7 @@ async fn a_full_queue_drops_messages_and_counts_them() {
     one.set_peers(address_book([(2, two.address())]));
     // Nothing is written until this task yields.
     for _ in 0..5000 {
-        one.send(2, GroupId(1), vec![1]);
+        one.send(2, Channel::Data, GroupId(1), vec![1]);
     }
     assert_eq!(one.peers()[0].dropped_messages, 5000 - 4096);
     assert_eq!(one.peers()[0].queued_bytes, 4096 * 9);

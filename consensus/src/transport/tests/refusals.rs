@@ -100,6 +100,7 @@ async fn connected(two: &Transport) -> (Incoming, Outgoing) {
         epoch: Epoch::default(),
         secret: Secret([9; 32]),
         tls: None,
+        link_delays: BTreeMap::new(),
         runtime: Runtime::seeded(1),
         loopback: LoopbackDetector::default(),
     };
@@ -165,6 +166,7 @@ async fn a_non_member_cannot_send_raft_messages() {
         epoch: Epoch::default(),
         secret: Secret([9; 32]),
         tls: None,
+        link_delays: BTreeMap::new(),
         runtime: Runtime::seeded(1),
         loopback: LoopbackDetector::default(),
     };

@@ -197,7 +197,7 @@ fn injected_message_faults_take_effect() {
         machines.request(21, 22, b"x", 5_000).await.unwrap();
         let sending = Handle::current().get_node(machines.ids[&21]).unwrap().spawn(async move {
             for nth in 1..=4 {
-                transport.send(22, GroupId(1), vec![nth]);
+                transport.send(22, Channel::Data, GroupId(1), vec![nth]);
             }
         });
         sending.await.unwrap();
@@ -232,7 +232,7 @@ async fn endure(machines: &Machines, random: &Runtime) -> BTreeMap<u64, std::res
         }
         let running = machines.running.lock().unwrap().get(&node).cloned();
         if let Some((transport, _)) = running {
-            transport.send(other, GroupId(1), number.to_be_bytes().to_vec());
+            transport.send(other, Channel::Data, GroupId(1), number.to_be_bytes().to_vec());
             let (outcomes, deadline) = (outcomes.clone(), now() + Duration::from_millis((draw >> 32) % 1_500));
             askers.push(spawn("asker", async move {
                 let body = [&b"x"[..], &number.to_be_bytes()].concat();
@@ -302,7 +302,7 @@ fn story() -> String {
             }
             for (from, to) in [(1, 2), (2, 3), (1, 3), (2, 1)] {
                 let (transport, _) = machines.of(from).await;
-                transport.send(to, GroupId(1), vec![round as u8]);
+                transport.send(to, Channel::Data, GroupId(1), vec![round as u8]);
                 let response = machines.request(from, to, b"x", 200).await;
                 writeln!(reported, "{} {from}>{to} {response:?}", (now() - began).as_micros()).unwrap();
             }
