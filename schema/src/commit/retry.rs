@@ -40,6 +40,8 @@ pub(crate) struct Retry<'a> {
     /// Of the current attempt.
     pub(crate) deadline: Instant,
     pub(crate) cause: Option<RetryCause>,
+    /// The last attempt has conflicted and waited for its turn, and so for the commit that it conflicted with.
+    has_turn: bool,
 }
 
 impl Attempts {
@@ -57,7 +59,14 @@ impl<'a> Retry<'a> {
             RetryLimit::Deadline(deadline) => deadline,
             RetryLimit::Attempts { timeout, .. } => runtime::now() + timeout,
         };
-        Retry { node, options, attempts: Attempts::default(), deadline, cause: None }
+        Retry { node, options, attempts: Attempts::default(), deadline, cause: None, has_turn: false }
+    }
+
+    /// Where the next attempt begins. A strong read would keep all that wait behind it for a round trip to the leader.
+    pub(crate) fn next_snapshot(&mut self) -> Consistency {
+        // An attempt that is refused at a local snapshot is repeated, which a limit on attempts would count.
+        let is_local = std::mem::take(&mut self.has_turn) && matches!(self.options.limit, RetryLimit::Deadline(_));
+        if is_local { Consistency::Stale } else { Consistency::Strong }
     }
 
     /// Commits a transaction that needs no further checks.
@@ -77,7 +86,9 @@ impl<'a> Retry<'a> {
         }
         let ticket = self.options.is_queued.then_some(&mut self.attempts.ticket);
         if self.options.on_unknown_outcome != OnUnknownOutcome::Resolve || commit.idempotency.is_some() {
-            return submit(transaction, commit, ticket, self.deadline).await;
+            let outcome = submit(transaction, commit, ticket, self.deadline).await;
+            self.has_turn = self.options.is_queued && matches!(outcome, Err(Error::Conflict));
+            return outcome;
         }
         let runtime = self.node.runtime();
         let key = IdempotencyKey([runtime.random().to_be_bytes(), runtime.random().to_be_bytes()].concat());

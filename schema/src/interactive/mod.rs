@@ -26,6 +26,7 @@ pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Pla
 pub use find::KeyScan;
 pub use locks::{AdvisoryLock, LockHolder, LockOwner};
 pub use scan::{Nearest, Query, Scan, SortKey};
+pub use vivarium_consensus::Consistency;
 pub use write::Inserted;
 
 use crate::catalog::Collection;
@@ -40,7 +41,7 @@ use crate::database::transact::WriteChecks;
 use crate::view::View;
 use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
-use vivarium_consensus::{Consistency, Error, ReadLimit, Savepoint};
+use vivarium_consensus::{Error, ReadLimit, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{CollectionId, FieldId, Version};
 
@@ -85,8 +86,32 @@ impl Interactive {
         mode: Mode,
         deadline: Instant,
     ) -> BoxFuture<'f, Result<Interactive, TransactionError>> {
+        Interactive::begin_at(database, session, mode, Consistency::Strong, deadline)
+    }
+
+    /// As [`Interactive::begin`], at a snapshot that may be older. A caller is refused only as of the newest one. With
+    /// `Stale`, nothing that it reads may be shown before it has committed a write: see [`Interactive::is_newest`].
+    ///
+    /// # Errors
+    /// As [`Interactive::begin`].
+    pub fn begin_at<'f>(
+        database: &'f Database,
+        session: &'f Session,
+        mode: Mode,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<Interactive, TransactionError>> {
         Box::pin(async move {
-            let (caller, mut transaction) = database.authorize_newest(session, deadline).await?;
+            let consistency = match consistency {
+                Consistency::Within(age) if session.is_revocable() => Consistency::Within(age.min(REVOCATION_LAG_MAX)),
+                asked => asked,
+            };
+            let (caller, mut transaction) = match database.authorize_at(session, consistency, deadline).await {
+                Err(TransactionError::Failed(_)) if consistency != Consistency::Strong => {
+                    database.authorize_newest(session, deadline).await?
+                }
+                authorized => authorized?,
+            };
             if mode == Mode::ReadOnly {
                 transaction.read_only();
             }
@@ -134,6 +159,11 @@ impl Interactive {
     /// Its start time, used for defaults and update times.
     pub fn now_micros(&self) -> i64 {
         self.now_micros
+    }
+
+    /// Whether its snapshot is known to have every commit that was acknowledged before it began.
+    pub fn is_newest(&self) -> bool {
+        self.transaction.is_newest()
     }
 
     /// Whether a commit would write something.

@@ -103,14 +103,10 @@ impl Start<'_> {
         })
     }
 
-    /// Whether a mutation may be answered without a commit that would validate its credential: by a replay, or with its plan.
+    /// Whether a mutation may be answered with its plan, and so without a commit that would validate its credential.
     /// A preview or an action commits nothing there, so nothing would tell it that its snapshot is stale.
     fn may_skip_commit(&self, ready: &PreparedOperation) -> bool {
-        let Request { idempotency_key, explain, .. } = self.request;
-        ready.plan.is_preview
-            || ready.plan.is_action
-            || self.session.is_revocable()
-                && (idempotency_key.is_some() || ready.plan.idempotency.is_some() || explain.is_some())
+        ready.plan.is_preview || ready.plan.is_action || self.session.is_revocable() && self.request.explain.is_some()
     }
 
     /// The consistency that a query requests, raised to the level that authorizing its caller requires.
@@ -139,6 +135,9 @@ impl Start<'_> {
         drafted: &Prepared,
     ) -> Result<OpenTransaction, TransactionError> {
         let Consistency::AtLeast(version) = consistency else { return Ok(self.transaction(consistency).await?) };
+        if let Ok(Freshness::Stale(Some(age))) = drafted.as_ref().map(|ready| ready.freshness) {
+            return Ok(Box::pin(self.begin_within(version, age)).await?);
+        }
         let is_of_cursor = drafted.as_ref().is_ok_and(|ready| ready.bound.cursors().max() == Some(version));
         if is_of_cursor && self.database.node().store().is_ok_and(|store| store.position().version < version) {
             runtime::sometimes("a cursor leads a read to a newer state");
@@ -155,6 +154,19 @@ impl Start<'_> {
             },
             begun => Ok(begun?),
         }
+    }
+
+    /// Begins at `version` or later, and no more than `age` behind. A strong read meets both if the version is late.
+    async fn begin_within(&self, version: Version, age: Duration) -> Result<OpenTransaction, Error> {
+        let deadline = self.deadline.min(runtime::now() + VERSION_WAIT);
+        let consistency = match commit::begin(self.database.node(), Consistency::AtLeast(version), deadline).await {
+            Ok(transaction) if mutant("bound-ignored-with-version") => return Ok(transaction),
+            Ok(_) if self.bounds_staleness() => Consistency::Within(age.min(REVOCATION_LAG_MAX)),
+            Ok(_) => Consistency::Within(age),
+            Err(Error::DeadlineExceeded) => Consistency::Strong,
+            Err(error) => return Err(error),
+        };
+        self.transaction(consistency).await
     }
 
     /// Authorizes the caller in the operation's own transaction, and prepares the operation again if the draft does not fit.

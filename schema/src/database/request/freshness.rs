@@ -57,9 +57,8 @@ impl Freshness {
         };
         // The next page must not be older than the cursor's.
         match (request.at_least.max(bound.cursors().max()), age_max) {
-            // A minimum version and a maximum age together are met by a strong read.
-            (Some(version), None) => Consistency::AtLeast(version),
-            (Some(_), Some(_)) => Consistency::Strong,
+            // The caller checks a maximum age once it has the version.
+            (Some(version), _) => Consistency::AtLeast(version),
             (None, Some(age)) => Consistency::Within(age),
             (None, None) => Consistency::Stale,
         }

@@ -127,11 +127,18 @@ impl<'a> Mutation<'a> {
 
     /// The response; `None` if the operation must be planned again.
     async fn outcome(&self, first: OpenTransaction) -> Result<Option<Response>, TransactionError> {
+        let is_confirmed = first.is_newest() || !self.session.is_revocable();
         let first = Attempt::new(self.database, first, self.ready.caller.schema.clone());
         let options = self.options();
         let committed = self.database.transact_request(options, Some(first), |attempt| Box::pin(self.attempt(attempt)));
         let (answer, extensions, outcome) = match committed.await? {
-            Committed::Earlier(outcome) => return self.replayed(&outcome).map(Some),
+            Committed::Earlier(outcome) => {
+                // No commit validates the credential of a replay.
+                if !is_confirmed && !mutant("replay-skips-credential-check") {
+                    Box::pin(self.database.authorize_newest(self.session, self.deadline)).await?;
+                }
+                return self.replayed(&outcome).map(Some);
+            }
             Committed::Now(None, _) => return Ok(None),
             Committed::Now(Some((answer, extensions)), outcome) => (answer, extensions, outcome),
         };

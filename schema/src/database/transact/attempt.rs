@@ -46,8 +46,16 @@ impl<'a> Attempt<'a> {
     /// # Errors
     /// `NOT_FOUND` in a dropped database; those of the node.
     pub fn begin(database: &'a Database, deadline: Instant) -> BoxFuture<'a, Result<Attempt<'a>, TransactionError>> {
+        Attempt::begin_at(database, Consistency::Strong, deadline)
+    }
+
+    pub(super) fn begin_at(
+        database: &'a Database,
+        consistency: Consistency,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Attempt<'a>, TransactionError>> {
         Box::pin(async move {
-            let (mut transaction, schema) = database.begin_with_schema(Consistency::Strong, deadline).await?;
+            let (mut transaction, schema) = database.begin_with_schema(consistency, deadline).await?;
             database.inner.registration.check_live(&mut transaction)?;
             Ok(Attempt::new(database, transaction, schema))
         })

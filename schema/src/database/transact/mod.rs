@@ -30,7 +30,7 @@ pub(super) enum Committed<T> {
 
 impl Database {
     /// Runs `body` at the newest snapshot and commits its writes, after the triggers, the dual write and the quota check. Retries
-    /// after a conflict. If `body` fails, nothing is written.
+    /// after a conflict, at a snapshot that has the conflicting commit. If `body` fails, nothing is written.
     ///
     /// # Errors
     /// Those of `body` and of [`Database::commit`]; `NOT_FOUND` in a dropped database.
@@ -60,7 +60,7 @@ impl Database {
         loop {
             let mut attempt = match first.take() {
                 Some(attempt) => attempt,
-                None => Attempt::begin(self, retry.deadline).await?,
+                None => Attempt::begin_at(self, retry.next_snapshot(), retry.deadline).await?,
             };
             attempt.retry_cause = retry.cause;
             let result = body(&mut attempt).await;
