@@ -85,6 +85,7 @@ impl Context {
     /// Calls a function of advisory locks; `None` for any other name.
     pub(super) fn call_advisory(&self, name: &str, arguments: &[Value]) -> Result<Option<Value>> {
         let Some(function) = Function::of(name) else { return Ok(None) };
+        self.refuse_if_speculative()?;
         let (key, is_pair) = match arguments {
             [] => {
                 self.unlock_all();

@@ -62,6 +62,7 @@ impl Session<'_> {
         if self.script.is_some() {
             return Ok(());
         }
+        self.context.refuse_if_speculative()?;
         self.replay = None;
         if !self.wire.flush_until(runtime::now() + STALLED_AFTER)? {
             self.wait_for_reader()?;

@@ -8,6 +8,7 @@ use crate::scan::{LastSchema, Schema, SessionNumbers};
 use crate::tables::SearchPath;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::task::Poll;
@@ -42,6 +43,8 @@ pub(crate) struct Context {
     pub(super) locks: Mutex<super::advisory::Locks>,
     /// For `pg_cursors`. Each lives as long as its portal.
     pub(super) cursors: Mutex<Vec<Weak<Cursor>>>,
+    /// See [`Context::is_speculative`].
+    pub(super) is_speculative: AtomicBool,
     pub(super) schema: Mutex<LastSchema>,
     /// The system catalogs of the schema that was used last.
     pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,

@@ -1,5 +1,6 @@
 //! Runs one statement in the session's transaction, and sends its rows.
 
+use super::freshness::Sequel;
 use super::portal::{Lifetime, PortalState, StatementResult, Tag};
 use super::statement::{Plan, Statement};
 use super::transaction::Block;
@@ -31,6 +32,7 @@ impl Session<'_> {
         self.enter();
         let Some(syntax) = statement.syntax() else { return Ok(Some(StatementResult::default())) };
         self.context.start(&statement.text);
+        self.choose_snapshot(syntax, if self.is_last_statement() { Sequel::End } else { Sequel::Statements })?;
         if !statement.is_planned() {
             self.confirm_key()?;
         }

@@ -1,6 +1,7 @@
 //! The messages of the extended query protocol.
 
 use super::Session;
+use super::freshness::Sequel;
 use super::portal::{Lifetime, PortalState, StatementResult};
 use super::statement::Statement;
 use crate::port::StatementText;
@@ -26,6 +27,9 @@ impl Session<'_> {
             return Err(Error::syntax("cannot insert multiple commands into a prepared statement"));
         }
         let statement = Statement::new(statements.pop(), StatementText::new(text), text.len(), declared);
+        if let Some(syntax) = statement.syntax() {
+            self.choose_snapshot(syntax, Sequel::End)?;
+        }
         self.prepare(name, statement.in_trees(&trees))?;
         self.wire.output.message(b'1', &[]);
         Ok(())

@@ -13,6 +13,7 @@ mod copy_format;
 mod databases;
 mod execute;
 mod extended;
+mod freshness;
 pub(crate) mod functions;
 pub(crate) mod memory;
 mod portal;
@@ -43,6 +44,7 @@ use settings::{REPORTED, Settings};
 use statement::{Statement, Statements};
 use std::collections::VecDeque;
 use std::rc::Rc;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use transaction::{Block, Transaction};
@@ -107,6 +109,7 @@ impl<'w> Session<'w> {
             numbers: Mutex::default(),
             locks: Mutex::default(),
             cursors: Mutex::default(),
+            is_speculative: AtomicBool::new(false),
             port: port.clone(),
             database,
             database_name: startup.database,
@@ -173,7 +176,8 @@ impl<'w> Session<'w> {
             return Ok(());
         }
         self.record(step);
-        let result = self.perform(step);
+        // A speculation sends nothing, and only a step that fails is replayed.
+        let result = self.perform(step).and_then(|()| if self.context.is_speculative() { self.send_if_large() } else { Ok(()) });
         let code = match &result {
             Ok(()) => None,
             Err(SessionError::Failed(error) | SessionError::Fatal(error)) => Some(error.code),
@@ -186,6 +190,7 @@ impl<'w> Session<'w> {
                 self.fail(sqlstate::cancelled_by_admin())?;
             }
             Err(SessionError::Failed(error)) if self.replay_after(&error) => return Ok(()),
+            Err(SessionError::Failed(error)) if self.is_unconfirmed(&error) => self.fail(freshness::unconfirmed())?,
             Err(SessionError::Failed(error)) => self.fail(error)?,
             result => result?,
         }

@@ -16,6 +16,8 @@ const COUNTED_BYTES: usize = 64 << 10;
 /// The steps of a transaction, and the state before them.
 pub(super) struct Replay {
     pub attempts: Attempts,
+    /// A speculation has failed, so the next attempts take the newest snapshot.
+    pub needs_newest: bool,
     steps: Vec<SessionStep>,
     bytes: usize,
     memory: Held,
@@ -40,6 +42,7 @@ impl Session<'_> {
             let settings = self.context.settings().clone();
             self.replay = Some(Replay {
                 attempts: Attempts::default(),
+                needs_newest: false,
                 steps: Vec::new(),
                 bytes: 0,
                 memory: self.context.hold(),
@@ -58,10 +61,16 @@ impl Session<'_> {
         }
     }
 
-    /// Prepares a retry, if this error is a conflict and a retry is possible.
+    /// Whether a speculation has raised this error, which the newest snapshot may not cause.
+    pub(super) fn is_unconfirmed(&self, error: &Error) -> bool {
+        self.context.is_speculative() && error.code != SqlState::QUERY_CANCELED
+    }
+
+    /// Prepares a retry, if this error is a conflict or is unconfirmed, and a retry is possible.
     pub(super) fn replay_after(&mut self, error: &Error) -> bool {
-        let is_possible =
-            |replay: &Replay| error.code == SqlState::SERIALIZATION_FAILURE && runtime::now() < replay.deadline;
+        let is_unconfirmed = self.is_unconfirmed(error);
+        let is_wanted = is_unconfirmed || error.code == SqlState::SERIALIZATION_FAILURE;
+        let is_possible = |replay: &Replay| is_wanted && runtime::now() < replay.deadline;
         self.replay.take_if(|_| self.context.has_changed_session_locks());
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
         self.roll_back();
@@ -71,6 +80,7 @@ impl Session<'_> {
         self.statements = replay.statements.clone();
         *self.context.settings() = replay.settings.clone();
         replay.bytes = 0;
+        replay.needs_newest |= is_unconfirmed;
         replay.steps.drain(..).rev().for_each(|step| self.steps.push_front(step));
         self.context.port.handle.block_on(replay.attempts.back_off(&self.context.database));
         self.replay = Some(replay);

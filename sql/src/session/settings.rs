@@ -2,6 +2,7 @@
 //!
 //! Invariant: a value that would change how values are parsed or formatted is honoured or rejected, never ignored.
 
+use super::freshness::MAX_STALENESS;
 use super::setting_kind::{Kind, millis};
 use crate::port::encoding::Encoding;
 use crate::tables::SearchPath;
@@ -76,6 +77,7 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("transaction_isolation", "serializable", Kind::Isolation),
     ("transaction_read_only", "off", Kind::Boolean),
     ("transaction_timeout", "0", Kind::Millis),
+    (MAX_STALENESS, "0", Kind::Millis),
     ("work_mem", "256MB", Kind::Free),
     ("xmloption", "content", Kind::Free),
 ];

@@ -13,7 +13,8 @@ use crate::scan::TableSource;
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
 use std::future::poll_fn;
 use std::pin::pin;
-use vivarium_schema::interactive::{Interactive, Mode};
+use vivarium_schema::TransactionError;
+use vivarium_schema::interactive::{Consistency, Interactive, Mode};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime::{self, Instant, WorkMeter};
 
@@ -42,6 +43,8 @@ pub(super) struct Transaction {
     pub has_constraint_modes: bool,
     /// Its DDL, if it has changed the schema.
     pub schema_change: Option<SchemaChange>,
+    /// That of its snapshot, or of the next one, unless that is the newest.
+    pub consistency: Option<Consistency>,
     snapshot: Option<TableSource>,
     /// A statement has run in the snapshot, and was not only planned in it.
     is_snapshot_used: bool,
@@ -147,12 +150,18 @@ impl Session<'_> {
             source.refresh();
             return Ok(source.clone());
         }
-        let mut open = self.context.wait(Interactive::begin(
+        let mut open = self.context.wait(Interactive::begin_at(
             &self.context.database,
             &self.credential,
             mode,
+            self.transaction.consistency.unwrap_or(Consistency::Strong),
             self.context.deadline(),
         ))?;
+        if open.is_newest() {
+            self.transaction.consistency = None;
+        } else if self.transaction.consistency == Some(Consistency::Stale) {
+            self.context.begin_speculation();
+        }
         if let Some(now_micros) = self.transaction.now_micros {
             open.backdate(now_micros);
         }
@@ -224,8 +233,12 @@ impl Session<'_> {
         open.as_mut().map_or(Ok(()), |open| self.context.fence(open))?;
         match self.transaction.schema_change.take() {
             Some(change) => self.commit_schema_change(&change, open)?,
-            None => open.map_or(Ok(()), |open| self.commit_writes(open))?,
+            None => match open {
+                Some(open) => self.commit_writes(open)?,
+                None => self.context.refuse_if_speculative()?,
+            },
         }
+        self.context.end_speculation();
         (self.transaction, self.replay) = (Transaction::default(), None);
         self.portals.commit();
         self.context.end_transaction_locks();
@@ -248,10 +261,15 @@ impl Session<'_> {
             }
             polled
         }));
+        // Only a refusal has not reached the leader, and may be due to the snapshot.
+        if !matches!(committed, Err(TransactionError::Failed(_))) {
+            self.context.end_speculation();
+        }
         committed.map(drop).map_err(of_abort)
     }
 
     pub(super) fn roll_back(&mut self) {
+        self.context.end_speculation();
         if let Some(settings) = self.transaction.settings_before.take() {
             *self.context.settings() = settings;
         }
