@@ -139,8 +139,9 @@ sim: ## The simulation's quick set: saved plans, each profile and workload, mark
 # Long runs
 
 REALITY_SECONDS ?= 600
-reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, under kills, partitions, failing disks and replacement
-	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
+REGIONS ?= 0
+reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, under kills, partitions, failing disks and replacement; REGIONS=1 delays their links
+	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) VIVARIUM_REALITY_REGIONS=$(REGIONS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
 
 FIRST_RELEASE = d8eba8a
 LATER_RELEASES = 31a4b1a a5ad00c6

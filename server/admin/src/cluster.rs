@@ -7,6 +7,7 @@ use super::context::{database_of, session_of};
 use super::disk::DiskAlarm;
 use super::error::{refused, unexpected_of_node};
 use super::mutation::RefusedChange;
+use super::regions::{self, Region};
 use super::shards::SURVEY_COMPLEXITY;
 use super::status::Role;
 use async_graphql::{ComplexObject, Context, Enum, SimpleObject, Union};
@@ -42,6 +43,10 @@ pub struct Cluster {
     voters_max: usize,
     /// All nodes, in ascending order.
     members: Vec<Member>,
+    /// The regions in which the leader is to be, the best first.
+    preferred_regions: Vec<String>,
+    /// A sentence for each region whose loss the cluster would not survive, and for other flaws of its layout.
+    region_warnings: Vec<String>,
 }
 
 /// A node of the cluster.
@@ -92,6 +97,12 @@ impl Cluster {
         let nodes = context.data::<AppState>()?.databases().members_missing_keys().await.map_err(refused)?;
         Ok(nodes.into_iter().map(BigInt).collect())
     }
+
+    /// Its regions, by name. Asks every connected node for its round trips.
+    #[graphql(complexity = "SURVEY_COMPLEXITY + child_complexity")]
+    async fn regions(&self, context: &Context<'_>) -> async_graphql::Result<Vec<Region>> {
+        regions::regions(context.data::<AppState>()?.node()).await
+    }
 }
 
 impl Cluster {
@@ -103,6 +114,7 @@ impl Cluster {
         let members = node.members().map_err(|error| unexpected_of_node(&error))?;
         let (status, disks) = (node.status(), node.disk_alarms());
         let clocks = node.clock_status();
+        let survey = node.regions().map_err(|error| unexpected_of_node(&error))?;
         let member = |member: consensus::Member| {
             let disk_alarms = disks.get(&member.node).copied().map(DiskAlarm::of).unwrap_or_default();
             let clock_offset_seconds = clocks.offsets_micros.get(&member.node).map(|micros| *micros as f64 / 1e6);
@@ -116,6 +128,8 @@ impl Cluster {
             term: status.term.into(),
             peer_tls: node.has_peer_tls(),
             voters_max: node.voters_max(),
+            region_warnings: survey.warnings(),
+            preferred_regions: survey.preferred,
         })
     }
 }

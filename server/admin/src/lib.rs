@@ -26,6 +26,7 @@ mod mutation;
 mod page;
 mod privileges;
 mod query;
+mod regions;
 mod root;
 mod running;
 mod setup_warnings;

@@ -35,7 +35,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         | ("Mutation", "compact")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
         | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves" | "cancelRemoval")
-        | ("Mutation", "removeMember" | "transferLeadership") => Privilege::ClusterAdmin,
+        | ("Mutation", "removeMember" | "transferLeadership" | "preferRegions") => Privilege::ClusterAdmin,
         _ => return None,
     })
 }

@@ -4,6 +4,7 @@ use super::big_int::BigInt;
 use super::cluster::{audit, audit_refusal, deadline};
 use super::error::unexpected_of_node;
 use super::mutation::RefusedChange;
+use super::regions::{self, PreferRegionsResult};
 use async_graphql::{Context, Object, Result, SimpleObject, Union};
 use vivarium_consensus::shards::Replicas;
 use vivarium_consensus::{self as consensus, Moves, Node, NodeShards};
@@ -110,6 +111,15 @@ impl ShardMutation {
     /// Lets shards move again.
     async fn resume_shard_moves(&self, context: &Context<'_>) -> Result<ChangeShardsResult> {
         set_moves(context, Moves::Running, "shards.resume").await
+    }
+
+    /// Sets the regions in which the leader is to be. It hands over to a voter of a better one that has kept up for 30 s.
+    async fn prefer_regions(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The best first; empty to leave leadership where it is.")] regions: Vec<String>,
+    ) -> Result<PreferRegionsResult> {
+        regions::prefer(context, regions).await
     }
 
     /// Cancels the removal of a node that is still handing over its shards. It then gets its share back.

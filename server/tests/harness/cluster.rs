@@ -54,6 +54,11 @@ pub struct Deployment {
     pub spares: usize,
     /// Zones, assigned to the nodes round-robin; empty for no zones.
     pub zones: &'static [&'static str],
+    /// Regions, likewise.
+    pub regions: &'static [&'static str],
+    /// The simulated link between the first two entries of `regions`, the first and the third, and the last two, as
+    /// `--delay-link` takes them; `None` delays nothing.
+    pub links: Option<[&'static str; 3]>,
     pub schema: &'static str,
     /// Each node has an SQL port, which its endpoint names.
     pub has_sql: bool,
@@ -79,6 +84,8 @@ impl Deployment {
             nodes,
             spares: 0,
             zones: &[],
+            regions: &[],
+            links: None,
             schema,
             has_sql: false,
             arguments: Vec::new(),
@@ -117,6 +124,8 @@ pub struct Cluster {
     pub token: String,
     // Dropped before their network.
     nodes: RwLock<Vec<Node>>,
+    /// Where the nodes listen for each other, also those that have not been added yet.
+    addresses: Mutex<Vec<String>>,
     pub deployment: Deployment,
 }
 
@@ -140,7 +149,7 @@ impl Cluster {
     /// Starts the nodes and waits until all are ready voters.
     pub fn bootstrap(deployment: Deployment) -> Cluster {
         let (nodes, schema) = (deployment.nodes, deployment.schema);
-        let mut cluster = Cluster { token: String::new(), nodes: RwLock::default(), deployment };
+        let mut cluster = Cluster { token: String::new(), nodes: RwLock::default(), addresses: Mutex::default(), deployment };
         cluster.add(1);
         let output = cluster.command(1).args(["cluster", "init", "--data", &cluster.data(1)]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -163,9 +172,32 @@ impl Cluster {
         cluster
     }
 
+    /// Where a node listens for others, or will.
+    fn address(&self, number: usize) -> String {
+        if let Some(network) = &self.deployment.network {
+            return network.listen(number);
+        }
+        let mut addresses = self.addresses.lock().unwrap();
+        let count = addresses.len().max(number);
+        addresses.resize_with(count, free_address);
+        addresses[number - 1].clone()
+    }
+
+    /// The arguments that put a node into its region, far from those of the others.
+    fn place(&self, number: usize) -> Vec<String> {
+        let Deployment { regions, links, nodes, spares, .. } = self.deployment;
+        let Some(own) = (number - 1).checked_rem(regions.len()) else { return Vec::new() };
+        let delay = |other: usize| {
+            let theirs = Some((other - 1) % regions.len()).filter(|theirs| regions[*theirs] != regions[own])?;
+            let link = links?[own + theirs - 1];
+            Some(format!("--delay-link={}={link}", self.address(other)))
+        };
+        (1..=nodes + spares).filter_map(delay).chain([format!("--region={}", regions[own])]).collect()
+    }
+
     /// Adds a slot for one more node.
     fn add(&self, number: usize) {
-        let listen = self.deployment.network.as_ref().map_or_else(free_address, |network| network.listen(number));
+        let listen = self.address(number);
         let folder = self.deployment.test_dir.path(&format!("node-{number}"));
         std::fs::create_dir_all(&folder).unwrap();
         let host = listen.rsplit_once(':').expect("an address has a port").0;
@@ -251,6 +283,7 @@ impl Cluster {
         if let Some(zone) = self.deployment.zones.iter().cycle().nth(number - 1) {
             command.args(["--zone", zone]);
         }
+        command.args(self.place(number));
         if let Some(slow_disks) = &self.deployment.slow_disks {
             slow_disks.preload(&mut command, number);
         }

@@ -31,6 +31,7 @@ mod observe;
 mod peer_port;
 mod postgres;
 mod readiness;
+mod regions;
 mod released;
 mod reserved_names;
 mod rest;

@@ -287,7 +287,8 @@ fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_
 
 /// Runs rounds until the time is up, each with its own seed: all faults, two at a time, and in every fifth round
 /// disks that hang and fill. Half of the rounds have shards, and end with a replacement of all nodes. `VIVARIUM_BINARY`
-/// names another build for the nodes, such as a release.
+/// names another build for the nodes, such as a release. With `VIVARIUM_REALITY_REGIONS=1` the nodes are in three
+/// regions, which are 30, 120 and 150 ms apart.
 #[test]
 #[ignore = "needs root, and runs as long as VIVARIUM_REALITY_SECONDS says, from seed VIVARIUM_REALITY_SEED: make reality"]
 fn rounds_for_as_long_as_is_asked() {
@@ -307,6 +308,10 @@ fn rounds_for_as_long_as_is_asked() {
         mount_disks(&mut deployment);
         if let Ok(binary) = std::env::var("VIVARIUM_BINARY") {
             deployment.binary = binary;
+        }
+        if number("VIVARIUM_REALITY_REGIONS", 0) != 0 {
+            deployment.regions = &["a", "b", "c"];
+            deployment.links = Some(["30", "150", "120"]);
         }
         if seed % 5 == 0 {
             disks::round(deployment, load, seed);

@@ -1,12 +1,13 @@
-//! Cluster settings: peer addresses, the zone, the join token, TLS files and the rate limit of state transfers.
+//! Cluster settings: peer addresses, the zone and the region, the join token, TLS files and the rate limit of state transfers.
 
 use super::SettingsError;
 use crate::text_file;
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 use vivarium_consensus::shards::ZONE_BYTES_MAX;
-use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NODES_MAX, PeerTls, Token};
+use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, LinkDelay, NODES_MAX, PeerTls, Token};
 
 /// The files for TLS between nodes: all three, or none.
 #[derive(Clone, Debug, Default, clap::Args, Deserialize)]
@@ -190,6 +191,48 @@ pub fn check_zone(zone: &str) -> Result<(), SettingsError> {
          as in eu-west-1a."
     );
     Err(SettingsError::invalid(message))
+}
+
+/// Adds the region. Nodes without a region have the empty name.
+pub(super) fn with_region(
+    cluster: Option<ClusterOptions>,
+    region: Option<String>,
+) -> Result<Option<ClusterOptions>, SettingsError> {
+    let region = region.unwrap_or_default();
+    check_region(&region)?;
+    match cluster {
+        None if !region.is_empty() => Err(SettingsError::invalid(
+            "--region requires --cluster-listen, the address on which this node listens for other nodes.",
+        )),
+        cluster => Ok(cluster.map(|cluster| ClusterOptions { region, ..cluster })),
+    }
+}
+
+/// # Errors
+/// As [`check_zone`], and for a name that `vivarium cluster regions --prefer` could not take.
+pub fn check_region(region: &str) -> Result<(), SettingsError> {
+    if check_zone(region).is_ok() && !region.contains(',') && region != "none" {
+        return Ok(());
+    }
+    let message = format!(
+        "{region:?} is not a valid region name. Use at most {ZONE_BYTES_MAX} ASCII letters, digits and punctuation marks \
+         without a comma, as in eu-west. The name none is reserved."
+    );
+    Err(SettingsError::invalid(message))
+}
+
+/// Parses the value of `--delay-link`.
+pub(super) fn link_delay(text: &str) -> Result<(String, LinkDelay), &'static str> {
+    let parse = || {
+        let (address, link) = text.split_once('=')?;
+        let (millis, rate) = link.split_once('/').map_or((link, None), |(millis, rate)| (millis, Some(rate)));
+        let mut delay = LinkDelay::of(Duration::from_millis(millis.parse::<u16>().ok()?.into()));
+        if let Some(rate) = rate {
+            delay.bytes_per_second = rate.parse().ok().filter(|rate| *rate > 0)?;
+        }
+        Some((address.to_owned(), delay))
+    };
+    parse().ok_or("write it as 127.0.0.1:4101=150, or with a bandwidth as 127.0.0.1:4101=150/5000000")
 }
 
 /// Adds the number of voters. An even number would tolerate no more failures than the odd one below it.

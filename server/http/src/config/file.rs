@@ -41,6 +41,7 @@ pub(super) struct ClusterFile {
     pub listen: Option<String>,
     pub advertise: Option<String>,
     pub zone: Option<String>,
+    pub region: Option<String>,
     pub voters_max: Option<usize>,
     pub join: Vec<String>,
     pub token_file: Option<PathBuf>,

@@ -2,6 +2,7 @@
 
 use super::{EncryptionFlags, ExposureFlags, LogFormat, PeerTlsFiles, TokenFlags};
 use std::path::PathBuf;
+use vivarium_consensus::LinkDelay;
 
 /// Settings from the command line and the environment, already merged by clap.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -59,6 +60,12 @@ pub struct ServeFlags {
     /// This node's failure domain, such as a rack or a data centre; replicas of a shard are placed in different zones
     #[arg(long, env = "VIVARIUM_ZONE", value_name = "NAME", help_heading = "Cluster")]
     pub zone: Option<String>,
+    /// This node's region, a group of zones; replicas and voters are spread over regions first
+    #[arg(long, env = "VIVARIUM_REGION", value_name = "NAME", help_heading = "Cluster")]
+    pub region: Option<String>,
+    /// Simulate a long link to the node at this cluster address, with a round trip in milliseconds
+    #[arg(long, hide = true, value_name = "HOST:PORT=MS[/BYTES_PER_SECOND]", value_parser = super::cluster::link_delay)]
+    pub delay_link: Vec<(String, LinkDelay)>,
     /// How many nodes vote: 3, 5 or 7, the same at every node [default: 7]
     #[arg(long, env = "VIVARIUM_VOTERS_MAX", value_name = "COUNT", help_heading = "Cluster")]
     pub voters_max: Option<usize>,

@@ -18,7 +18,7 @@ mod sql;
 mod tests;
 
 pub use auth::{AuthSettings, RateLimitSettings};
-pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_zone, cluster};
+pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_region, check_zone, cluster};
 pub use encryption::EncryptionFlags;
 pub use error::SettingsError;
 pub use exposure::{ExposureFlags, TlsFiles};
@@ -29,7 +29,7 @@ pub use sql::SqlSettings;
 use crate::functions::FunctionSettings;
 use crate::master_keys::KeySource;
 use crate::redact;
-use cluster::{join_token, with_rate_limit, with_seeds, with_voters, with_zone};
+use cluster::{join_token, with_rate_limit, with_region, with_seeds, with_voters, with_zone};
 use file::ConfigFile;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -279,6 +279,8 @@ impl Settings {
             &flags.peer_tls.or(file.cluster.tls),
         )?;
         let cluster = with_zone(cluster, flags.zone.or(file.cluster.zone))?;
+        let cluster = with_region(cluster, flags.region.or(file.cluster.region))?;
+        let cluster = cluster.map(|cluster| ClusterOptions { link_delays: flags.delay_link.into_iter().collect(), ..cluster });
         let voters_max = flags.voters_max.or(file.cluster.voters_max);
         let cluster = cluster.map(|cluster| with_voters(cluster, voters_max)).transpose()?;
         let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);

@@ -103,6 +103,19 @@ fn three_five_or_seven_nodes_vote() {
 }
 
 #[test]
+fn a_region_is_a_word_that_a_list_can_hold_and_needs_a_cluster() {
+    let file = "[cluster]\nlisten = \"db-1:4100\"\nregion = \"eu-west\"";
+    let flag = |region: &str| ServeFlags { region: Some(region.into()), ..ServeFlags::default() };
+    let region = |flags| with_file(file, flags).map(|settings| settings.node().cluster.unwrap().region);
+    assert_eq!(region(ServeFlags::default()).unwrap(), "eu-west");
+    assert_eq!(region(flag("us-east")).unwrap(), "us-east");
+    for wrong in ["eu west", "eu,us", "none", &"r".repeat(65)] {
+        assert!(matches!(region(flag(wrong)).unwrap_err(), SettingsError::Invalid(_)), "{wrong}");
+    }
+    assert!(with_file("", flag("eu-west")).is_err());
+}
+
+#[test]
 fn a_zone_is_a_short_word_and_needs_a_cluster() {
     let file = "[cluster]\nlisten = \"db-1:4100\"\nzone = \"rack-1\"";
     let flag = |zone: &str| ServeFlags { zone: Some(zone.into()), ..ServeFlags::default() };

@@ -6,6 +6,7 @@ use poem::{Request, Response};
 use std::collections::BTreeSet;
 
 const AVOID: HeaderName = HeaderName::from_static("vivarium-avoid");
+const REGION: HeaderName = HeaderName::from_static("vivarium-region");
 
 /// The liveness probe, which always succeeds.
 pub fn live() -> Response {
@@ -39,9 +40,13 @@ pub async fn preferred(service: &HttpService) -> Response {
     ready(service).await
 }
 
-/// Tells a client of the leader of a large cluster to use another node.
+/// Tells a client the node's region, and to use another node if this one leads a large cluster.
 pub fn advise_client(service: &HttpService, headers: &mut HeaderMap) {
-    if service.state().node().should_be_spared() {
+    let node = service.state().node();
+    if let Some(region) = node.region().and_then(|region| HeaderValue::from_str(region).ok()) {
+        headers.insert(REGION, region);
+    }
+    if node.should_be_spared() {
         headers.insert(AVOID, HeaderValue::from_static("leader"));
     }
 }

@@ -23,6 +23,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use shards::ShardGauges;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vivarium_consensus::{Node, Role};
@@ -281,6 +282,17 @@ impl Counters {
     }
 }
 
+/// Adds a series for each connected peer whose round trip is measured.
+fn register_round_trips(registry: &mut Registry, node: &Node) {
+    let round_trips = Family::<[(&str, String); 1], Gauge<f64, AtomicU64>>::default();
+    for member in node.members().unwrap_or_default() {
+        if let Some(time) = member.connection.filter(|connection| connection.connected).and_then(|it| it.round_trip) {
+            round_trips.get_or_create(&[("peer", member.node.to_string())]).set(time.as_secs_f64());
+        }
+    }
+    registry.register("peer_round_trip_seconds", "The round trip to each connected node of the cluster", round_trips);
+}
+
 /// Encodes the metrics whose series come and go, to be put before those of [`Metrics::encode`].
 pub async fn encode_transient(all: &Databases) -> String {
     let (mut registry, opened) = (Registry::with_prefix("vivarium"), all.opened());
@@ -302,6 +314,7 @@ pub async fn encode_transient(all: &Databases) -> String {
         missing.set(i64::try_from(count).unwrap_or(i64::MAX));
         registry.register("master_keys_missing", "Master keys that the data needs, and their source lacks", missing);
     }
+    register_round_trips(&mut registry, all.main().node());
     process::register(&mut registry);
     let mut text = String::new();
     encode_registry(&mut text, &registry).expect("a string takes everything");

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use vivarium_consensus::NODES_MAX;
-use vivarium_http::config::{PeerTlsFiles, check_zone};
+use vivarium_http::config::{PeerTlsFiles, check_region, check_zone};
 
 /// Print the join token and the commands that add a node to a server's cluster.
 #[derive(Args)]
@@ -25,6 +25,9 @@ pub struct Add {
     /// The new node's failure domain, such as a rack or a data centre
     #[arg(long, value_name = "NAME")]
     zone: Option<String>,
+    /// The new node's region
+    #[arg(long, value_name = "NAME")]
+    region: Option<String>,
     #[command(flatten)]
     tls: PeerTlsFiles,
     /// Read the token from this data folder of any node; its server may be running
@@ -74,6 +77,7 @@ impl Add {
     /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
     pub fn run(self) -> Result<(), CliError> {
         self.zone.as_deref().map_or(Ok(()), check_zone)?;
+        self.region.as_deref().map_or(Ok(()), check_region)?;
         let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, &["votersMax"])?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
@@ -94,6 +98,7 @@ impl Add {
             cluster_listen: self.address.as_deref().unwrap_or(HOST_PORT),
             advertise: self.advertise.as_deref(),
             zone: self.zone.as_deref(),
+            region: self.region.as_deref(),
             tls: &tls,
         };
         if self.json {
@@ -238,6 +243,7 @@ mod tests {
             cluster_listen: HOST_PORT,
             advertise: None,
             zone: None,
+            region: None,
             tls: &tls,
         };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"

@@ -43,6 +43,7 @@ impl Init {
             cluster_listen: listen,
             advertise: self.advertise.as_deref(),
             zone: None,
+            region: None,
             tls: &self.tls,
         };
         let other = NodeCommands {
@@ -50,6 +51,7 @@ impl Init {
             cluster_listen: HOST_PORT,
             advertise: None,
             zone: None,
+            region: None,
             tls: &self.tls,
         };
         output::print_info(&format!(

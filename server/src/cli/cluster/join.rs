@@ -71,6 +71,7 @@ impl Join {
             cluster_listen: &self.cluster_listen,
             advertise: self.advertise.as_deref(),
             zone: None,
+            region: None,
             tls: &self.tls,
         };
         output::print_info(&format!(

@@ -7,6 +7,7 @@ mod init;
 mod join;
 mod node_commands;
 mod recover;
+mod regions;
 mod remove;
 mod shards;
 mod status;
@@ -32,6 +33,8 @@ pub enum Cluster {
     Status(status::Status),
     /// Show where the shards are, or set their number of replicas
     Shards(shards::Shards),
+    /// Show the regions, their round trips and which losses the cluster survives, or choose where the leader is
+    Regions(regions::Regions),
     /// Remove a node from the cluster permanently
     Remove(remove::Remove),
     /// Transfer leadership to another node
@@ -54,6 +57,7 @@ impl Cluster {
             Cluster::Add(add) => add.run(),
             Cluster::Status(status) => status.run(),
             Cluster::Shards(shards) => shards.run(),
+            Cluster::Regions(regions) => regions.run(),
             Cluster::Remove(remove) => remove.run(),
             Cluster::TransferLeader(transfer) => transfer.run(),
             Cluster::Token(token) => token.run(),

@@ -12,6 +12,7 @@ pub struct NodeCommands<'a> {
     pub cluster_listen: &'a str,
     pub advertise: Option<&'a str>,
     pub zone: Option<&'a str>,
+    pub region: Option<&'a str>,
     pub tls: &'a PeerTlsFiles,
 }
 
@@ -29,7 +30,8 @@ impl NodeCommands<'_> {
     /// The command that starts the node.
     pub fn serve(&self) -> String {
         let zone = self.zone.map(|zone| format!(" --zone {}", quoted(zone))).unwrap_or_default();
-        format!("vivarium serve {}{zone}{}", self.location_flags(), self.certificates())
+        let region = self.region.map(|region| format!(" --region {}", quoted(region))).unwrap_or_default();
+        format!("vivarium serve {}{region}{zone}{}", self.location_flags(), self.certificates())
     }
 
     fn location_flags(&self) -> String {
@@ -79,13 +81,14 @@ mod tests {
             cluster_listen: "0.0.0.0:4100",
             advertise: Some("db2.example:4100"),
             zone: Some("rack-2"),
+            region: Some("eu"),
             tls: &tls,
         };
         insta::assert_snapshot!([commands.join("db1.example:4100"), commands.serve()].join("\n"), @r"
         vivarium cluster join --data ./node-2 --cluster-listen 0.0.0.0:4100 --advertise db2.example:4100 --member db1.example:4100 --token-file token --cluster-certificate 'tls/node 2.pem' --cluster-key 'tls/it'\''s.key' --cluster-authority tls/ca.pem
-        vivarium serve --data ./node-2 --cluster-listen 0.0.0.0:4100 --advertise db2.example:4100 --zone rack-2 --cluster-certificate 'tls/node 2.pem' --cluster-key 'tls/it'\''s.key' --cluster-authority tls/ca.pem
+        vivarium serve --data ./node-2 --cluster-listen 0.0.0.0:4100 --advertise db2.example:4100 --region eu --zone rack-2 --cluster-certificate 'tls/node 2.pem' --cluster-key 'tls/it'\''s.key' --cluster-authority tls/ca.pem
         ");
-        let plain = NodeCommands { advertise: None, zone: None, tls: &PeerTlsFiles::default(), ..commands };
+        let plain = NodeCommands { advertise: None, zone: None, region: None, tls: &PeerTlsFiles::default(), ..commands };
         insta::assert_snapshot!([plain.join("[::1]:4100"), plain.serve()].join("\n"), @r"
         vivarium cluster join --data ./node-2 --cluster-listen 0.0.0.0:4100 --member [::1]:4100 --token-file token
         vivarium serve --data ./node-2 --cluster-listen 0.0.0.0:4100

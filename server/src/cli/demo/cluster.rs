@@ -1,7 +1,7 @@
 //! The demo cluster: one local process per node, which the user can kill and restart.
 
 use super::process::{Event, NodeSpec, Process};
-use super::{apply_first_schema, fill, next_steps, shop_schema};
+use super::{apply_first_schema, fill, next_steps, regions, shop_schema};
 use crate::client::Client;
 use crate::shutdown::ShutdownSignal;
 use crate::terminal::{CliError, Exit, output};
@@ -26,8 +26,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// When an address is in use, a folder has foreign contents, or the cluster does not form.
-pub fn run(settings: &Settings, nodes: u16) -> Result<(), CliError> {
-    let specs = specs(settings, nodes)?;
+pub fn run(settings: &Settings, nodes: u16, region_count: Option<u16>) -> Result<(), CliError> {
+    let mut specs = specs(settings, nodes)?;
+    if let Some(count) = region_count {
+        regions::place(&mut specs, count);
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
@@ -37,12 +40,14 @@ pub fn run(settings: &Settings, nodes: u16) -> Result<(), CliError> {
     let signals = runtime.block_on(async { ShutdownSignal::install(false) })?;
     runtime.spawn(forward_signals(signals, events.clone()));
     let mut processes = start(&specs, &runtime, &events)?;
-    let leader = wait_for_cluster(&specs)?;
+    let leader = wait_for_cluster(&specs, region_count)?;
     load_cluster(&specs[0])?;
     for Process { spec, id, .. } in &processes {
         output::data(&format!("node {} {} pid {id}", spec.number, spec.url()))?;
     }
-    output::print_info(&guide(&processes, leader));
+    let program = std::env::args().next().unwrap_or_else(|| "vivarium".to_owned());
+    let distances = region_count.map(|count| regions::guide(&program, &specs, count)).unwrap_or_default();
+    output::print_info(&guide(&program, &processes, &leader, &distances));
     watch(&mut processes, &happened);
     runtime.shutdown_background();
     Ok(())
@@ -59,6 +64,8 @@ fn specs(settings: &Settings, nodes: u16) -> Result<Vec<NodeSpec>, CliError> {
         data: settings.data.join(number.to_string()),
         listen: SocketAddr::new(base.ip(), base.port() + number - 1),
         cluster_listen: SocketAddr::new(base.ip(), base.port() + CLUSTER_PORT_OFFSET + number - 1),
+        region: None,
+        round_trips_ms: Vec::new(),
     };
     Ok((1..=nodes).map(spec).collect())
 }
@@ -106,8 +113,8 @@ struct Member {
     part: String,
 }
 
-/// Waits until all nodes are voters and ready. Returns the leader.
-fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, CliError> {
+/// Waits until all nodes are voters and ready, and their regions are set up. Returns the leader.
+fn wait_for_cluster(specs: &[NodeSpec], region_count: Option<u16>) -> Result<String, CliError> {
     let clients = specs.iter().map(|spec| Client::new(&spec.url())).collect::<Result<Vec<_>, _>>()?;
     let until = Instant::now() + STARTUP_TIMEOUT;
     loop {
@@ -116,6 +123,7 @@ fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, CliError> {
         if let Ok(ClusterResponse { cluster: Cluster { leader: Some(leader), members } }) = response
             && members.iter().filter(|member| member.part == "VOTER").count() >= specs.len()
             && clients.iter().all(Client::is_ready)
+            && region_count.is_none_or(|count| regions::prefer_first(&clients[0], count).unwrap_or(false))
         {
             return Ok(leader);
         }
@@ -136,15 +144,15 @@ fn load_cluster(spec: &NodeSpec) -> Result<(), CliError> {
 }
 
 /// Suggestions for the user, with commands to paste.
-fn guide(processes: &[Process], leader: String) -> String {
-    let program = std::env::args().next().unwrap_or_else(|| "vivarium".to_owned());
+fn guide(program: &str, processes: &[Process], leader: &str, distances: &str) -> String {
     let victim = processes.iter().find(|process| process.spec.number.to_string() == leader).unwrap_or(&processes[0]);
     let other = processes.iter().find(|process| process.id != victim.id).unwrap_or(victim);
     let rows: String = processes
         .iter()
         .map(|Process { spec, id, .. }| {
             let leads = if spec.number.to_string() == leader { "   leads" } else { "" };
-            format!("    node {}   {}   pid {id}{leads}\n", spec.number, spec.url())
+            let region = spec.region.map(|region| format!("{region:<13}")).unwrap_or_default();
+            format!("    node {}   {}   {region}pid {id}{leads}\n", spec.number, spec.url())
         })
         .collect();
     let ask = |spec: &NodeSpec, query: &str| {
@@ -155,7 +163,7 @@ fn guide(processes: &[Process], leader: String) -> String {
     let write = "mutation { createCustomer(data: { name: \\\"Ada\\\", email: \\\"ada@example.org\\\" }) { customer { customerNo } } }";
     format!(
         "\n{rows}\nWatch writes and elections at {}/#/overview\n\n\
-         Any node accepts any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
+         {distances}Any node accepts any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
          leader. The others elect a new one and lose no data:\n\n    kill -9 {}\n{}    {program} cluster status --url \
          {}\n\nStart it again; it catches up:\n\n    {program} {}\n\n{}",
         other.spec.url(),

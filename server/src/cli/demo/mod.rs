@@ -3,6 +3,7 @@
 mod cluster;
 mod keyed;
 mod process;
+mod regions;
 
 use crate::client::Client;
 use crate::import::{Destination, ImportOptions, ImportSource, Job, SourceContent, SourceIdentity, import};
@@ -55,6 +56,9 @@ pub struct Demo {
     /// Start this many nodes as separate processes, on consecutive ports starting at --listen
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
+    /// Put the nodes into 2 or 3 regions with delayed links between them; there is at least one node for each
+    #[arg(long, value_name = "REGIONS", value_parser = clap::value_parser!(u16).range(2..=i64::from(regions::REGIONS_MAX)))]
+    regions: Option<u16>,
     /// Require an admin key, and print it. This allows plain HTTP on 0.0.0.0, as a container needs
     #[arg(long, env = "VIVARIUM_DEMO_WITH_KEY", value_parser = clap::builder::BoolishValueParser::new())]
     with_key: bool,
@@ -69,17 +73,18 @@ impl Demo {
         if self.flags.schema.is_some() {
             return Err(CliError::new(Exit::Usage, "The demo has its own schema. Use `vivarium serve --schema FILE`."));
         }
-        if self.with_key && self.nodes > 1 {
+        let nodes = self.nodes.max(self.regions.unwrap_or_default());
+        if self.with_key && nodes > 1 {
             let message = "With --with-key, as in the image, the demo has one node. deploy/compose.yaml starts three.";
             return Err(CliError::new(Exit::Usage, message));
         }
-        if self.nodes > 1 {
+        if nodes > 1 {
             let settings = Settings::resolve(self.flags, CLUSTER_DATA_DEFAULT)?;
             if settings.cluster.is_some() {
                 let message = "With --nodes the demo assigns the node addresses. Omit --cluster-listen.";
                 return Err(CliError::new(Exit::Usage, message));
             }
-            return cluster::run(&settings, self.nodes);
+            return cluster::run(&settings, nodes, self.regions);
         }
         let mut settings = Settings::resolve(ServeFlags { is_keyed_demo: self.with_key, ..self.flags }, DATA_DEFAULT)?;
         let schema = shop_schema();

@@ -29,6 +29,10 @@ pub struct NodeSpec {
     pub listen: SocketAddr,
     /// Where it listens for other nodes.
     pub cluster_listen: SocketAddr,
+    /// Its region, if the demo has regions.
+    pub region: Option<&'static str>,
+    /// The simulated round trip to each node of another region, by its cluster address.
+    pub round_trips_ms: Vec<(SocketAddr, u16)>,
 }
 
 /// A running node.
@@ -55,7 +59,7 @@ impl NodeSpec {
     /// The command-line arguments that start the node.
     pub fn arguments(&self) -> Vec<String> {
         let NodeSpec { data, listen, cluster_listen, .. } = self;
-        vec![
+        let mut arguments = vec![
             "serve".to_owned(),
             "--data".to_owned(),
             data.display().to_string(),
@@ -64,7 +68,10 @@ impl NodeSpec {
             "--cluster-listen".to_owned(),
             cluster_listen.to_string(),
             "--dev-access".to_owned(),
-        ]
+        ];
+        arguments.extend(self.region.map(|region| format!("--region={region}")));
+        arguments.extend(self.round_trips_ms.iter().map(|(address, millis)| format!("--delay-link={address}={millis}")));
+        arguments
     }
 
     /// Its address for clients.

@@ -81,6 +81,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "abandonMasterKey(fingerprint: 'x') { generation }",
             "pauseShardMoves { __typename }",
             "resumeShardMoves { __typename }",
+            "preferRegions(regions: ['x']) { __typename }",
             "cancelRemoval(node: 9) { __typename }",
             "removeMember(node: 9) { __typename }",
             "transferLeadership(to: 9) { __typename }",

@@ -15,12 +15,17 @@ use vivarium_storage::runtime::mutant;
 /// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The control plane's `Cluster`. An earlier release does not look at keys.
+/// The control plane's `Cluster`. An earlier release does not look at keys or regions.
 #[derive(Deserialize)]
-struct Keys {
-    #[serde(default, rename = "nodesMissingKeys")]
+#[serde(rename_all = "camelCase")]
+struct Risks {
+    #[serde(default)]
     nodes_missing_keys: Vec<String>,
+    #[serde(default)]
+    region_warnings: Vec<String>,
 }
+
+const RISKS: &str = "{ cluster { node nodesMissingKeys regionWarnings } }";
 
 /// The state of a cluster, as one node sees it.
 pub(super) struct Check {
@@ -30,6 +35,8 @@ pub(super) struct Check {
     pub applied_index: u64,
     /// The nodes that are not ready for lack of a master key, or would not be after a restart.
     pub nodes_missing_keys: Vec<String>,
+    /// The losses of regions that the cluster would not survive. They are no reason to keep a node running.
+    pub region_warnings: Vec<String>,
 }
 
 impl Check {
@@ -42,14 +49,14 @@ impl Check {
             std::thread::sleep(POLL_INTERVAL);
             check.layout = Layout::fetch(client)?;
         }
-        let keys: Keys = client.admin_query("{ cluster { node nodesMissingKeys } }", &["nodesMissingKeys"])?;
-        Ok(Check { nodes_missing_keys: keys.nodes_missing_keys, ..check })
+        let Risks { nodes_missing_keys, region_warnings } = client.admin_query(RISKS, &["nodesMissingKeys", "regionWarnings"])?;
+        Ok(Check { nodes_missing_keys, region_warnings, ..check })
     }
 
     /// The state at a first look.
     pub fn of(membership: Membership, layout: Layout) -> Check {
         let applied_index = layout.nodes.iter().filter_map(ShardNode::applied).max().unwrap_or_default();
-        Check { membership, layout, applied_index, nodes_missing_keys: Vec::new() }
+        Check { membership, layout, applied_index, nodes_missing_keys: Vec::new(), region_warnings: Vec::new() }
     }
 
     /// Fetches the state until the cluster is complete, or `time_max` has passed. Tolerates a server that is starting.

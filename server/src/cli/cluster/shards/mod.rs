@@ -98,6 +98,7 @@ impl Shards {
         if self.json {
             output::json(&check.layout)?;
         }
+        check.region_warnings.iter().for_each(|warning| output::print_info(warning));
         output::print_info(check.verdict()?);
         Ok(())
     }
