@@ -499,7 +499,9 @@ impl Machine {
         let queues = queues.map_err(|error| Violation::new("recovery", "unreadable", error))?;
         let tasks = self.simulator.metrics().num_tasks_by_node();
         let tasks = tasks.get(&format!("node-{}", self.config.number)).copied().unwrap_or(0);
-        let tasks = tasks.saturating_sub(crate::destinations::tasks());
+        // Each of the two connections to a distant peer has a task that delays it.
+        let delaying = if self.config.knobs.geography.is_some() { 2 * peers } else { 0 };
+        let tasks = tasks.saturating_sub(crate::destinations::tasks() + delaying);
         let (files, nameless_files, handles) = self.drive.map_or((0, 0, 0), Drive::open_files);
         let resources = ResourceCount { tasks, further_databases, files, nameless_files, handles, snapshots, queues };
         trace::event(&self.name(), &format!("at rest: {resources:?}"), &[]);

@@ -178,6 +178,8 @@ mod tests {
     fn a_read_that_names_a_version_has_it() {
         assert_eq!(late(asked(None, Some(10))), "pass");
         assert_eq!(late(asked(None, Some(11))), "older-than-version");
-        assert_eq!(late(asked(Some(5000), Some(10))), "stale", "with a bound beside it a read is strong");
+        assert_eq!(late(asked(Some(5000), Some(10))), "pass");
+        assert_eq!(late(asked(Some(5000), Some(11))), "older-than-version");
+        assert_eq!(late(asked(Some(99), Some(10))), "older-than-bound");
     }
 }

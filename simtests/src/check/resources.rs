@@ -12,8 +12,8 @@ const NODE_TASKS: usize = 22;
 const TASKS_PER_DATABASE: usize = 5;
 /// Tasks that end by themselves, such as the timer of a cache or the probe of an expiry.
 const PASSING_TASKS_MAX: usize = 3;
-/// One task for the connection to a peer, and one for the connection from it.
-const TASKS_PER_PEER: usize = 2;
+/// One task for each of the two connections to a peer, and for each of the two from it.
+const TASKS_PER_PEER: usize = 4;
 /// Open but unlinked files, such as compacted tables that a snapshot still reads: none was measured.
 const NAMELESS_FILES_MAX: usize = 2;
 /// Handles of one file: one was measured.

@@ -180,7 +180,7 @@ impl Cluster {
         madsim::task::spawn(async move { client::call(&shared, handle, 0, &step, None).await })
     }
 
-    fn newest_term(&self) -> Option<u64> {
+    pub(super) fn newest_term(&self) -> Option<u64> {
         self.members.iter().filter_map(|index| self.slots[*index].machine.status()).map(|status| status.term).max()
     }
 

@@ -13,6 +13,7 @@ mod isolated_revocation;
 mod lost_majority;
 mod membership;
 mod procedures;
+mod regions;
 mod set_up;
 mod shards;
 mod upgrade;
@@ -180,6 +181,7 @@ impl Cluster {
         self.finish_workload().await?;
         self.poll_during(self.operators.clone().finish()).await?;
         self.probe("healed", &self.members.clone()).await?;
+        self.check_regions().await?;
         self.inject_isolated_faults().await?;
         self.abandon_schema_change().await?;
         self.revoke_behind_partition().await?;

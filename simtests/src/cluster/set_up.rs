@@ -42,6 +42,7 @@ impl Cluster {
             self.members.insert(index);
         }
         self.recover().await?;
+        self.prefer_region().await?;
         self.spread().await?;
         self.set_up_at = interpose::stamp();
         Ok(())

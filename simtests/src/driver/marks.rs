@@ -28,6 +28,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Functions => &["functions"],
         Profile::Search => &["search"],
         Profile::Drawn => &["drawn"],
+        Profile::Regions => &["regions"],
         Profile::Clocks => &["clocks"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],

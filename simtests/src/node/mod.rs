@@ -178,6 +178,19 @@ pub async fn recover(start_options: StartOptions, others: Vec<PathBuf>, result: 
 }
 
 impl StartOptions {
+    /// Adds the machine's region, and the links to the machines of the other regions.
+    fn placed(&self, cluster: ClusterOptions) -> ClusterOptions {
+        let Some(geography) = self.knobs.geography else { return cluster };
+        let port = cluster.listen.rsplit_once(':').map_or("", |(_, port)| port);
+        let link = |machine: u64| {
+            let round_trip = geography.round_trip(self.number, machine);
+            let delay = vivarium_consensus::LinkDelay { round_trip, bytes_per_second: geography.bytes_per_second };
+            (!round_trip.is_zero()).then(|| (format!("10.0.0.{machine}:{port}"), delay))
+        };
+        let link_delays = (1..=vivarium_consensus::NODES_MAX as u64).filter_map(link).collect();
+        ClusterOptions { region: geography.region(self.number), link_delays, ..cluster }
+    }
+
     fn options(&self, runtime: Runtime) -> NodeOptions {
         let knobs = self.knobs;
         let bytes = |bytes: u64| usize::try_from(bytes).expect("knobs are small");
@@ -196,7 +209,7 @@ impl StartOptions {
                 queue_bytes_max: QUEUE_BYTES_MAX,
             },
             runtime,
-            cluster: self.start.cluster().map(|cluster| match knobs.sharding {
+            cluster: self.start.cluster().map(|cluster| self.placed(cluster)).map(|cluster| match knobs.sharding {
                 Some(sharding) => ClusterOptions {
                     zone: format!("zone-{}", self.number % sharding.zones),
                     two_phase: TwoPhaseOptions {

@@ -188,6 +188,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         | Profile::Erasure
         | Profile::Functions
         | Profile::Search
+        | Profile::Regions
         | Profile::Drawn => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, clocks) = (on(), on(), on(), on());
@@ -268,13 +269,14 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::Partition | Profile::Recover | Profile::Clocks => *rng.pick(&[3, 3, 5]),
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
         Profile::Application => 3,
+        Profile::Regions => *rng.pick(&[3, 3, 3, 5, 6]),
         Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
         Profile::Shards | Profile::Procedures => *rng.pick(&[4, 4, 4, 5, 5, 6, 7]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),
         Profile::Swarm => *rng.pick(&[1, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7]),
         _ => *rng.pick(&[1, 3, 3, 3, 5]),
     };
-    let joins = profile == Profile::Swarm && Rng::stream(seed, "membership").chance(1, 2);
+    let joins = matches!(profile, Profile::Swarm | Profile::Regions) && Rng::stream(seed, "membership").chance(1, 2);
     let membership = enabled.membership || joins;
     let enabled = FaultKinds { membership, ..enabled };
     let mut machine_rng = Rng::stream(seed, "machine faults");

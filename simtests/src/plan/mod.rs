@@ -5,6 +5,7 @@
 mod bursts;
 mod cluster;
 mod founding;
+mod geography;
 mod narrow;
 mod operations;
 mod procedure;
@@ -13,6 +14,7 @@ mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
+pub use geography::Geography;
 pub use operations::{
     DatabaseChange, ErasureStep, Feature, Operation, ScheduledOperation, SearchStep, ShopStep, VaultStep,
 };
@@ -43,6 +45,8 @@ const CLIENTS_OF_EACH_MIN: u64 = 2;
 const FILES_ONE_IN: u64 = 6;
 /// One in this many of its other clusters runs a drawn schema.
 const DRAWN_ONE_IN: u64 = 8;
+/// One in this many of the rest has regions.
+const REGIONS_ONE_IN: u64 = 5;
 /// One in this many swarm runs encrypts fields of its workload.
 const ENCRYPTED_ONE_IN: u64 = 4;
 /// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
@@ -112,6 +116,8 @@ pub enum Profile {
     Search,
     /// A drawn schema has any features on the same collections, and changes under load.
     Drawn,
+    /// Nodes in regions with delays of up to 300 ms between them; whole regions are lost, beside other faults.
+    Regions,
 }
 
 impl Profile {
@@ -143,6 +149,7 @@ impl Profile {
             | Profile::Functions
             | Profile::Search
             | Profile::Drawn
+            | Profile::Regions
             | Profile::Cluster => true,
         }
     }
@@ -181,6 +188,9 @@ pub struct Knobs {
     /// The settings of nodes that matter once there are more nodes than replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sharding: Option<ShardingKnobs>,
+    /// The regions of the machines; all are in one zone's distance when absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub geography: Option<Geography>,
 }
 
 /// Crash images of a cluster are images of all its disks, and take that much longer to open.
@@ -292,6 +302,10 @@ impl Plan {
             drawn::adopt(plan)
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
+            let may_have_regions = options.profile == Profile::Swarm && plan.older_level().is_none();
+            if options.profile == Profile::Regions || may_have_regions && Rng::stream(seed, "has regions").chance(1, REGIONS_ONE_IN) {
+                geography::adopt(&mut plan);
+            }
             plan
         }
     }
@@ -316,7 +330,7 @@ impl Plan {
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => operations::faults_of(profile, seed),
         };
-        let is_varied = is_swarm || matches!(profile, Profile::Swarm | Profile::Shards | Profile::Procedures);
+        let is_varied = is_swarm || matches!(profile, Profile::Swarm | Profile::Shards | Profile::Procedures | Profile::Regions);
         let workload = match options.workload {
             None if is_varied => {
                 Workloads::draw(*rng.pick(Workload::value_variants()), &mut Rng::stream(seed, "workloads"))
@@ -446,6 +460,7 @@ fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
         buggify: false,
         encrypted: 0,
         sharding: None,
+        geography: None,
         // Half of the runs keep none, so that checkpoints stay common.
         segments_kept: if rng.chance(1, 2) { 0 } else { rng.between(1, 2) as u32 },
     };
@@ -538,6 +553,7 @@ mod tests {
                 Profile::Found,
                 Profile::Shards,
                 Profile::Procedures,
+                Profile::Regions,
                 Profile::Swarm,
             ] {
                 let plan = Plan::draw(seed, &of(profile));
@@ -555,6 +571,7 @@ mod tests {
         }
         assert!(plans.iter().flat_map(|plan| &plan.application).any(|application| application.migration.is_some()));
         assert!(plans.iter().any(|plan| plan.application.is_some() && plan.knobs.sharding.is_some()));
+        assert!(plans.iter().any(|plan| plan.knobs.geography.is_some()));
         let is_drawn = |plan: &&Plan| plan.application.as_ref().is_some_and(drawn::has);
         assert!(plans.iter().filter(is_drawn).any(|plan| !plan.operations.is_empty()));
         let large: Vec<&Plan> = plans.iter().filter(|plan| plan.cluster.iter().any(|it| it.nodes >= 4)).collect();

@@ -262,6 +262,7 @@ pub(super) fn faults_of(profile: Profile, seed: u64) -> Profile {
             &[Profile::Crash, Profile::Disk, Profile::Cluster, Profile::Shards, Profile::Shards]
         }
         Profile::Drawn => &[Profile::Swarm, Profile::Swarm, Profile::Swarm, Profile::Shards],
+        Profile::Regions => &[Profile::Regions, Profile::Regions, Profile::Regions, Profile::Shards],
         other => return other,
     };
     *Rng::stream(seed, "faults of operations").pick(choices)

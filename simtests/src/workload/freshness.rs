@@ -63,9 +63,9 @@ pub struct ReadOptions {
 }
 
 impl ReadOptions {
-    /// True for a strong read. A minimum version combined with a staleness bound is strong too.
+    /// True for a strong read.
     pub fn is_strong(&self) -> bool {
-        !self.stale || (self.bound_ms.is_some() && self.at_least.is_some())
+        !self.stale
     }
 
     /// True if no option is set.
@@ -138,7 +138,7 @@ mod tests {
             let document = asked(freshness, &history).document(&page);
             assert!(document.contains("@consistency(level: SNAPSHOT) { items("), "{document}");
         }
-        assert!(asked(Freshness::OwnWithin(20), &history).is_strong() && !asked(Freshness::Own, &history).is_strong());
+        assert!(asked(Freshness::Newest, &history).is_strong() && !asked(Freshness::OwnWithin(20), &history).is_strong());
     }
 
     #[test]
