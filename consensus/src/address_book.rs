@@ -55,7 +55,12 @@ impl Network {
 impl AddressBook {
     /// The address book of a standalone node.
     pub fn standalone() -> AddressBook {
-        AddressBook { member_table: ArcSwap::default(), shard_map: ArcSwapOption::empty(), regions: ArcSwap::default(), network: None }
+        AddressBook {
+            member_table: ArcSwap::default(),
+            shard_map: ArcSwapOption::empty(),
+            regions: ArcSwap::default(),
+            network: None,
+        }
     }
 
     /// The address book of a clustered node.

@@ -46,7 +46,9 @@ pub use membership::{
     initialise, is_replicated, join, recover, restore, restore_and_replay, token,
 };
 pub use membership::{LostMajority, SurvivorReport, confirm_membership, recover_with};
-pub use node::{ClusterExport, LogGap, LogPage, MemberKeys, Moves, Node, NodeCompaction, NodeMemory, Remnant, RoundTrips};
+pub use node::{
+    ClusterExport, LogGap, LogPage, MemberKeys, Moves, Node, NodeCompaction, NodeMemory, Remnant, RoundTrips,
+};
 pub use options::{
     CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions, VOTERS_MAX,
 };

@@ -293,7 +293,8 @@ mod tests {
         let retry_queues = RetryQueues::default();
         let [first, second, third] = [(); 3].map(|()| retry_queues.contender());
         let (near, far) = (Contender::Remote(2), Contender::Remote(3));
-        let _woken = [first, second, third, near, far].map(|it| retry_queues.enqueue(it, contended(1), AccessMode::Writes));
+        let _woken =
+            [first, second, third, near, far].map(|it| retry_queues.enqueue(it, contended(1), AccessMode::Writes));
         for contender in [first, near, far, second, third] {
             assert!(retry_queues.holds(contender), "{contender:?}");
             retry_queues.leave(contender);

@@ -59,7 +59,11 @@ impl PreferredLeader {
     fn observe(&mut self, status: &RaftStatus, is_fit: impl Fn(u64) -> bool, now: Instant) {
         let (term, committed) = std::mem::replace(&mut self.seen, (status.term, status.committed_index));
         let keeps_up = |follower: &&Follower| {
-            term == status.term && follower.voter && follower.active && follower.matched >= committed && is_fit(follower.node)
+            term == status.term
+                && follower.voter
+                && follower.active
+                && follower.matched >= committed
+                && is_fit(follower.node)
         };
         let since = |node: u64| (node, self.kept_up_since.get(&node).copied().unwrap_or(now));
         self.kept_up_since = status.followers.iter().filter(keeps_up).map(|follower| since(follower.node)).collect();
@@ -89,8 +93,12 @@ mod tests {
         let (mut preferred, began) = (PreferredLeader::default(), now());
         (0..200).find_map(|second| {
             let committed_index = 1_000 * (100 + second);
-            let follower =
-                |node| Follower { node, voter: node != 4, matched: committed_index - 1_000 * lag(node, second), active: true };
+            let follower = |node| Follower {
+                node,
+                voter: node != 4,
+                matched: committed_index - 1_000 * lag(node, second),
+                active: true,
+            };
             let status = RaftStatus {
                 role: Role::Leader,
                 term: 1,

@@ -55,7 +55,10 @@ fn check_names(regions: &Regions, preferred: &[String]) -> Result<()> {
         } else if known.is_empty() {
             "no node has a region: start the nodes with --region first".to_owned()
         } else if !known.contains(name.as_str()) {
-            format!("no node is in the region {name:?}; the regions are {}", Vec::from_iter(known.iter().copied()).join(", "))
+            format!(
+                "no node is in the region {name:?}; the regions are {}",
+                Vec::from_iter(known.iter().copied()).join(", ")
+            )
         } else {
             continue;
         };
@@ -70,7 +73,9 @@ async fn check_level(node: &Arc<RunningNode>) -> Result<()> {
         return Ok(());
     }
     let outdated = outdated.join(", ");
-    Err(Error::Refused(format!("regions need a newer release on every node; upgrade or remove these first: {outdated}")))
+    Err(Error::Refused(format!(
+        "regions need a newer release on every node; upgrade or remove these first: {outdated}"
+    )))
 }
 
 /// Changes the row, with retries, and drops the removed members from it. `change` must be idempotent.

@@ -6,7 +6,8 @@
 use super::lifecycle::NodeLifecycle;
 use super::{BackgroundTasks, lock};
 use crate::membership::{
-    FeatureLevelNegotiator, MajorityWatch, PreferredLeader, check_not_removed, discover_peers, find_duplicate, record_region, update_address,
+    FeatureLevelNegotiator, MajorityWatch, PreferredLeader, check_not_removed, discover_peers, find_duplicate,
+    record_region, update_address,
 };
 use crate::rpc::{LeaderLocation, Request};
 use crate::running_node::RunningNode;

@@ -44,7 +44,8 @@ impl Group {
         // The heartbeat left after its own request and the earlier ones had arrived, but not after the later ones.
         let covered = reads.read_index_queue.iter().position(|queued| queued == context).map_or(0, |last| last + 1);
         let is_confirmed = |queued: &&Vec<u8>| self.is_confirmed(&reads.pending_read_index[*queued].req, &confirmers);
-        let confirmed: Vec<Vec<u8>> = reads.read_index_queue.iter().take(covered).filter(is_confirmed).cloned().collect();
+        let confirmed: Vec<Vec<u8>> =
+            reads.read_index_queue.iter().take(covered).filter(is_confirmed).cloned().collect();
         for context in confirmed {
             let read = self.raw.raft.read_only.pending_read_index.get_mut(&context).expect("it was just found");
             let (request, index) = (read.req.clone(), read.index);

@@ -105,7 +105,8 @@ impl GroupView<'_> {
                 && follower.matched + BEHIND_MAX >= self.committed
                 && member_table.get(follower.node).is_some_and(|row| !row.removed)
         });
-        let wanted = ready.filter(|learner| staying.len() < self.voters_max || self.is_exchange_due(&staying, learner.node));
+        let wanted =
+            ready.filter(|learner| staying.len() < self.voters_max || self.is_exchange_due(&staying, learner.node));
         let learner = wanted.min_by_key(|learner| self.crowding(&staying, learner.node))?.node;
         Some(ReconfigurationStep::Change(MembershipChange::Promote(learner)))
     }
@@ -130,8 +131,10 @@ impl GroupView<'_> {
     /// region's preference, then by the number in their zone.
     fn crowding(&self, voters: &[u64], node: u64) -> (usize, usize, usize) {
         // Planted bugs: the first learners to catch up vote, wherever they are.
-        let shares_region = |voter: &&u64| self.regions.of(**voter) == self.regions.of(node) || mutant("voters-ignore-regions");
-        let shares_zone = |voter: &&u64| self.zones.get(*voter) == self.zones.get(&node) || mutant("voters-ignore-zones");
+        let shares_region =
+            |voter: &&u64| self.regions.of(**voter) == self.regions.of(node) || mutant("voters-ignore-regions");
+        let shares_zone =
+            |voter: &&u64| self.zones.get(*voter) == self.zones.get(&node) || mutant("voters-ignore-zones");
         let in_region = || voters.iter().filter(shares_region);
         (in_region().count(), self.regions.rank(node), in_region().filter(shares_zone).count())
     }

@@ -31,7 +31,8 @@ impl Planner {
     /// # Errors
     /// Transaction errors.
     pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<NextRound> {
-        let has_work = |map: Arc<ShardMap>| has_work(&map, &node.address_book.regions(), &node.address_book.member_table());
+        let has_work =
+            |map: Arc<ShardMap>| has_work(&map, &node.address_book.regions(), &node.address_book.member_table());
         if node.raft_status.load().role != Role::Leader || !node.address_book.shard_map().is_some_and(has_work) {
             self.unhealthy.clear();
             return Ok(NextRound::AfterPause);
@@ -65,7 +66,8 @@ impl Planner {
         let unhealthy = map.members.keys().filter(|id| !is_healthy(id));
         self.unhealthy = unhealthy.map(|id| (*id, self.unhealthy.get(id).copied().unwrap_or_else(now))).collect();
         let healthy = views(map, regions, |id| !self.unhealthy.contains_key(&id));
-        let recently_healthy = views(map, regions, |id| self.unhealthy.get(&id).is_none_or(|since| now() < *since + GRACE));
+        let recently_healthy =
+            views(map, regions, |id| self.unhealthy.get(&id).is_none_or(|since| now() < *since + GRACE));
         // A step needs the nodes to be healthy now, except that a copy outlasts a short outage of its source.
         while let Some(step) = next_step(map, &healthy) {
             let ends_copy = matches!(step, PlacementStep::Remove { node, shards } if !(shards & map.assignment(node).copies).is_empty());

@@ -49,7 +49,11 @@ impl LeaderClient {
     ) -> Result<Response> {
         let contender = commit.contender;
         if self.wait_if_contended(&commit, deadline).await.is_err() {
-            return Ok(self.turn_of(contender, Conflict { version: commit.snapshot, contended: None }, AccessMode::Writes));
+            return Ok(self.turn_of(
+                contender,
+                Conflict { version: commit.snapshot, contended: None },
+                AccessMode::Writes,
+            ));
         }
         let reply_at = ReplyAt::of_forwarded(&commit);
         let CommitReply::Decided(outcome) = self.commit_locally(commit, reply_at, deadline).await else {

@@ -179,7 +179,13 @@ mod tests {
         /// Takes the planner's next step, and completes it if it is a copy.
         fn step(&mut self) -> bool {
             self.map.members.retain(|id, _| !self.member_table.is_removed(*id));
-            let view = |id: &u64| NodeView { id: *id, zone: String::new(), region: String::new(), is_leaving: false, is_reachable: true };
+            let view = |id: &u64| NodeView {
+                id: *id,
+                zone: String::new(),
+                region: String::new(),
+                is_leaving: false,
+                is_reachable: true,
+            };
             let nodes: Vec<NodeView> = self.map.members.keys().map(view).collect();
             let Some(step) = next_step(&self.map, &nodes) else { return false };
             self.map.apply(&step);

@@ -62,7 +62,11 @@ impl ShardClient {
     }
 
     /// The replicas from which this node reads `shards`: see [`crate::shards::ShardMap::cover`].
-    pub(super) fn cover(&self, shards: ShardSet, is_usable: impl Fn(u64) -> bool) -> Result<Vec<(u64, ShardSet)>, ShardSet> {
+    pub(super) fn cover(
+        &self,
+        shards: ShardSet,
+        is_usable: impl Fn(u64) -> bool,
+    ) -> Result<Vec<(u64, ShardSet)>, ShardSet> {
         let map = self.address_book.shard_map().ok_or(shards)?;
         let regions = self.address_book.regions();
         map.cover(shards, Reader { node: self.node, leader: self.progress.leader(), regions: &regions }, is_usable)

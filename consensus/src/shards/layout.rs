@@ -47,7 +47,10 @@ impl Layout {
             present: replicas.clone(),
             replicas,
             regions: nodes.iter().map(|node| set(&|other| other.region == node.region)).collect(),
-            zones: nodes.iter().map(|node| set(&|other| other.region == node.region && other.zone == node.zone)).collect(),
+            zones: nodes
+                .iter()
+                .map(|node| set(&|other| other.region == node.region && other.zone == node.zone))
+                .collect(),
             loads: nodes.iter().map(|node| shards_of(node.id).len()).collect(),
         }
     }

@@ -49,7 +49,8 @@ impl RegionSurvey {
             let (nodes, own_voters) = (within(nodes), within(voters));
             // A planted bug: half of the voters count as a majority.
             let has_majority = 2 * own_voters.len() < voters.len() + usize::from(mutant("half-survives-a-region"));
-            let loss = if has_majority { map.and_then(|map| shard_loss(map, &nodes)) } else { Some(RegionLoss::Majority) };
+            let loss =
+                if has_majority { map.and_then(|map| shard_loss(map, &nodes)) } else { Some(RegionLoss::Majority) };
             Region { name: name.to_owned(), nodes, voters: own_voters, loss }
         };
         RegionSurvey { regions: names.into_iter().map(region).collect(), preferred: regions.preferred.clone() }
@@ -61,7 +62,8 @@ impl RegionSurvey {
         for Region { name, nodes, loss, .. } in self.regions.iter().filter(|_| self.regions.len() > 1) {
             if name.is_empty() {
                 let nodes = Vec::from_iter(nodes.iter().map(u64::to_string)).join(", ");
-                warnings.push(format!("These nodes have no region, and count as one: {nodes}. Start them with --region."));
+                warnings
+                    .push(format!("These nodes have no region, and count as one: {nodes}. Start them with --region."));
             }
             let name = if name.is_empty() { "the nodes without a region" } else { name };
             warnings.extend(loss.map(|loss| format!("After the loss of {name}, {loss}. {}", loss.remedy())));
@@ -79,7 +81,8 @@ impl RegionSurvey {
 }
 
 fn shard_loss(map: &ShardMap, lost: &[u64]) -> Option<RegionLoss> {
-    let left = |shard: Shard| map.assignments().filter(|(id, node)| !lost.contains(id) && node.holds.contains(shard)).count();
+    let left =
+        |shard: Shard| map.assignments().filter(|(id, node)| !lost.contains(id) && node.holds.contains(shard)).count();
     let gone: ShardSet = ShardSet::ALL.iter().filter(|shard| left(*shard) == 0).collect();
     if !gone.is_empty() {
         return Some(RegionLoss::Shards(gone));

@@ -47,7 +47,13 @@ impl Cluster {
 
     fn add(&mut self, zone: char) {
         self.last_id += 1;
-        self.nodes.push(NodeView { id: self.last_id, zone: zone.into(), region: String::new(), is_leaving: false, is_reachable: true });
+        self.nodes.push(NodeView {
+            id: self.last_id,
+            zone: zone.into(),
+            region: String::new(),
+            is_leaving: false,
+            is_reachable: true,
+        });
     }
 
     fn staying(&self) -> impl Iterator<Item = &NodeView> {
@@ -154,7 +160,10 @@ impl Cluster {
 
     /// The largest number of peers that any node needs to read all shards.
     fn widest_cover(&self) -> usize {
-        self.staying().map(|node| self.map.cover(ShardSet::ALL, reader(node.id), |_| true).unwrap().len() - 1).max().unwrap()
+        self.staying()
+            .map(|node| self.map.cover(ShardSet::ALL, reader(node.id), |_| true).unwrap().len() - 1)
+            .max()
+            .unwrap()
     }
 }
 

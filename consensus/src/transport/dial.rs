@@ -259,7 +259,12 @@ async fn run_connection(
     first(first(reading, write_loop(local, peer, Channel::Data, outgoing)), moved).await
 }
 
-pub(super) async fn read_loop(local: &Credentials, peer: &Peer, channel: Channel, incoming: &mut Incoming) -> DisconnectReason {
+pub(super) async fn read_loop(
+    local: &Credentials,
+    peer: &Peer,
+    channel: Channel,
+    incoming: &mut Incoming,
+) -> DisconnectReason {
     loop {
         match incoming.frame(FRAME_BYTES_MAX).await {
             Ok(Frame::Response { number, body }) => {
@@ -276,7 +281,12 @@ pub(super) async fn read_loop(local: &Credentials, peer: &Peer, channel: Channel
     }
 }
 
-pub(super) async fn write_loop(local: &Credentials, peer: &Peer, channel: Channel, outgoing: &mut Outgoing) -> DisconnectReason {
+pub(super) async fn write_loop(
+    local: &Credentials,
+    peer: &Peer,
+    channel: Channel,
+    outgoing: &mut Outgoing,
+) -> DisconnectReason {
     let mut batch = Vec::new();
     let mut ping_at = if channel == Channel::Control { now() } else { now() + PING_EVERY };
     loop {

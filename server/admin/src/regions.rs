@@ -39,7 +39,8 @@ pub(super) fn regions(node: &Node) -> BoxFuture<'_, Result<Vec<Region>>> {
         let round_trips = node.round_trips().await.map_err(|error| unexpected_of_node(&error))?;
         let regions = node.regions().map_err(|error| unexpected_of_node(&error))?.regions;
         let region = |region: &shards::Region| {
-            let seconds_to = |other: &shards::Region| Some(round_trips.between(&region.nodes, &other.nodes)?.as_secs_f64());
+            let seconds_to =
+                |other: &shards::Region| Some(round_trips.between(&region.nodes, &other.nodes)?.as_secs_f64());
             Region {
                 name: Some(region.name.clone()).filter(|name| !name.is_empty()),
                 nodes: region.nodes.iter().copied().map(BigInt).collect(),
@@ -58,7 +59,9 @@ pub(super) fn prefer<'a>(context: &'a Context<'_>, regions: Vec<String>) -> BoxF
         audit(context, action, &format!("requested {regions:?}")).await?;
         match node.prefer_regions(&regions, deadline()).await {
             Ok(()) => Cluster::of(node).map(PreferRegionsResult::Changed),
-            Err(Error::Refused(reason)) => Ok(PreferRegionsResult::Refused(audit_refusal(context, action, &reason).await)),
+            Err(Error::Refused(reason)) => {
+                Ok(PreferRegionsResult::Refused(audit_refusal(context, action, &reason).await))
+            }
             Err(error) => Err(unexpected_of_node(&error)),
         }
     })

@@ -149,7 +149,8 @@ impl Cluster {
     /// Starts the nodes and waits until all are ready voters.
     pub fn bootstrap(deployment: Deployment) -> Cluster {
         let (nodes, schema) = (deployment.nodes, deployment.schema);
-        let mut cluster = Cluster { token: String::new(), nodes: RwLock::default(), addresses: Mutex::default(), deployment };
+        let mut cluster =
+            Cluster { token: String::new(), nodes: RwLock::default(), addresses: Mutex::default(), deployment };
         cluster.add(1);
         let output = cluster.command(1).args(["cluster", "init", "--data", &cluster.data(1)]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

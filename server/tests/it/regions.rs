@@ -13,8 +13,12 @@ const COUNT: &str = "{ notes { totalCount } }";
 
 /// Nodes 1 and 2 in one region, and node 3 far from them.
 fn with_a_far_node() -> Cluster {
-    let deployment =
-        Deployment { regions: &["near", "near", "far"], links: Some(["200"; 3]), has_sql: true, ..Deployment::new(3, NOTES) };
+    let deployment = Deployment {
+        regions: &["near", "near", "far"],
+        links: Some(["200"; 3]),
+        has_sql: true,
+        ..Deployment::new(3, NOTES)
+    };
     let cluster = Cluster::bootstrap(deployment);
     succeed(&["cluster", "transfer-leader", "1", "--url", &cluster.url(1)]);
     cluster
@@ -57,12 +61,17 @@ fn a_far_node_crosses_to_the_leader_once_and_serves_only_bounded_reads_when_it_i
     let cluster = with_a_far_node();
     let url = cluster.url(1);
     let regions = survey(&cluster, &[])["regions"].take();
-    assert_eq!([&regions[0]["name"], &regions[0]["nodes"], &regions[0]["loss"]], [&json!("far"), &json!(["3"]), &Value::Null]);
+    assert_eq!(
+        [&regions[0]["name"], &regions[0]["nodes"], &regions[0]["loss"]],
+        [&json!("far"), &json!(["3"]), &Value::Null]
+    );
     assert!(regions[0]["roundTripsSeconds"][1].as_f64().unwrap() >= FAR.as_secs_f64(), "{regions}");
     let check = run(&["cluster", "shards", "--check", "--wait", "--url", &url]);
     let words = String::from_utf8_lossy(&check.stderr);
     assert!(check.status.success() && words.contains("After the loss of near, writes stop"), "{words}");
-    for (list, reason) in [("mars", "the regions are far, near"), ("near,near", "listed twice"), ("near,none", "\"none\"")] {
+    for (list, reason) in
+        [("mars", "the regions are far, near"), ("near,near", "listed twice"), ("near,none", "\"none\"")]
+    {
         let refusal = fail(4, &["cluster", "regions", "--prefer", list, "--url", &url]);
         assert!(refusal.contains(reason), "{refusal}");
     }
@@ -86,6 +95,7 @@ fn a_far_node_crosses_to_the_leader_once_and_serves_only_bounded_reads_when_it_i
     takes_fewer_than(1, "a bounded read of one's own write is local", || {
         assert_eq!(ask(&cluster, 3, key, &own, &bounded("PT5S")).json()["data"]["notes"]["totalCount"], count);
     });
+    assert_eq!(ask(&cluster, 3, key, &[("prefer-staleness", "5s")], COUNT).code(), "BAD_USER_INPUT");
 
     cluster.take(1).kill();
     cluster.take(2).kill();
@@ -93,7 +103,9 @@ fn a_far_node_crosses_to_the_leader_once_and_serves_only_bounded_reads_when_it_i
     assert_eq!(ask(&cluster, 3, key, &own, &bounded("PT0.2S")).code(), "UNAVAILABLE");
     let replay = ask(&cluster, 3, key, &[("idempotency-key", "0")], &create(0));
     assert_eq!(replay.code(), "UNAVAILABLE", "the key may have been revoked");
-    takes_fewer_than(5, "a read is refused at once", || assert_eq!(ask(&cluster, 3, key, &[], COUNT).code(), "UNAVAILABLE"));
+    takes_fewer_than(5, "a read is refused at once", || {
+        assert_eq!(ask(&cluster, 3, key, &[], COUNT).code(), "UNAVAILABLE")
+    });
 }
 
 #[test]
@@ -135,6 +147,15 @@ fn a_lone_sql_write_begins_at_its_node_and_answers_as_of_the_newest_state() {
     assert_eq!(far.extended(&[statement("SELECT count(*) FROM notes", &[])]).rows(), "2");
     assert_eq!(far.rows("BEGIN READ ONLY; SELECT count(*) FROM notes; COMMIT"), "2");
     assert_ne!(far.query("BEGIN; SELECT count(*) FROM notes").code(), "", "a block that may write needs the leader");
+
+    // The same default over HTTP.
+    let lenient = [("prefer-staleness", "PT1H")];
+    assert_eq!(ask(&cluster, 3, None, &lenient, COUNT).json()["data"]["notes"]["totalCount"], 2);
+    let strong = format!("query @consistency(level: STRONG) {COUNT}");
+    assert_eq!(ask(&cluster, 3, None, &lenient, &strong).code(), "UNAVAILABLE");
+    for (path, status) in [("/rest/notes", 200), ("/rest/notes?consistency=strong", 503)] {
+        assert_eq!(cluster.with(3, |server| server.call(path, None, &lenient, None)).status, status, "{path}");
+    }
 }
 
 #[test]
@@ -154,7 +175,11 @@ fn long_a_large_commit_on_a_slow_link_keeps_the_leader_which_then_moves_to_the_p
     let cluster = Cluster::bootstrap(Deployment { regions: &["a", "b", "c"], links, ..Deployment::new(3, NOTES) });
     let leader = cluster.leader(&[1, 2, 3]);
     let follower = 1 + leader % 3;
-    let term = || cluster.with(leader, |server| server.post("/admin/graphql", None, &json!({ "query": "{ cluster { term } }" })).json());
+    let term = || {
+        cluster.with(leader, |server| {
+            server.post("/admin/graphql", None, &json!({ "query": "{ cluster { term } }" })).json()
+        })
+    };
     (0..25).for_each(|number| drop(cluster.with(leader, |server| server.data(&create(number), json!({})))));
     let before = term();
     let update = "mutation ($text: String!) { updateNotes(where: { number: { gte: 0 } }, data: { text: $text }) { affectedCount } }";

@@ -96,9 +96,10 @@ impl Cluster {
             sometimes("round trips to a distant leader are counted");
         }
         match limits.into_iter().zip(times).find(|((_, limit), time)| time > limit) {
-            Some(((what, limit), time)) => {
-                violation("needless-round-trip", format!("{what} at machine {} takes {time:?}, not {limit:?}", index + 1))
-            }
+            Some(((what, limit), time)) => violation(
+                "needless-round-trip",
+                format!("{what} at machine {} takes {time:?}, not {limit:?}", index + 1),
+            ),
             None => Ok(()),
         }
     }

@@ -303,7 +303,9 @@ impl Plan {
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
             let may_have_regions = options.profile == Profile::Swarm && plan.older_level().is_none();
-            if options.profile == Profile::Regions || may_have_regions && Rng::stream(seed, "has regions").chance(1, REGIONS_ONE_IN) {
+            if options.profile == Profile::Regions
+                || may_have_regions && Rng::stream(seed, "has regions").chance(1, REGIONS_ONE_IN)
+            {
                 geography::adopt(&mut plan);
             }
             plan
@@ -330,7 +332,8 @@ impl Plan {
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => operations::faults_of(profile, seed),
         };
-        let is_varied = is_swarm || matches!(profile, Profile::Swarm | Profile::Shards | Profile::Procedures | Profile::Regions);
+        let is_varied =
+            is_swarm || matches!(profile, Profile::Swarm | Profile::Shards | Profile::Procedures | Profile::Regions);
         let workload = match options.workload {
             None if is_varied => {
                 Workloads::draw(*rng.pick(Workload::value_variants()), &mut Rng::stream(seed, "workloads"))

@@ -138,7 +138,9 @@ mod tests {
             let document = asked(freshness, &history).document(&page);
             assert!(document.contains("@consistency(level: SNAPSHOT) { items("), "{document}");
         }
-        assert!(asked(Freshness::Newest, &history).is_strong() && !asked(Freshness::OwnWithin(20), &history).is_strong());
+        assert!(
+            asked(Freshness::Newest, &history).is_strong() && !asked(Freshness::OwnWithin(20), &history).is_strong()
+        );
     }
 
     #[test]

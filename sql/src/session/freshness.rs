@@ -63,7 +63,9 @@ impl Session<'_> {
             Some(age) if lone_query.is_some() || self.transaction.block == Block::Open && settings.is_read_only() => {
                 Consistency::Within(age)
             }
-            _ if lone_query.is_some_and(|query| selects_constants(query)) => Consistency::Within(CONSTANTS_STALENESS_MAX),
+            _ if lone_query.is_some_and(|query| selects_constants(query)) => {
+                Consistency::Within(CONSTANTS_STALENESS_MAX)
+            }
             _ => Consistency::Strong,
         }
     }
@@ -91,8 +93,11 @@ impl Context {
 
 /// The error of a speculation that cannot be replayed.
 pub(super) fn unconfirmed() -> Error {
-    Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access: the statement's snapshot may be out of date")
-        .with_hint("Run the statement again.")
+    Error::new(
+        SqlState::SERIALIZATION_FAILURE,
+        "could not serialize access: the statement's snapshot may be out of date",
+    )
+    .with_hint("Run the statement again.")
 }
 
 /// Whether a query is one like `SELECT 1`, with which pools test their connections.
@@ -101,7 +106,8 @@ fn selects_constants(query: &ast::Query) -> bool {
     let is_constant = |item: &ast::SelectItem| {
         matches!(
             item,
-            ast::SelectItem::UnnamedExpr(ast::Expr::Value(_)) | ast::SelectItem::ExprWithAlias { expr: ast::Expr::Value(_), .. }
+            ast::SelectItem::UnnamedExpr(ast::Expr::Value(_))
+                | ast::SelectItem::ExprWithAlias { expr: ast::Expr::Value(_), .. }
         )
     };
     if !select.from.is_empty() || !select.projection.iter().all(is_constant) {

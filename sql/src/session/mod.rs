@@ -177,7 +177,8 @@ impl<'w> Session<'w> {
         }
         self.record(step);
         // A speculation sends nothing, and only a step that fails is replayed.
-        let result = self.perform(step).and_then(|()| if self.context.is_speculative() { self.send_if_large() } else { Ok(()) });
+        let result =
+            self.perform(step).and_then(|()| if self.context.is_speculative() { self.send_if_large() } else { Ok(()) });
         let code = match &result {
             Ok(()) => None,
             Err(SessionError::Failed(error) | SessionError::Fatal(error)) => Some(error.code),

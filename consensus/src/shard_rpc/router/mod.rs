@@ -145,7 +145,8 @@ impl LocalShards {
     fn cover(&self, shards: ShardSet, failed: &BTreeSet<u64>) -> std::result::Result<Vec<(u64, ShardSet)>, ShardSet> {
         let client = &self.client;
         let is_usable = |node| !failed.contains(&node);
-        client.cover(shards, |node| is_usable(node) && !client.suspects(node))
+        client
+            .cover(shards, |node| is_usable(node) && !client.suspects(node))
             .or_else(|_| client.cover(shards, is_usable))
     }
 }

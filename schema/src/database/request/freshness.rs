@@ -1,4 +1,4 @@
-//! Which snapshot a query reads: from `@consistency`, its cursors and `Prefer-Version`.
+//! Which snapshot a query reads: from `@consistency`, its cursors, `Prefer-Staleness` and `Prefer-Version`.
 
 use super::Request;
 use crate::catalog::Scalar;
@@ -21,8 +21,16 @@ pub(super) enum Freshness {
 }
 
 impl Freshness {
-    pub(in crate::database) fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, ApiError> {
-        let Some(asked) = &plan.consistency else { return Ok(Freshness::Newest) };
+    /// `default` is the maximum age of an operation without the directive, which otherwise reads the newest state.
+    pub(in crate::database) fn of(
+        plan: &Plan,
+        bound: &Bound,
+        variables: &Variables,
+        default: Option<Duration>,
+    ) -> Result<Freshness, ApiError> {
+        let Some(asked) = &plan.consistency else {
+            return Ok(default.map_or(Freshness::Newest, |age| Freshness::Stale(Some(age))));
+        };
         let level = asked.level.bind(variables);
         let level = if let Some(Input::Enum(level)) = level.as_deref() { level.as_str() } else { "" };
         if level == "SNAPSHOT" {

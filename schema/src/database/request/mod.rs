@@ -53,6 +53,8 @@ pub struct Request {
     pub visitor_percent: Option<usize>,
     /// Wait until this version can be read (`Prefer-Version`).
     pub at_least: Option<Version>,
+    /// `Prefer-Staleness`: a query without `@consistency` is a stale read with this `maxStaleness`.
+    pub staleness_max: Option<Duration>,
     /// The `Idempotency-Key` header. `@idempotent(key:)` takes precedence.
     pub idempotency_key: Option<String>,
     /// `extensions.ifPreview`: the token of a preview. The mutation commits only if it writes what that showed.

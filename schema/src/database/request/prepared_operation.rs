@@ -92,7 +92,8 @@ impl PreparedOperation {
             bound.check_cost(cost_max, setting).map_err(|failure| vec![failure])?;
         }
         bound.analysis = (request.explain == Some(Explain::Analyze)).then(Analysis::default);
-        let freshness = Freshness::of(&plan, &bound, &variables).map_err(|failure| vec![failure])?;
+        let staleness_max = request.staleness_max.filter(|_| operation.is_query());
+        let freshness = Freshness::of(&plan, &bound, &variables, staleness_max).map_err(|failure| vec![failure])?;
         Ok(Box::new(PreparedOperation {
             caller,
             prepared,

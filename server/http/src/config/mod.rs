@@ -280,7 +280,8 @@ impl Settings {
         )?;
         let cluster = with_zone(cluster, flags.zone.or(file.cluster.zone))?;
         let cluster = with_region(cluster, flags.region.or(file.cluster.region))?;
-        let cluster = cluster.map(|cluster| ClusterOptions { link_delays: flags.delay_link.into_iter().collect(), ..cluster });
+        let cluster =
+            cluster.map(|cluster| ClusterOptions { link_delays: flags.delay_link.into_iter().collect(), ..cluster });
         let voters_max = flags.voters_max.or(file.cluster.voters_max);
         let cluster = cluster.map(|cluster| with_voters(cluster, voters_max)).transpose()?;
         let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);

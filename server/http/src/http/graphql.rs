@@ -13,12 +13,15 @@ use crate::auth::Caller;
 use bytes::Bytes;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
-use vivarium_schema::{Code, Explain};
-use vivarium_storage::Version;
+use std::time::Duration;
+use vivarium_schema::catalog::Scalar;
+use vivarium_schema::{Code, Explain, Input, scalar};
+use vivarium_storage::{Value, Version};
 
 /// Limited because an `Idempotency-Key` is stored with the outcome for a day.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
+static PREFER_STALENESS: HeaderName = HeaderName::from_static("prefer-staleness");
 static PREFER_VERSION: HeaderName = HeaderName::from_static("prefer-version");
 static EXPLAIN: HeaderName = HeaderName::from_static("x-explain");
 static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -129,6 +132,7 @@ pub(super) fn prepare(
     Ok(vivarium_schema::Request {
         read_only: is_get(request),
         at_least: prefer_version(request.headers())?,
+        staleness_max: prefer_staleness(request.headers())?,
         idempotency_key: idempotency_key(request.headers())?,
         explain: explain(request.headers())?,
         ..operation.into()
@@ -204,6 +208,18 @@ pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Htt
             )
         },
     )
+}
+
+pub(super) fn prefer_staleness(headers: &HeaderMap) -> Result<Option<Duration>, HttpError> {
+    let Some(value) = headers.get(&PREFER_STALENESS) else { return Ok(None) };
+    let text = Input::String(value.to_str().unwrap_or_default().trim().into());
+    match scalar::coerce(Scalar::Duration, None, &text) {
+        Ok(Value::Duration(micros)) if micros >= 0 => Ok(Some(Duration::from_micros(micros.unsigned_abs()))),
+        _ => {
+            let message = "Prefer-Staleness (maxStaleness in a client) must be a duration, such as PT5S.";
+            Err(HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message))
+        }
+    }
 }
 
 fn explain(headers: &HeaderMap) -> Result<Option<Explain>, HttpError> {

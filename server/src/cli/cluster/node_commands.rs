@@ -88,7 +88,8 @@ mod tests {
         vivarium cluster join --data ./node-2 --cluster-listen 0.0.0.0:4100 --advertise db2.example:4100 --member db1.example:4100 --token-file token --cluster-certificate 'tls/node 2.pem' --cluster-key 'tls/it'\''s.key' --cluster-authority tls/ca.pem
         vivarium serve --data ./node-2 --cluster-listen 0.0.0.0:4100 --advertise db2.example:4100 --region eu --zone rack-2 --cluster-certificate 'tls/node 2.pem' --cluster-key 'tls/it'\''s.key' --cluster-authority tls/ca.pem
         ");
-        let plain = NodeCommands { advertise: None, zone: None, region: None, tls: &PeerTlsFiles::default(), ..commands };
+        let plain =
+            NodeCommands { advertise: None, zone: None, region: None, tls: &PeerTlsFiles::default(), ..commands };
         insta::assert_snapshot!([plain.join("[::1]:4100"), plain.serve()].join("\n"), @r"
         vivarium cluster join --data ./node-2 --cluster-listen 0.0.0.0:4100 --member [::1]:4100 --token-file token
         vivarium serve --data ./node-2 --cluster-listen 0.0.0.0:4100

@@ -46,8 +46,7 @@ struct Outcome {
 
 const SURVEY: &str =
     "{ cluster { leader preferredRegions regionWarnings regions { name nodes voters loss roundTripsSeconds } } }";
-const PREFER: &str =
-    "mutation ($regions: [String!]!) { preferRegions(regions: $regions) { __typename ... on RefusedChange { reason } } }";
+const PREFER: &str = "mutation ($regions: [String!]!) { preferRegions(regions: $regions) { __typename ... on RefusedChange { reason } } }";
 
 impl Regions {
     /// Sets the preferred regions if asked to, and prints a row for each region.
@@ -75,7 +74,8 @@ impl Regions {
 impl Survey {
     fn table(&self) -> String {
         let row = |(own, region): (usize, &Region)| {
-            let others = self.regions.iter().zip(&region.round_trips_seconds).enumerate().filter(|(nth, _)| *nth != own);
+            let others =
+                self.regions.iter().zip(&region.round_trips_seconds).enumerate().filter(|(nth, _)| *nth != own);
             let round_trips = others.map(|(_, (other, seconds))| {
                 let time = seconds.map_or("unreachable".to_owned(), |seconds| format!("{:.0} ms", seconds * 1e3));
                 format!("{} {time}", or_dash(other.name.as_ref()))
@@ -89,17 +89,23 @@ impl Survey {
                 Vec::from_iter(round_trips).join(", "),
             ]
         };
-        terminal::table(["region", "nodes", "voters", "leader", "loss", "round trips"], self.regions.iter().enumerate().map(row))
+        terminal::table(
+            ["region", "nodes", "voters", "leader", "loss", "round trips"],
+            self.regions.iter().enumerate().map(row),
+        )
     }
 
     /// The overall state, then a line for each problem.
     fn summary(&self) -> String {
         let layout = match &self.regions[..] {
             [Region { name: None, .. }] => {
-                return "No region is recorded. Start each node with --region; all of them must run this release.".to_owned();
+                return "No region is recorded. Start each node with --region; all of them must run this release."
+                    .to_owned();
             }
             [_] => "All nodes are in one region.",
-            regions if regions.iter().all(|region| region.loss.is_none()) => "The cluster survives the loss of any one region.",
+            regions if regions.iter().all(|region| region.loss.is_none()) => {
+                "The cluster survives the loss of any one region."
+            }
             _ => "The cluster does not survive the loss of every region.",
         };
         let leader = match self.preferred_regions.join(", then ").as_str() {

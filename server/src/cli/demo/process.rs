@@ -70,7 +70,8 @@ impl NodeSpec {
             "--dev-access".to_owned(),
         ];
         arguments.extend(self.region.map(|region| format!("--region={region}")));
-        arguments.extend(self.round_trips_ms.iter().map(|(address, millis)| format!("--delay-link={address}={millis}")));
+        arguments
+            .extend(self.round_trips_ms.iter().map(|(address, millis)| format!("--delay-link={address}={millis}")));
         arguments
     }
 

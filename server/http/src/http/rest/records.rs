@@ -108,11 +108,13 @@ impl Exchange<'_> {
 
     async fn execute(&self, target: &Target<'_>, action: Action) -> Result<Outcome, Stop> {
         let (request, operation) = (&self.request, target.translate(action).map_err(Stop::Untranslatable)?);
+        let leaves_consistency_open = request.method == Method::GET && request.parameters.get("consistency").is_none();
         let translated = vivarium_schema::Request {
             query: operation.query,
             variables: Some(operation.variables),
             read_only: request.method == Method::GET,
             at_least: request.at_least,
+            staleness_max: request.staleness_max.filter(|_| leaves_consistency_open),
             idempotency_key: request.idempotency_key.clone(),
             original: request.idempotency_key.as_ref().map(|_| request.canonical()),
             ..vivarium_schema::Request::default()

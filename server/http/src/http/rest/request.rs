@@ -6,13 +6,14 @@ use crate::http::body::{self, BodyError};
 use crate::http::context::RequestContext;
 use crate::http::credential::percent_decode;
 use crate::http::encoding::Encoding;
-use crate::http::graphql::{body_refusal, idempotency_key, is_get, prefer_version, require_json};
+use crate::http::graphql::{body_refusal, idempotency_key, is_get, prefer_staleness, prefer_version, require_json};
 use crate::http::response::HttpError;
 use bytes::Bytes;
 use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::{Code, untrusted_json};
 use vivarium_storage::Version;
@@ -44,6 +45,8 @@ pub struct RestRequest {
     pub prefers_minimal: bool,
     pub idempotency_key: Option<String>,
     pub at_least: Option<Version>,
+    /// `Prefer-Staleness`.
+    pub staleness_max: Option<Duration>,
     pub encoding: Encoding,
 }
 
@@ -91,6 +94,7 @@ impl RestRequest {
             prefers_minimal: list(headers, &PREFER).any(|each| each.eq_ignore_ascii_case("return=minimal")),
             idempotency_key: idempotency_key(headers)?.filter(|_| !is_get(request)),
             at_least: prefer_version(headers)?,
+            staleness_max: prefer_staleness(headers)?,
             encoding: Encoding::choose(headers),
         };
         if read.method != Method::GET {

@@ -49,7 +49,8 @@ impl Check {
             std::thread::sleep(POLL_INTERVAL);
             check.layout = Layout::fetch(client)?;
         }
-        let Risks { nodes_missing_keys, region_warnings } = client.admin_query(RISKS, &["nodesMissingKeys", "regionWarnings"])?;
+        let Risks { nodes_missing_keys, region_warnings } =
+            client.admin_query(RISKS, &["nodesMissingKeys", "regionWarnings"])?;
         Ok(Check { nodes_missing_keys, region_warnings, ..check })
     }
 
