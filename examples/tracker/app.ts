@@ -13,7 +13,7 @@ const PAGE_MAX = 1000;
 
 export const sendAccountMail: Functions["sendAccountMail"] = ({ to, kind, token }, tx) => {
   if (kind === "VERIFY") mail(tx, to, "Confirm your address", `${SITE}/verify#${token}`);
-  else mail(tx, to, "Choose a new password", `${SITE}/reset#${token}`);
+  else if (kind === "RESET") mail(tx, to, "Choose a new password", `${SITE}/reset#${token}`);
 };
 
 export const changeEmail: Functions["changeEmail"] = async ({ email }, tx) => {

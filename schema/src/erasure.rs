@@ -2,8 +2,8 @@
 //!
 //! The store does the rest from these cells alone (docs/decisions/0066).
 
+use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};
-use crate::auth::cells::CellKind;
 use crate::catalog::{FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::meta::{self, Marker};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
@@ -51,7 +51,7 @@ impl Erasure<'_> {
             count += usize::from(transaction.erased_at(record)?.is_none());
             transaction.put(Space::Meta, record.marker(), Vec::new());
             // In any collection: it may have had `@account` before.
-            transaction.delete(Space::Meta, CellKind::Account.key(database, id.to_string().as_bytes()));
+            Account::erase(transaction, database, *id)?;
         }
         meta::put(transaction, count_key, &count);
         let collections = BTreeSet::from_iter(self.records.iter().map(|id| id.collection));

@@ -23,7 +23,7 @@ use vivarium_admin::SetupWarnings;
 use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
 use vivarium_http::config::Settings;
 use vivarium_http::master_keys::{KeyLoader, KeySource};
-use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, Providers, ServiceOptions, Tls};
+use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, OutsideServices, ServiceOptions, Tls};
 use vivarium_schema::Database;
 use vivarium_schema::database;
 use vivarium_storage::DataFolder;
@@ -109,12 +109,12 @@ async fn serve(
     after_start: Option<AfterStart>,
 ) -> Result<(), CliError> {
     let tls = Tls::load(&settings.http.tls, settings.http.arrival_max())?;
-    let mut providers = Providers::load(&settings)?;
+    let mut services = OutsideServices::load(&settings)?;
     if settings.auth.dev {
-        providers.mailer.print_tokens();
+        services.mailer.print_tokens();
     }
     let mut reloading: JoinSet<()> = tls.iter().cloned().map(Tls::watch).collect();
-    for keeping_fresh in providers.issuers.values().flat_map(|issuers| issuers.keep_fresh()) {
+    for keeping_fresh in services.issuers.values().flat_map(|issuers| issuers.keep_fresh()) {
         reloading.spawn(keeping_fresh);
     }
     let socket = listen(settings.listen, "--listen").await?;
@@ -147,7 +147,7 @@ async fn serve(
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data, keys);
     // Before the first request, whose function may name a destination or a secret.
-    state.databases().main().start_jobs(providers.functions.endpoints());
+    state.databases().main().start_jobs(services.functions.endpoints());
     let metrics = listener.metrics();
     // Both go on while the node closes, on threads that no read can block.
     let (threads, stall_max) =
@@ -159,10 +159,10 @@ async fn serve(
     let exit = disk_stall::exit_when_stalled(node.clone(), settings.data.clone(), stall_max, stop_serving);
     let _stall = threads.spawn("stall", exit);
     let handlers = Handlers {
-        admin: vivarium_admin::handler(state.clone(), &metrics, &providers),
+        admin: vivarium_admin::handler(state.clone(), &metrics, &services),
         upload: |file| Box::pin(upload(file)),
     };
-    let service = HttpService::new(state, handlers, metrics, providers, ServiceOptions::of(&settings));
+    let service = HttpService::new(state, handlers, metrics, services, ServiceOptions::of(&settings));
     let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
     let ended = serve_node(&settings, schema, after_start, listener, service.clone(), (signals, stop)).await;
     // Serving may have failed before a stop was requested.
@@ -185,7 +185,7 @@ async fn serve_node(
     (signals, stop): (ShutdownSignal, watch::Sender<Option<StopReason>>),
 ) -> Result<(), CliError> {
     let address = listener.address();
-    let (state, warnings) = (service.state().clone(), SetupWarnings::new(service.providers()));
+    let (state, warnings) = (service.state().clone(), SetupWarnings::new(service.services()));
     let stopping = stop.subscribe();
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());

@@ -120,7 +120,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['type'],
     given: '(login: "email")',
     info: 'Makes its records the users that can sign in.',
-    args: ['login', 'role', 'subject', 'verified', 'mail'],
+    args: ['login', 'role', 'subject', 'verified', 'mail', 'methods'],
   },
   {
     name: 'function',
@@ -236,6 +236,7 @@ const METRICS = ['COSINE', 'EUCLIDEAN', 'DOT'];
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const EVENTS = ['CREATED', 'UPDATED', 'DELETED'];
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
+const SIGN_IN_METHODS = ['PASSWORD', 'CODE', 'PROVIDER', 'PASSKEY'];
 const INTERVALS = ['PT1M', 'PT15M', 'PT1H', 'P1D', 'P7D'];
 const KEYWORDS = ['type', 'enum', 'interface', 'union', 'input', 'extend type', 'extend schema'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
@@ -296,6 +297,8 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
   if (/@(function|action)\([^()]*\brole:\s*(\[\s*("[^"]*"[\s,]*)*)?"\w*$/.test(before))
     return { from, options: options(['user', 'public', 'admin'], 'enum') };
   if (/@hook\([^()]*\bmethods:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(METHODS, 'enum') };
+  if (/@account\([^()]*\bmethods:\s*(\[[\w\s,]*|\w*)$/.test(before))
+    return { from, options: options(SIGN_IN_METHODS, 'enum') };
   if (/@trigger\([^()]*\bon:\s*(\[[\w\s,]*|\w*)$/.test(before)) return { from, options: options(EVENTS, 'enum') };
   if (/@schedule\([^()]*\bevery:\s*"\w*$/.test(before)) return { from, options: options(INTERVALS, 'enum') };
   if (/@(history|ttl)\([^()]*\b(retain|after):\s*"\w*$/.test(before))

@@ -1,4 +1,5 @@
-//! A user's credentials: password hash, sessions and mailed tokens, in one cell outside all collections.
+//! A user's credentials: password hash, identities, passkeys, sessions and mailed tokens, in one cell outside all
+//! collections.
 //!
 //! A token's own cell only points to the account. The token is valid while the account lists it or its session, so one
 //! write revokes any number of tokens.
@@ -7,7 +8,7 @@ use super::cells::CellKind;
 use super::time::{DAY, HOUR, MINUTE, SECOND};
 use super::token::Salt;
 use super::user::User;
-use super::{Digest, Secret, Token, TokenKind, activity, invalid_token};
+use super::{Digest, LinkedIdentity, Mail, MailKind, Passkey, Secret, Token, TokenKind, activity, invalid_token};
 use crate::meta::{self, Marker};
 use crate::{ApiError, Code, GlobalId, TransactionError};
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,8 @@ use vivarium_storage::{DatabaseId, Key, Space, Version};
 
 const SESSION_IDLE_MAX: u64 = 30 * DAY;
 const SESSION_AGE_MAX: u64 = 90 * DAY;
+/// How long after its sign-in a session may change the ways into its account.
+pub(crate) const FRESH_MINUTES: u64 = 10;
 /// Maximum sessions per user. A new one evicts the session that would expire first.
 const SESSIONS_MAX: usize = 32;
 /// How long a replaced token still works, for requests in flight and for a retried refresh.
@@ -24,10 +27,10 @@ const REFRESH_GRACE: u64 = 30 * SECOND;
 /// Refreshes per session, each of which leaves a cell: more than one every 15 minutes for 90 days.
 const REFRESHES_MAX: u32 = 10_000;
 /// The minimum interval between two mails of one kind to one address.
-const MAIL_INTERVAL_MIN: u64 = MINUTE;
+pub(super) const MAIL_INTERVAL_MIN: u64 = MINUTE;
 /// Valid mailed tokens per user and kind. No more are issued until one expires, so a stranger's requests can neither
 /// flood a mailbox nor invalidate a token in it.
-const MAILS_MAX: usize = 5;
+pub(super) const MAILS_MAX: usize = 5;
 
 /// A session's new token.
 pub struct SignedIn {
@@ -47,24 +50,12 @@ pub enum SignedUp {
     Pending(Option<Mail>),
 }
 
-/// What a mailed token allows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "UPPERCASE")]
-pub enum MailKind {
-    /// Verifying the address, for a day.
-    Verify,
-    /// Setting the password, for an hour.
-    Reset,
-}
-
-/// A token to send to a user.
-pub struct Mail {
-    /// The login as it is stored.
-    pub to: String,
-    /// What the token allows.
-    pub kind: MailKind,
-    /// The token.
-    pub token: Secret,
+/// A sign-in that may have been a sign-up.
+pub struct Entered {
+    /// The new session.
+    pub session: SignedIn,
+    /// Whether the user is new.
+    pub is_created: bool,
 }
 
 /// A password hash for the server to compare.
@@ -85,7 +76,7 @@ pub(crate) struct Account {
 /// What a user gets back when a restore brings back its record.
 #[derive(Clone, Copy)]
 pub(crate) struct Revival {
-    /// Whether a password that is still stored works again.
+    /// Whether a password, identities and passkeys that are still stored work again.
     pub keeps_password: bool,
     /// Whether the user was blocked in the state that it comes from.
     pub is_blocked: bool,
@@ -100,6 +91,10 @@ pub(crate) struct AccountState {
     pub blocked: bool,
     sessions: Vec<UserSession>,
     mails: Vec<SentMail>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub identities: Vec<LinkedIdentity>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passkeys: Vec<Passkey>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -175,8 +170,11 @@ impl Account {
         if (account.is_empty() && !revival.is_blocked) || mutant("restore-revives-sessions") {
             return Ok(());
         }
-        let AccountState { password, blocked, sessions, mails, .. } = &mut account.state;
+        account.drop_lost_identities(transaction)?;
+        account.unlink(transaction, &|_| !revival.keeps_password)?;
+        let AccountState { password, blocked, sessions, mails, passkeys, .. } = &mut account.state;
         *password = password.take().filter(|_| revival.keeps_password);
+        passkeys.retain(|_| revival.keeps_password);
         *blocked |= revival.is_blocked;
         sessions.clear();
         mails.clear();
@@ -220,8 +218,9 @@ impl Account {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        let AccountState { password, blocked, sessions, mails, .. } = &self.state;
-        password.is_none() && !blocked && sessions.is_empty() && mails.is_empty()
+        let AccountState { password, blocked, sessions, mails, identities, passkeys, created: _ } = &self.state;
+        let has_links = !identities.is_empty() || !passkeys.is_empty();
+        password.is_none() && !blocked && sessions.is_empty() && mails.is_empty() && !has_links
     }
 
     pub(crate) fn save(&self, transaction: &mut Transaction) {
@@ -241,6 +240,21 @@ impl Account {
     pub(crate) fn set_password(&mut self, hash: &Secret) {
         self.state.password = Some(hash.expose().to_owned());
         self.state.mails.clear();
+    }
+
+    /// Removes every way in. Whoever set them up has not proved the address, and another now has.
+    pub(crate) fn evict(&mut self, transaction: &mut Transaction) -> Result<(), Error> {
+        self.state.password.take_if(|_| !mutant("first-proof-keeps-password"));
+        self.state.passkeys.retain(|_| mutant("first-proof-keeps-passkey"));
+        self.unlink(transaction, &|_| !mutant("first-proof-keeps-identity"))?;
+        self.invalidate_all_mails();
+        self.end_sessions(transaction, |_| true);
+        Ok(())
+    }
+
+    /// Whether a session began within the last [`FRESH_MINUTES`].
+    pub(crate) fn is_fresh(&self, session: u64, now: u64) -> bool {
+        self.session(session).is_some_and(|session| now < session.started_at + FRESH_MINUTES * MINUTE)
     }
 
     pub(crate) fn start_session(
@@ -338,7 +352,7 @@ impl Account {
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Mail, runtime);
         meta::put(transaction, CellKind::MailToken.key(self.user.database, &digest.0), &self.user.id.to_string());
         self.state.mails.push(SentMail { token: digest, kind, to: to.clone(), sent_at: now });
-        Some(Mail { to, kind, token })
+        Some(Mail { to, kind, token, code: None })
     }
 
     /// The mail with this token, unless it was used or has expired.
@@ -348,6 +362,10 @@ impl Account {
 
     pub(crate) fn invalidate_mails(&mut self, kind: MailKind) {
         self.state.mails.retain(|mail| mail.kind != kind);
+    }
+
+    pub(crate) fn invalidate_all_mails(&mut self) {
+        self.state.mails.clear();
     }
 
     fn session(&self, id: u64) -> Option<&UserSession> {
@@ -386,7 +404,9 @@ impl SentMail {
     fn expires_at(&self) -> u64 {
         match self.kind {
             MailKind::Verify => self.sent_at + DAY,
-            MailKind::Reset => self.sent_at + HOUR,
+            MailKind::Reset | MailKind::NewEmail => self.sent_at + HOUR,
+            // No account lists these.
+            MailKind::SignIn | MailKind::EmailChanged => self.sent_at,
         }
     }
 }

@@ -10,7 +10,7 @@ use super::user::Directory;
 use super::{Claim, Digest, Identity, Jwt, Origin, Refusal, Session, Token, TokenKind, ViewAs};
 use crate::access::{ADMIN, MONITOR, PUBLIC, Principal, USER};
 use crate::cache::{BoundedCache, bounded_cache};
-use crate::catalog::{Catalog, FieldKind};
+use crate::catalog::{Catalog, FieldKind, SignInMethod};
 use crate::meta::{CLUSTER, Marker};
 use crate::suggest::did_you_mean;
 use crate::{ApiError, Code, GlobalId, TransactionError};
@@ -105,7 +105,7 @@ impl Authenticator {
             principal,
             cluster_wide,
             open,
-            accounts: directory.has_passwords(),
+            accounts: directory.methods().is_some_and(|methods| methods.has(SignInMethod::Password)),
             user,
             user_version,
             fresh_until: credential.map(|credential| credential.fresh_until),

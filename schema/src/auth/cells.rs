@@ -14,6 +14,9 @@ pub(crate) enum CellKind {
     NotBefore = 6,
     LastUse = 7,
     CursorKey = 8,
+    Identity = 9,
+    SignInMails = 10,
+    SpentFlow = 11,
 }
 
 impl CellKind {
@@ -25,12 +28,29 @@ impl CellKind {
         KeyRange::prefix(&self.key(owner, &[]))
     }
 
+    /// Whether backups leave it out, so that a restore cannot revive what was ended or used since.
+    pub(crate) fn is_transient(self) -> bool {
+        matches!(self, CellKind::SessionToken | CellKind::MailToken | CellKind::SignInMails | CellKind::SpentFlow)
+    }
+
     /// The owner, kind and id of a key; `None` for other keys, and for kinds of later releases.
     pub(crate) fn split(key: &[u8]) -> Option<(DatabaseId, CellKind, &[u8])> {
         use CellKind::*;
         let (owner, rest) = meta::split(MetaKind::Credential, key)?;
         let (tag, id) = rest.split_first()?;
-        let kinds = [ApiKey, RevokedKey, Account, SessionToken, MailToken, NotBefore, LastUse, CursorKey];
+        let kinds = [
+            ApiKey,
+            RevokedKey,
+            Account,
+            SessionToken,
+            MailToken,
+            NotBefore,
+            LastUse,
+            CursorKey,
+            Identity,
+            SignInMails,
+            SpentFlow,
+        ];
         Some((owner, kinds.into_iter().find(|kind| *kind as u8 == *tag)?, id))
     }
 }

@@ -6,7 +6,8 @@ use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::Runtime;
 
-/// The key that signs a database's snapshot cursors. It exists once the first API key does, and never changes.
+/// The key that signs a database's snapshot cursors and flows. It exists once the first API key or flow does, and never
+/// changes.
 ///
 /// # Errors
 /// Transaction errors.
@@ -25,8 +26,7 @@ pub(crate) fn create_cursor_key(
 ) -> Result<(), TransactionError> {
     let key = CellKind::CursorKey.key(database, &[]);
     if meta::get::<[u8; 32]>(transaction, &key)?.is_none() {
-        let secret: [u8; 32] = std::array::from_fn(|_| runtime.random() as u8);
-        meta::put(transaction, key, &secret);
+        meta::put(transaction, key, &runtime.random_bytes::<32>());
     }
     Ok(())
 }

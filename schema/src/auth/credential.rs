@@ -97,7 +97,7 @@ impl Verifier<'_> {
         let Directory { database, .. } = self.directory;
         let (token, account) = SessionToken::resolve(self.transaction, database, digest)
             .await?
-            .filter(|(_, account)| self.directory.has_passwords() && self.directory.covers(account.user.id))
+            .filter(|(_, account)| self.directory.methods().is_some() && self.directory.covers(account.user.id))
             .ok_or_else(|| Refusal::invalid("the session is unknown or has ended"))?;
         let (user, grace_until) = (account.user.id, token.grace_until.unwrap_or(u64::MAX));
         if self.now >= grace_until {

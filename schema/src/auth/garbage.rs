@@ -1,10 +1,10 @@
 //! Decides which credential cells are obsolete. They already grant nothing, so they may be removed at any time.
 
-use super::Digest;
 use super::account::{Account, SessionToken};
 use super::api_key::{ApiKey, RevokedKey};
 use super::cells::CellKind;
 use super::time::DAY;
+use super::{Digest, sign_in_mails};
 use crate::meta::{self, CLUSTER};
 use crate::{Catalog, GlobalId};
 use vivarium_consensus::{Error, Result, Transaction};
@@ -53,11 +53,21 @@ async fn grants_nothing(transaction: &mut Transaction, key: &[u8], value: &[u8],
                 && transaction.peek(&CellKind::ApiKey.key(owner, id))?.is_none()
         }
         CellKind::CursorKey => false,
+        CellKind::Identity => {
+            Account::by_identity(transaction, owner, digest).await?.is_none()
+                && !may_be_undropped(transaction, owner, &meta::decode::<String>(value)?).await?
+        }
+        // By its version, which needs no key.
+        CellKind::SignInMails => {
+            let cell = transaction.peek_in(Space::Meta, &kind.key(owner, id)).await?;
+            cell.is_none_or(|cell| cell.version.0 + sign_in_mails::MEMORY <= now)
+        }
+        CellKind::SpentFlow => meta::decode::<u64>(value)? <= now,
     })
 }
 
 /// Whether a missing user was deleted by a drop of its collection whose history is retained. An undrop needs its
-/// password and its block.
+/// password, its identities and its block.
 async fn may_be_undropped(transaction: &mut Transaction, database: DatabaseId, user: &str) -> Result<bool> {
     let Some(GlobalId { collection, document }) = GlobalId::parse(user) else { return Ok(false) };
     let newest = transaction.version();

@@ -97,6 +97,12 @@ pub fn invalid_token() -> ApiError {
     ApiError::new(Code::Unauthenticated, "This token is not valid: sign in again.")
 }
 
+/// The error for a flow, a code, an ID token or a signature that is not valid. Its message is the reason, which is for
+/// the log: the server answers all of them alike.
+pub fn invalid_proof(reason: impl Into<String>) -> ApiError {
+    ApiError::new(Code::Unauthenticated, reason)
+}
+
 /// The error for a backup key anywhere but at a backup.
 pub fn backup_only() -> ApiError {
     ApiError::new(Code::Forbidden, "This key has the role @backup, and can do nothing but `vivarium backup`.")

@@ -12,23 +12,32 @@ pub(crate) mod cells;
 mod cluster;
 pub(crate) mod credential;
 pub(crate) mod file_token;
+mod flow;
 pub(crate) mod garbage;
 mod identity;
+pub(crate) mod links;
+mod mail;
 pub mod scram;
 mod session;
 pub(crate) mod session_cutoff;
+pub(crate) mod sign_in_mails;
 pub(crate) mod time;
 mod token;
 pub(crate) mod user;
 
 pub use crate::login::normalize_login;
-pub use account::{Mail, MailKind, SignedIn, SignedUp, StoredPassword};
+pub use account::{Entered, SignedIn, SignedUp, StoredPassword};
 pub use api_key::{Expiry, Installed, IssuedKey, KeyInfo, NewKey, ROTATION_GRACE, check_key_name};
 pub use audit::{AuditEntry, AuditReport};
 pub(crate) use authenticator::Authenticator;
 pub use cluster::cursor_key;
 pub(crate) use cluster::{create_cursor_key, require_level};
-pub use identity::{Identity, Refusal, Scope, backup_only, invalid_token, single_purpose, wrong_password};
+pub use flow::{Flow, FlowPurpose};
+pub use identity::{
+    Identity, Refusal, Scope, backup_only, invalid_proof, invalid_token, single_purpose, wrong_password,
+};
+pub use links::{LinkedIdentity, Passkey, ProvedIdentity};
+pub use mail::{Mail, MailKind, check_address};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};
 pub use token::{Digest, Secret, Token, TokenKind};

@@ -1,5 +1,6 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
+use crate::catalog::SignInMethods;
 use crate::login::{UserIndex, normalize_login};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, blind_keys};
 use vivarium_consensus::{Error, Transaction};
@@ -87,8 +88,9 @@ impl Directory<'_> {
         self.catalog.account.is_some_and(|account| account.collection == id.collection)
     }
 
-    pub(crate) fn has_passwords(self) -> bool {
-        self.catalog.account.is_some_and(|account| account.login.is_some())
+    /// `None` if users have no login, and so no sessions.
+    pub(crate) fn methods(self) -> Option<SignInMethods> {
+        self.catalog.account.filter(|account| account.login.is_some()).map(|account| account.methods)
     }
 
     pub(crate) async fn by_id(self, transaction: &mut Transaction, id: GlobalId) -> Result<Option<User>, Error> {
@@ -146,7 +148,7 @@ impl Directory<'_> {
     }
 
     /// Without this, a locked index would find nobody.
-    fn unlock(self, transaction: &Transaction) -> Result<(), Error> {
+    pub(super) fn unlock(self, transaction: &Transaction) -> Result<(), Error> {
         self.catalog.users().map_or(Ok(()), |users| blind_keys::unlock(transaction, self.database, users))
     }
 

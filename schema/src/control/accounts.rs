@@ -1,16 +1,17 @@
 //! Sign-in, refresh, sign-out and password changes. The server hashes and compares passwords between two calls, so the
 //! second call checks that the hash is still the stored one.
 
-use crate::auth::account::{Account, SessionToken};
+use crate::auth::account::{Account, FRESH_MINUTES, SessionToken};
 use crate::auth::{
     Claim, Secret, SignedIn, StoredPassword, Token, TokenKind, credential, invalid_token, wrong_password,
 };
+use crate::catalog::{SignInMethod, SignInMethods};
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
 use vivarium_storage::MetaKind;
 use vivarium_storage::runtime::BoxFuture;
 
-/// The password accounts of a database, as their owners use them.
+/// The accounts of a database, as their owners use them.
 #[derive(Clone, Copy)]
 pub struct Accounts<'f> {
     pub(super) database: &'f Database,
@@ -28,7 +29,9 @@ impl<'f> Accounts<'f> {
     /// `NOT_FOUND` if the schema has no `@account(login:)`; node errors.
     pub fn password_of_login(self, login: &'f str) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
         Box::pin(async move {
-            Ok(self.database.begin_read().await?.account_by_login(login).await?.and_then(Account::stored_password))
+            let mut attempt = self.database.begin_read().await?;
+            attempt.require_method(SignInMethod::Password)?;
+            Ok(attempt.account_by_login(login).await?.and_then(Account::stored_password))
         })
     }
 
@@ -52,22 +55,11 @@ impl<'f> Accounts<'f> {
             self.database
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
+                        attempt.require_method(SignInMethod::Password)?;
                         let account = attempt.account_by_id(matched.user).await?;
                         let account =
                             account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
-                        if account.state.blocked {
-                            return Err(ApiError::new(
-                                Code::Forbidden,
-                                "This account is blocked: contact the administrator.",
-                            )
-                            .into());
-                        }
-                        if account.user.verified(&attempt.catalog) == Some(false) {
-                            let message =
-                                "This address is not verified yet: follow the link in the mail, or request a new one.";
-                            return Err(ApiError::new(Code::Forbidden, message).into());
-                        }
-                        attempt.start_session(account)
+                        attempt.admit(account)
                     })
                 })
                 .await
@@ -143,6 +135,7 @@ impl<'f> Accounts<'f> {
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
                         let (own, mut account) = attempt.own_session(session).await?;
+                        attempt.require_method(SignInMethod::Password)?;
                         if !account.has_password(old) {
                             return Err(wrong_password().into());
                         }
@@ -158,24 +151,57 @@ impl<'f> Accounts<'f> {
 }
 
 impl Attempt<'_> {
-    pub(super) fn require_passwords(&mut self) -> Result<(), ApiError> {
-        if self.directory().0.has_passwords() {
+    /// The schema's methods, if its users have logins.
+    pub(super) fn require_logins(&mut self) -> Result<SignInMethods, ApiError> {
+        let message = "This database has no password sign-in: its schema needs a collection with @account(login:).";
+        self.directory().0.methods().ok_or_else(|| ApiError::new(Code::NotFound, message))
+    }
+
+    pub(super) fn require_method(&mut self, method: SignInMethod) -> Result<(), ApiError> {
+        if self.has_method(method) {
             return Ok(());
         }
-        let message = "This database has no password sign-in: its schema needs a collection with @account(login:).";
+        if method == SignInMethod::Password {
+            self.require_logins()?;
+        }
+        let message = format!("This way to sign in is off: the schema needs {} in @account(methods:).", method.name());
         Err(ApiError::new(Code::NotFound, message))
     }
 
+    pub(super) fn has_method(&self, method: SignInMethod) -> bool {
+        self.catalog.account.is_some_and(|account| account.login.is_some() && account.methods.has(method))
+    }
+
     pub(super) async fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, TransactionError> {
-        self.require_passwords()?;
+        self.require_logins()?;
         let (directory, transaction) = self.directory();
         Ok(directory.by_login(transaction, login).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
     pub(super) async fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, TransactionError> {
-        self.require_passwords()?;
+        self.require_logins()?;
         let (directory, transaction) = self.directory();
         Ok(directory.by_id(transaction, id).await?.map(|user| Account::of(transaction, user)).transpose()?)
+    }
+
+    /// As [`Attempt::start_session`], unless the user is blocked or unverified.
+    pub(super) fn admit(&mut self, account: Account) -> Result<SignedIn, TransactionError> {
+        refuse_blocked(&account)?;
+        if account.user.verified(&self.catalog) == Some(false) {
+            let message = "This address is not verified yet: follow the link in the mail, or request a new one.";
+            return Err(ApiError::new(Code::Forbidden, message).into());
+        }
+        self.start_session(account)
+    }
+
+    /// As [`Attempt::own_session`], for a change of the ways into the account, which a stolen token must not make.
+    pub(super) async fn fresh_session(&mut self, session: &Session) -> Result<(u64, Account), TransactionError> {
+        let (id, account) = self.own_session(session).await?;
+        if !account.is_fresh(id, self.now) {
+            let message = format!("This needs a sign-in within the last {FRESH_MINUTES} minutes: sign in again.");
+            return Err(ApiError::new(Code::Forbidden, message).with("reason", "SESSION_NOT_FRESH").into());
+        }
+        Ok((id, account))
     }
 
     /// Adds a session to an account, and saves the account.
@@ -186,7 +212,7 @@ impl Attempt<'_> {
     }
 
     /// The id of the caller's session, and its account.
-    async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), TransactionError> {
+    pub(super) async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), TransactionError> {
         self.identify(session).await?;
         let Claim::Token(Token { kind: TokenKind::Session, digest }) = session.claim else {
             return Err(needs_session().into());
@@ -194,6 +220,18 @@ impl Attempt<'_> {
         let found = SessionToken::resolve(&mut self.transaction, self.database.id(), digest).await?;
         Ok(found.map(|(token, account)| (token.session, account)).ok_or_else(invalid_token)?)
     }
+}
+
+pub(super) fn refuse_blocked(account: &Account) -> Result<(), ApiError> {
+    if account.state.blocked {
+        return Err(ApiError::new(Code::Forbidden, "This account is blocked: contact the administrator."));
+    }
+    Ok(())
+}
+
+/// Whether a caller claims to be a user with a session.
+pub(super) fn has_session_token(session: &Session) -> bool {
+    matches!(session.claim, Claim::Token(Token { kind: TokenKind::Session, .. }))
 }
 
 fn needs_session() -> ApiError {

@@ -1,17 +1,20 @@
 //! Sign-up, and the mailed tokens that prove ownership of an address.
 //!
 //! Verification starts no session, because a stranger may have registered the address and chosen its password. The
-//! owner then gets in only by a reset, which replaces that password and ends all sessions.
+//! owner then gets in only by a reset, which replaces that password and ends all sessions. Where there are other ways
+//! in, verification needs the password too, and any other first proof of the address evicts the stranger.
 
 use super::Accounts;
 use crate::auth::account::Account;
-use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_login};
+use crate::auth::sign_in_mails::SignInMails;
+use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, StoredPassword, Token, normalize_login, wrong_password};
+use crate::catalog::SignInMethod;
 use crate::database::account_record::new_user;
 use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, GlobalId, TransactionError};
-use vivarium_storage::Space;
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{DocumentId, Space};
 
 /// The longest mail address.
 const LOGIN_BYTES_MAX: usize = 254;
@@ -37,6 +40,7 @@ impl<'f> Accounts<'f> {
             self.database
                 .transact(self.database.control_options(), |attempt| {
                     Box::pin(async move {
+                        attempt.require_method(SignInMethod::Password)?;
                         let signed_up = match attempt.account_by_login(login).await? {
                             None => {
                                 let mut account = attempt.create_user(normalized, data_json).await?;
@@ -60,8 +64,11 @@ impl<'f> Accounts<'f> {
     /// Issues a token to mail to a user. `None` if there is nothing to send, which the client must not learn.
     ///
     /// # Errors
-    /// `NOT_FOUND` if the schema has no `@account(login:)`; node errors.
+    /// `NOT_FOUND` if the schema has no `@account(login:)`, or no codes for `SignIn`; node errors.
     pub fn request_mail(self, login: &'f str, kind: MailKind) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
+        if kind == MailKind::SignIn {
+            return Box::pin(self.request_code(login));
+        }
         Box::pin(async move {
             self.database
                 .transact(self.database.control_options(), |attempt| {
@@ -76,24 +83,35 @@ impl<'f> Accounts<'f> {
         })
     }
 
-    /// Marks a login as verified.
+    /// Marks a login as verified, in a schema whose only method is the password.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address; as
-    /// [`Accounts::request_mail`].
+    /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address;
+    /// `BAD_USER_INPUT` in any other schema; as [`Accounts::request_mail`].
     pub fn verify_login(self, token: Token) -> BoxFuture<'f, Result<GlobalId, TransactionError>> {
+        Box::pin(self.verify(token, None))
+    }
+
+    /// The password hash of the user whom a token would verify.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` as for [`Accounts::verify_login`]; node errors.
+    pub fn password_of_mail(self, token: Token) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
         Box::pin(async move {
-            // Marking the login enlarges the record, but a full database must not lock its users out.
-            self.database
-                .transact(self.database.control_options().without_quota(), |attempt| {
-                    Box::pin(async move {
-                        let account = attempt.redeem(token, MailKind::Verify).await?;
-                        account.save(&mut attempt.transaction);
-                        Ok(account.user.id)
-                    })
-                })
-                .await
+            Ok(self.database.begin_read().await?.redeem(token, MailKind::Verify).await?.stored_password())
         })
+    }
+
+    /// As [`Accounts::verify_login`] in any schema, after the server has verified the password.
+    ///
+    /// # Errors
+    /// The same; `UNAUTHENTICATED` if the password has changed.
+    pub fn verify_login_with_password(
+        self,
+        token: Token,
+        matched: &'f StoredPassword,
+    ) -> BoxFuture<'f, Result<GlobalId, TransactionError>> {
+        Box::pin(self.verify(token, Some(matched)))
     }
 
     /// Sets the password, marks the login as verified, and replaces all of the user's sessions by a new one.
@@ -111,6 +129,7 @@ impl<'f> Accounts<'f> {
                 .transact(self.database.control_options().without_quota(), |attempt| {
                     Box::pin(async move {
                         let mut account = attempt.redeem(token, MailKind::Reset).await?;
+                        attempt.prove_address(&mut account).await?;
                         account.set_password(new_hash);
                         account.end_sessions(&mut attempt.transaction, |_| true);
                         let signed_in = attempt.start_session(account)?;
@@ -119,6 +138,30 @@ impl<'f> Accounts<'f> {
                 })
                 .await
         })
+    }
+
+    async fn verify(self, token: Token, matched: Option<&StoredPassword>) -> Result<GlobalId, TransactionError> {
+        // Marking the login enlarges the record, but a full database must not lock its users out.
+        self.database
+            .transact(self.database.control_options().without_quota(), |attempt| {
+                Box::pin(async move {
+                    // One click would confirm a stranger's password, and the owner would later join that account.
+                    if matched.is_none() && !attempt.require_logins()?.is_default() {
+                        let message = "This database has several ways to sign in: send \"password\" with the token.";
+                        return Err(ApiError::new(Code::BadUserInput, message).into());
+                    }
+                    let account = attempt.redeem(token, MailKind::Verify).await?;
+                    if matched.is_some_and(|matched| !account.has_password(matched)) {
+                        return Err(wrong_password().into());
+                    }
+                    if account.user.verified(&attempt.catalog) == Some(false) {
+                        self.database.mark_verified(&mut attempt.transaction, account.user.id.document).await?;
+                    }
+                    account.save(&mut attempt.transaction);
+                    Ok(account.user.id)
+                })
+            })
+            .await
     }
 
     /// Fails if a sign-up would fail even if the login were free, which is taken in the spelling `stored`. Writes
@@ -149,13 +192,67 @@ impl Attempt<'_> {
         let collection = self.catalog.account.expect("a user was created").collection;
         let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
         let account = self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?;
+        self.fire_triggers_as(document).await?;
+        Ok(account)
+    }
+
+    /// Creates a user whose address is proved.
+    pub(super) async fn create_verified_user(
+        &mut self,
+        login: &str,
+        data_json: Option<&str>,
+    ) -> Result<Account, TransactionError> {
+        let account = self.create_user(login, data_json).await?;
+        self.database.mark_verified(&mut self.transaction, account.user.id.document).await?;
+        self.fire_triggers_as(account.user.id.document).await?;
+        Ok(account)
+    }
+
+    /// Makes a user the caller of this commit's triggers.
+    pub(super) async fn fire_triggers_as(&mut self, user: DocumentId) -> Result<(), TransactionError> {
         if !self.catalog.logic.triggers.is_empty() {
-            let (database, principal) = (self.database, new_user(document));
+            let (database, principal) = (self.database, new_user(user));
             let user = database.user_record(&self.catalog, &principal, &mut self.transaction).await?;
             let caller = database.authorize_principal(self.schema.clone(), principal, user.as_ref());
             self.execution = Some(Box::new(Execution::new(database, caller, database.default_deadline())));
         }
-        Ok(account)
+        Ok(())
+    }
+
+    /// Notes that the caller has proved a user's address. The first proof evicts. The caller saves the account.
+    pub(super) async fn prove_address(&mut self, account: &mut Account) -> Result<(), TransactionError> {
+        if account.user.verified(&self.catalog) != Some(false) {
+            return Ok(());
+        }
+        account.evict(&mut self.transaction)?;
+        let (directory, transaction) = self.directory();
+        if let Some(login) = account.user.login(directory.catalog) {
+            SignInMails::revoke(transaction, directory, &normalize_login(login))?;
+        }
+        self.database.mark_verified(&mut self.transaction, account.user.id.document).await
+    }
+
+    /// Whether a user signs in only with the JWTs of an outside issuer, whose second factor a mail must not bypass.
+    pub(super) fn belongs_to_issuer(&self, account: &Account) -> bool {
+        account.state.password.is_none() && account.user.subject(&self.catalog).is_some()
+    }
+
+    /// Whether a user may use a mailed token of this kind.
+    fn may_use(&self, account: &Account, kind: MailKind) -> bool {
+        let state = &account.state;
+        let applies = match kind {
+            MailKind::Verify => {
+                let needs_password = self.catalog.account.is_some_and(|account| !account.methods.is_default());
+                state.password.is_some() || !needs_password
+            }
+            MailKind::Reset => {
+                // A first password would let the user of a provider bypass that provider's second factor.
+                let belongs_to_provider = state.password.is_none() && !state.identities.is_empty();
+                !self.belongs_to_issuer(account) && (!belongs_to_provider || mutant("reset-bypasses-provider"))
+            }
+            MailKind::SignIn | MailKind::NewEmail | MailKind::EmailChanged => false,
+        };
+        applies && !state.blocked && self.has_method(SignInMethod::Password)
     }
 
     /// Completes the sign-up of a new user.
@@ -181,38 +278,31 @@ impl Attempt<'_> {
 
     /// Issues a token and saves the account, if the user may have one of this kind.
     fn issue_mail(&mut self, account: &mut Account, kind: MailKind) -> Option<Mail> {
-        let Account { user, state } = &*account;
-        let applies = match kind {
-            MailKind::Verify => user.verified(&self.catalog) == Some(false),
-            // A first password would let the user of an outside issuer bypass that issuer's second factor.
-            MailKind::Reset => state.password.is_some() || user.subject(&self.catalog).is_none(),
-        };
-        let to = user.login(&self.catalog).filter(|_| applies && !state.blocked)?.to_owned();
+        let is_needed = kind != MailKind::Verify || account.user.verified(&self.catalog) == Some(false);
+        let to = account.user.login(&self.catalog).filter(|_| is_needed && self.may_use(account, kind))?.to_owned();
         let mail = account.issue_mail(&mut self.transaction, to, kind, self.database.node().runtime())?;
         account.save(&mut self.transaction);
         Some(mail)
     }
 
-    /// Consumes a token, which proves the address. The caller saves the account.
+    /// Consumes a token that was mailed to its user's login. The caller saves the account.
     async fn redeem(&mut self, token: Token, kind: MailKind) -> Result<Account, TransactionError> {
-        self.require_passwords()?;
-        let now = self.now;
-        let (directory, transaction) = self.directory();
+        self.require_method(SignInMethod::Password)?;
+        let found = Account::by_mail(&mut self.transaction, self.database.id(), token.digest).await?;
         let accepts = |account: &Account| {
-            let sent_to = account.mail(token.digest, now).filter(|mail| mail.kind == kind).map(|mail| &*mail.to);
-            directory.covers(account.user.id)
-                && !account.state.blocked
+            let sent_to = account.mail(token.digest, self.now).filter(|mail| mail.kind == kind).map(|mail| &*mail.to);
+            self.catalog.account.is_some_and(|users| users.collection == account.user.id.collection)
+                && self.may_use(account, kind)
                 && sent_to.is_some()
-                && sent_to == account.user.login(directory.catalog)
+                && sent_to == account.user.login(&self.catalog)
         };
-        let mut account = Account::by_mail(transaction, directory.database, token.digest)
-            .await?
-            .filter(accepts)
-            .ok_or_else(|| ApiError::new(Code::Unauthenticated, "This token is not valid: request a new mail."))?;
+        let mut account = found.filter(accepts).ok_or_else(invalid_mail)?;
         account.invalidate_mails(kind);
-        if account.user.verified(&self.catalog) == Some(false) {
-            self.database.mark_verified(&mut self.transaction, account.user.id.document).await?;
-        }
         Ok(account)
     }
+}
+
+/// The error for every mailed token that is not valid.
+pub(super) fn invalid_mail() -> ApiError {
+    ApiError::new(Code::Unauthenticated, "This token is not valid: request a new mail.")
 }

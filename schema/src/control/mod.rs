@@ -1,12 +1,18 @@
 //! Calls that manage keys, accounts and the audit log. Each is one transaction, which also authenticates its caller.
 
 mod accounts;
+mod address;
 mod audit_log;
+mod codes;
+mod flows;
 mod keys;
 mod mail;
+mod methods;
 mod users;
 
 pub use accounts::Accounts;
 pub use audit_log::AuditLog;
+pub use flows::{PasskeyOwner, ProviderOutcome};
 pub use keys::Keys;
+pub use methods::OwnMethods;
 pub use users::Users;

@@ -3,6 +3,7 @@
 use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
+use crate::catalog::SignInMethod;
 use crate::database::transact::Attempt;
 use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
 use vivarium_storage::engine::Scan;
@@ -192,7 +193,7 @@ impl Attempt<'_> {
     }
 
     async fn set_password(&mut self, name: &str, hash: &Secret) -> Result<(), TransactionError> {
-        self.require_passwords()?;
+        self.require_method(SignInMethod::Password)?;
         let (directory, transaction) = self.directory();
         let user = directory.find(transaction, name).await?;
         if user.login(directory.catalog).is_none() {

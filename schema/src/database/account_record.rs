@@ -1,4 +1,5 @@
-//! The writes that sign-up and verification make to a user's record. The caller commits them with the credentials.
+//! The writes that sign-up, verification and a new address make to a user's record. The caller commits them with the
+//! credentials.
 
 use super::Database;
 use super::authorize::Authorization;
@@ -57,6 +58,31 @@ impl Database {
             self.writer(View::new(self.node(), self.id(), &catalog, transaction), &mut deferred, Origin::Copy);
         let now = field_input(&catalog, field, ValueRef::DateTime(writer.now_micros));
         writer.update(users, &[user], &Edit::of(Input::Object(vec![(field.name.clone(), now)]))).await?;
+        writer.check_deferred().await
+    }
+
+    /// Sets a user's login to an address that it has proved, as that user and under the rules of its record.
+    pub(crate) async fn change_login(
+        &self,
+        transaction: &mut Transaction,
+        user: DocumentId,
+        login: &str,
+    ) -> Result<(), TransactionError> {
+        let (schema, principal) = (self.compiled_schema(transaction).await?, new_user(user));
+        let catalog = schema.catalog.clone();
+        let record = self.user_record(&catalog, &principal, transaction).await?;
+        let caller = self.authorize_new_login(schema, principal, record.as_ref());
+        let (account, users) = catalog.account.zip(catalog.users()).expect("the user has a record");
+        let [login_field, verified] = [account.login, account.verified]
+            .map(|id| id.and_then(|id| users.field(id)).expect("the schema verifies logins"));
+        let mut deferred = Deferred::default();
+        // As in an import, `verified` may be read-only, and update times are given.
+        let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Copy);
+        let mut data = vec![(login_field.name.clone(), Input::String(login.to_owned()))];
+        for field in users.fields.iter().filter(|field| field.updated_at).chain([verified]) {
+            data.push((field.name.clone(), field_input(&catalog, field, ValueRef::DateTime(writer.now_micros))));
+        }
+        writer.update(users, &[user], &Edit::of(Input::Object(data))).await?;
         writer.check_deferred().await
     }
 

@@ -192,6 +192,18 @@ impl Database {
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
+    /// Authorizes a user whose login is about to be changed.
+    pub(super) fn authorize_new_login(
+        &self,
+        schema: Arc<CompiledSchema>,
+        principal: Arc<Principal>,
+        user: Option<&Record>,
+    ) -> Authorization {
+        let (api, mut restriction) = self.restrict(&schema, principal.clone(), user);
+        restriction.policy.changes_login = true;
+        Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
+    }
+
     /// Authorizes a principal that has no credential: a new user, or by default nobody.
     pub(crate) fn authorize_principal(
         &self,

@@ -20,6 +20,8 @@ pub struct Policy {
     pub(crate) diagnostics: bool,
     /// The id of a caller that is signing up. It may set its login regardless of that field's rules.
     pub(crate) signs_up: Option<DocumentId>,
+    /// Whether the caller has proved a new address. The fields that this sets are exempt from their own rules.
+    pub(crate) changes_login: bool,
     /// In the order of the catalog's collections, each compiled on first use.
     collections: Vec<OnceLock<Box<CollectionPolicy>>>,
     /// Reading needs `HISTORY` as well as `READ`.
@@ -69,6 +71,7 @@ impl Policy {
             arguments: arguments.into(),
             diagnostics: false,
             signs_up: None,
+            changes_login: false,
             collections,
             is_past: false,
             past: OnceLock::new(),

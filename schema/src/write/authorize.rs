@@ -140,11 +140,17 @@ impl<'a> WorkingSet<'a> {
     ) -> Result<(), TransactionError> {
         let policy = self.view.policy().expect("only a restricted caller has rules");
         let (compiled, operation) = (policy.of(permit.collection), permit.operation);
-        let account =
-            self.catalog.account.filter(|account| policy.signs_up.is_some() && account.collection == permit.collection);
-        let login = account.filter(|_| operation == AccessOperation::Create).and_then(|account| account.login);
+        let account = self.catalog.account.filter(|account| account.collection == permit.collection);
+        let is_set_by_server = |field: &Field| {
+            let Some(account) = account else { return false };
+            let is_login = account.login == Some(field.id);
+            if policy.changes_login {
+                return is_login || account.verified == Some(field.id) || field.updated_at;
+            }
+            is_login && policy.signs_up.is_some() && operation == AccessOperation::Create
+        };
         let mut guards: Vec<(Option<&Field>, &[BoundRule])> = vec![(None, &compiled.rules)];
-        let is_given = |field: &&Field| fields.contains(&field.id) && login != Some(field.id);
+        let is_given = |field: &&Field| fields.contains(&field.id) && !is_set_by_server(field);
         for field in self.collection(permit.collection).fields.iter().filter(is_given) {
             if !policy.writes(field, operation) {
                 guards.push((Some(field), &[]));

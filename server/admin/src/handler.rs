@@ -3,12 +3,12 @@
 use crate::page::Warnings;
 use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
-use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics, Providers};
+use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics, OutsideServices};
 use vivarium_schema::{OperationKind, untrusted_json};
 
 /// Builds the admin API over a server's state and query statistics.
-pub fn handler(state: AppState, metrics: &Metrics, providers: &Providers) -> AdminHandler {
-    let schema = root::schema(state, metrics, providers);
+pub fn handler(state: AppState, metrics: &Metrics, services: &OutsideServices) -> AdminHandler {
+    let schema = root::schema(state, metrics, services);
     Box::new(move |content_type, body| match decode(content_type, body) {
         Ok(request) => Ok(operation(schema.clone(), request)),
         Err(error) => Err(error.to_string()),

@@ -8,7 +8,7 @@ use crate::{
 };
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
-use vivarium_http::{AppState, Metrics, Providers};
+use vivarium_http::{AppState, Metrics, OutsideServices};
 
 /// The introspection query of graphql-js is 15 deep; nothing else that this schema can be asked comes near it.
 const DEPTH_MAX: usize = 20;
@@ -59,15 +59,15 @@ pub struct Mutation(
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
 
 /// Builds the control plane over a server's state and query statistics.
-pub fn schema(state: AppState, metrics: &Metrics, providers: &Providers) -> AdminSchema {
+pub fn schema(state: AppState, metrics: &Metrics, services: &OutsideServices) -> AdminSchema {
     Schema::build(Query::default(), Mutation::default(), EmptySubscription)
         .extension(privileges::PrivilegeCheck)
         .data(state)
         .data(Arc::clone(&metrics.operations))
         .data(Arc::clone(&metrics.running))
         .data(Arc::clone(&metrics.sessions))
-        .data(SetupWarnings::new(providers))
-        .data(Arc::clone(&providers.functions))
+        .data(SetupWarnings::new(services))
+        .data(Arc::clone(&services.functions))
         .limit_depth(DEPTH_MAX)
         .limit_complexity(COMPLEXITY_MAX)
         .limit_directives(DIRECTIVES_MAX)

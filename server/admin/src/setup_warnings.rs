@@ -3,7 +3,8 @@
 use async_graphql::Context;
 use std::sync::Arc;
 use vivarium_http::functions::FunctionServices;
-use vivarium_http::{AppState, Caller, Providers};
+use vivarium_http::{AppState, Caller, OutsideServices};
+use vivarium_schema::catalog::SignInMethod;
 use vivarium_schema::database::{Change, MAIN_NAME, Safety};
 use vivarium_schema::{Catalog, Database, TransactionError, sdl};
 use vivarium_storage::runtime::BoxFuture;
@@ -13,13 +14,22 @@ use vivarium_storage::runtime::BoxFuture;
 pub struct SetupWarnings {
     /// The databases with a mail hook; `None` if tokens are printed, so that none needs one.
     with_mail_hook: Option<Vec<String>>,
+    /// The databases with a provider.
+    with_providers: Vec<String>,
+    /// The databases with a site for passkeys.
+    with_passkeys: Vec<String>,
     functions: Arc<FunctionServices>,
 }
 
 impl SetupWarnings {
     /// For a node with these services.
-    pub fn new(providers: &Providers) -> SetupWarnings {
-        SetupWarnings { with_mail_hook: providers.mailer.served_databases(), functions: providers.functions.clone() }
+    pub fn new(services: &OutsideServices) -> SetupWarnings {
+        SetupWarnings {
+            with_mail_hook: services.mailer.served_databases(),
+            with_providers: services.databases_with_providers(),
+            with_passkeys: services.databases_with_passkeys(),
+            functions: services.functions.clone(),
+        }
     }
 
     /// Logs the warnings of each database. Call it once the node has caught up with its cluster.
@@ -81,7 +91,25 @@ impl SetupWarnings {
                 hook.name, hook.secret
             )
         });
-        self.mail_text(database, catalog).into_iter().chain(hooks).collect()
+        self.mail_text(database, catalog).into_iter().chain(self.method_texts(database, catalog)).chain(hooks).collect()
+    }
+
+    /// None in development, where a schema may be ahead of its settings, and passkeys need none.
+    fn method_texts(&self, database: &str, catalog: &Catalog) -> Vec<String> {
+        let Some(account) = catalog.account.filter(|_| self.with_mail_hook.is_some()) else { return Vec::new() };
+        let needs = [
+            (SignInMethod::Provider, &self.with_providers, "providers"),
+            (SignInMethod::Passkey, &self.with_passkeys, "passkeys"),
+        ];
+        let mut texts = Vec::new();
+        for (method, databases, table) in needs {
+            if account.methods.has(method) && !databases.iter().any(|name| name == database) {
+                let (name, section) = (method.name(), auth_section(database));
+                texts
+                    .push(format!("@account has {name}, but this node has no settings for it: set {section}.{table}."));
+            }
+        }
+        texts
     }
 
     /// `None` if the database can send the mail that it needs.
@@ -95,8 +123,9 @@ impl SetupWarnings {
                 )
             });
         }
-        let verifies = catalog.account.as_ref().is_some_and(|account| account.verified.is_some());
-        let section = if database == MAIN_NAME { "auth".to_owned() } else { format!("auth.databases.{database}") };
+        let needs_mail = |method| matches!(method, SignInMethod::Password | SignInMethod::Code);
+        let verifies = catalog.account.is_some_and(|it| it.verified.is_some() && it.methods.iter().any(needs_mail));
+        let section = auth_section(database);
         (verifies && !has_hook).then(|| {
             format!(
                 "@account has verified, but this node sends no mail, so no new user can sign in: set {section}.mail_hook. \
@@ -104,4 +133,8 @@ impl SetupWarnings {
             )
         })
     }
+}
+
+fn auth_section(database: &str) -> String {
+    if database == MAIN_NAME { "auth".to_owned() } else { format!("auth.databases.{database}") }
 }

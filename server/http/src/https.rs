@@ -1,14 +1,16 @@
-//! TLS settings for outgoing HTTPS requests.
+//! TLS settings and clients for outgoing HTTPS requests.
 
 use crate::text_file;
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use ureq::Agent;
 use ureq::http::Uri;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
@@ -22,6 +24,21 @@ pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, String> {
         .root_certs(RootCerts::new_with_certs(&roots))
         .unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()))
         .build())
+}
+
+/// A client of an issuer or a provider. It follows no redirect and no proxy of the environment, so only the configuration
+/// decides whom it asks. The error is a message fragment.
+pub(crate) fn agent(ca_file: Option<&Path>, proxy: Option<&str>, timeout: Duration) -> Result<Agent, String> {
+    // The error is dropped, since it may quote the proxy's password.
+    let proxy = proxy.map(ureq::Proxy::new).transpose();
+    let config = Agent::config_builder()
+        .tls_config(client_config(ca_file)?)
+        .max_redirects(0)
+        .http_status_as_error(false)
+        .proxy(proxy.map_err(|_| "`proxy` must be a URL such as http://proxy.example.com:3128")?)
+        .timeout_global(Some(timeout))
+        .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")));
+    Ok(config.build().into())
 }
 
 /// As [`client_config`], for connections on tokio.

@@ -22,7 +22,7 @@ pub mod simulator;
 mod state;
 pub mod text_file;
 
-pub use auth::{Caller, Privilege, Providers, check_password_hash, hash_password};
+pub use auth::{Caller, OutsideServices, Privilege, check_password_hash, hash_password};
 pub use http::handlers::{
     AdminError, AdminHandler, AdminOperation, AdminResponse, Handlers, Upload, UploadHandler, UploadReject,
     UploadSummary,
@@ -33,3 +33,7 @@ pub use query_stats::{OperationStats, QueryStats};
 pub use running::{Description, Protocol, RunningOperations, SessionDescription, SqlSessions};
 pub use sentence::sentence;
 pub use state::AppState;
+
+/// The earlier name of [`OutsideServices`].
+#[deprecated = "use `OutsideServices`"]
+pub type Providers = OutsideServices;

@@ -159,8 +159,8 @@ fn describe_jobs(contents: &Contents) {
     };
     if !contents.with_functions.is_empty() {
         output::print_info(&format!(
-            "\nJobs, deliveries and the mail function are paused, so that a copy sends nothing. If this replaces the \
-             original,\nresume them once it is served:\n{}",
+            "\nJobs, deliveries and the mail function are paused, so that a copy sends nothing. With @account(mail:),\n\
+             nobody can then sign in by a mailed code. If this replaces the original, resume them once it is served:\n{}",
             String::from_iter(contents.with_functions.iter().map(command))
         ));
     }

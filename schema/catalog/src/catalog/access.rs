@@ -1,6 +1,6 @@
 //! `@access`, `@bucket` and `@account`, as the catalog stores them.
 
-use super::{Catalog, Collection, Default, Field, FieldKind, SequenceKind};
+use super::{Catalog, Collection, Default, Field, FieldKind, SequenceKind, SignInMethods};
 use crate::Input;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId};
@@ -58,6 +58,9 @@ pub struct Account {
     pub subject: Option<FieldId>,
     /// The nullable `DateTime` field that records when the login was verified.
     pub verified: Option<FieldId>,
+    /// How the users with a login sign in.
+    #[serde(default, skip_serializing_if = "SignInMethods::is_default")]
+    pub methods: SignInMethods,
 }
 
 /// How the catalog of a set of roles restricts a field. Never stored.

@@ -22,6 +22,7 @@ mod names;
 mod natural_key;
 mod schedule;
 mod search;
+mod sign_in;
 mod spatial;
 mod table;
 
@@ -46,6 +47,7 @@ pub use natural_key::natural_key;
 pub(crate) use schedule::time_zone;
 pub use schedule::{Run, Schedule, Times};
 pub use search::{ElementKind, Searchable};
+pub use sign_in::{SignInMethod, SignInMethods};
 pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;

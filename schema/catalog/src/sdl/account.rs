@@ -6,7 +6,7 @@ use super::report::Report;
 use super::shape::Shapes;
 use crate::access::{Coverage, PUBLIC, Roles, USER};
 use crate::catalog::AccessOperation::{Create, Update};
-use crate::catalog::{Account, Catalog, Collection, Field, FieldKind, Scalar};
+use crate::catalog::{Account, Catalog, Collection, Field, FieldKind, Scalar, SignInMethod, SignInMethods};
 use vivarium_storage::FieldId;
 
 /// The account collection, if one is declared.
@@ -90,6 +90,7 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
     } else if each.value("login").is_none() && each.value("verified").is_some() {
         report.add(each.place("verified"), "account", "verified confirms a login: add login: \"FIELD\".");
     }
+    let methods = methods(&each, report);
     let mut field = |argument: &str, wanted: &str, fits: &dyn Fn(&Field) -> bool| {
         let name = each.text(argument)?;
         let found = collection.field_named(name).filter(|field| fits(field));
@@ -124,5 +125,23 @@ fn read(collection: &Collection, each: DirectiveUse<'_>, report: &mut Report<'_>
         verified: field("verified", "a nullable DateTime without @default or @updatedAt", &|field| {
             is_plain(field, Scalar::DateTime) && !field.required && field.default.is_none() && !field.updated_at
         }),
+        methods,
     }
+}
+
+fn methods(each: &DirectiveUse<'_>, report: &mut Report<'_>) -> SignInMethods {
+    let Some(names) = each.names("methods") else { return SignInMethods::default() };
+    let methods = SignInMethods::of(SignInMethod::ALL.into_iter().filter(|method| names.contains(&method.name())));
+    let proves_address = methods.has(SignInMethod::Code) || methods.has(SignInMethod::Provider);
+    let message = if each.value("login").is_none() {
+        "methods are for users with a login: add login: \"FIELD\"."
+    } else if !proves_address && !methods.has(SignInMethod::Password) {
+        "Nobody could sign up: add PASSWORD, CODE or PROVIDER to methods."
+    } else if proves_address && each.value("verified").is_none() {
+        "CODE and PROVIDER prove an address: add verified: \"FIELD\" to @account."
+    } else {
+        return methods;
+    };
+    report.add(each.place("methods"), "account", message);
+    methods
 }

@@ -69,6 +69,7 @@ const ACCESS_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE", "LINK
 const BUCKET_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE"];
 const TRIGGER_KINDS: &[&str] = &["CREATED", "UPDATED", "DELETED"];
 const HOOK_METHODS: &[&str] = &["GET", "POST", "PUT", "PATCH", "DELETE"];
+const SIGN_IN_METHODS: &[&str] = &["PASSWORD", "CODE", "PROVIDER", "PASSKEY"];
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
 const ON_UPDATE: &[&str] = &["NO_ACTION", "RESTRICT", "CASCADE", "SET_NULL"];
 const DEFERRALS: &[&str] = &["IMMEDIATE", "DEFERRED"];
@@ -223,6 +224,7 @@ const RULES: &[Rule] = &[
             ("subject", ArgumentType::Text, false),
             ("verified", ArgumentType::Text, false),
             ("mail", ArgumentType::Text, false),
+            ("methods", ArgumentType::Names(SIGN_IN_METHODS), false),
         ],
     ),
     now(

@@ -3,11 +3,11 @@
 use super::call::Invocation;
 use super::outgoing::Outgoing;
 use super::tx::Purpose;
-use crate::auth::{Mail, MailKind};
+use crate::auth::Mail;
 use crate::database::jobs::{Control, QueueChange, Work};
 use crate::database::request::execution::Execution;
 use crate::{ApiError, Code, Database, TransactionError};
-use serde_json::json;
+use serde_json::Value;
 use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
@@ -32,11 +32,7 @@ impl Database {
                 let message = "Jobs are paused, so no mail is sent: see `vivarium jobs`.";
                 return Err(ApiError::new(Code::PreconditionFailed, message).into());
             }
-            let kind = match mail.kind {
-                MailKind::Verify => "VERIFY",
-                MailKind::Reset => "RESET",
-            };
-            let argument = json!({ "to": mail.to, "kind": kind, "token": mail.token.expose() }).to_string();
+            let argument = Value::Object(mail.members()).to_string();
             let mut execution = Execution::anonymous(self, attempt.schema.clone(), self.default_deadline());
             let finished =
                 execution.call(&mut attempt.transaction, Invocation { export, argument, purpose: Purpose::Mail });

@@ -18,7 +18,7 @@ pub fn backup_filter(only: Option<DatabaseId>) -> impl Fn(Space, &[u8]) -> bool 
     move |space, key| {
         let is_owned =
             || kept.as_ref().is_none_or(|kept| kept.iter().any(|(of, range)| *of == space && range.covers(key)));
-        let is_token = || matches!(CellKind::split(key), Some((_, CellKind::SessionToken | CellKind::MailToken, _)));
+        let is_token = || CellKind::split(key).is_some_and(|(_, kind, _)| kind.is_transient());
         match MetaKind::of(key).filter(|_| space == Space::Meta).map(|kind| kind.guards().backup) {
             Some(InBackup::Always) => true,
             Some(InBackup::WithOwner) | None => is_owned(),

@@ -1,10 +1,12 @@
 //! Credentials and databases on three nodes.
 
 use super::fixture::*;
+use super::ways::ALL_METHODS;
 use crate::schema_change::cluster::Cluster;
 use vivarium_consensus::{Consistency, FeatureLevel};
-use vivarium_schema::auth::Scope;
-use vivarium_schema::control::Keys;
+use vivarium_schema::auth::{MailKind, Scope};
+use vivarium_schema::control::{Accounts, Keys};
+use vivarium_schema::database::ApplyOptions;
 use vivarium_schema::{Code, Databases, Session};
 use vivarium_storage::Space;
 
@@ -51,7 +53,7 @@ fn keys_and_databases_wait_for_a_member_of_feature_level_1() {
 }
 
 #[test]
-fn a_forwarding_key_waits_for_a_member_that_would_take_it_for_an_applications() {
+fn a_forwarding_key_methods_and_a_new_address_wait_for_a_member_that_would_misread_them() {
     run(async {
         let mut cluster = Cluster::of(3).await;
         let leader = cluster.leader().await;
@@ -67,5 +69,15 @@ fn a_forwarding_key_waits_for_a_member_that_would_take_it_for_an_applications() 
         let root = key(databases.main(), Scope::Cluster, "root", "admin").await;
         let refused = Keys::of(databases.main()).create(&root, Scope::Database, new_key("web", "@forward")).await;
         assert_eq!(code(refused), Code::PreconditionFailed);
+
+        let (main, options) = (databases.main(), ApplyOptions { force: true, ..ApplyOptions::default() });
+        let refused = format!("{:?}", main.apply_schema(ALL_METHODS, options).await.err().unwrap());
+        assert!(refused.contains("would drop identities and passkeys"), "{refused}");
+        apply(main, &ALL_METHODS.replace("PASSWORD, CODE, PROVIDER, PASSKEY", "PASSWORD")).await;
+        mutate(main, &format!(r#"createUser(data: {{ email: "{ANN}" }})"#)).await;
+        let accounts = Accounts::of(main);
+        let mail = accounts.request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
+        let session = bearer(&accounts.reset_password(token(&mail.token), &hash("own")).await.unwrap().token);
+        assert_eq!(code(accounts.request_address(&session, "new@example.com").await), Code::PreconditionFailed);
     });
 }

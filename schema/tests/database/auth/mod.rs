@@ -11,12 +11,22 @@ mod jwt;
 mod keys;
 mod logins;
 mod mail;
+mod methods;
 mod sessions;
+pub mod ways;
 
 mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "auth::";
         second_refresh_replaces_token: "sessions::all_refreshes_of_one_token_give_the_current_one",
+        first_proof_keeps_password: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
+        first_proof_keeps_identity: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
+        first_proof_keeps_passkey: "methods::the_first_proof_of_an_address_evicts_whoever_held_it",
+        wrong_code_is_not_counted: "methods::after_ten_wrong_codes_in_a_day_only_links_work",
+        new_mail_forgets_wrong_codes: "methods::after_ten_wrong_codes_in_a_day_only_links_work",
+        token_outlives_change_of_address: "methods::a_new_address_needs_its_proof_and_ends_all_tokens",
+        reset_bypasses_provider: "methods::no_mail_bypasses_a_provider_or_an_issuer",
+        identity_outlives_erasure: "methods::an_erasure_and_the_cleanup_leave_no_cell",
         live_result_shared_across_users: "caller::users_with_equal_rights_do_not_share_a_live_query_that_names_them",
     }
 }

@@ -211,7 +211,7 @@ fn a_restored_copy_waits_until_it_is_resumed() {
         )
         .await
         .unwrap();
-        let mail = Mail { to: "ann".into(), kind: MailKind::Reset, token: Secret::new("t".into()) };
+        let mail = Mail { to: "ann".into(), kind: MailKind::Reset, token: Secret::new("t".into()), code: None };
         let sent = host.main.compose_mail(&mail).await.unwrap().unwrap().remove(0);
         assert_eq!(sent.body.unwrap(), r#"{"to":"ann","kind":"RESET","token":"t"}"#);
         result(&host.main, "tx.later('write', { code: `tx.send('out')` }, 'PT1H')").await;

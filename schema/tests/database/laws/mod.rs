@@ -12,5 +12,6 @@ mod engine_turns;
 mod previews;
 mod refused_changes;
 mod reused_engines;
+mod sign_ins;
 mod stored_kinds;
 mod stream_copies;

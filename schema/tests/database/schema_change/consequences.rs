@@ -203,3 +203,15 @@ async fn a_plan_names_once_each_default_that_loses_a_dollar() {
     apply(db, &inns).await;
     assert!(!plan(db, &inns.replace("fee: String", "size: Int fee: String")).await.contains("Warning"));
 }
+
+#[tokio::test]
+async fn a_plan_names_the_ways_to_sign_in_that_come_and_go() {
+    let with = |methods: &str| {
+        STAFF.replace(r#"role: "role""#, &format!(r#"role: "role", verified: "verifiedAt", methods: {methods}"#))
+    };
+    let Host { main: db, .. } = &Host::open(&with("PASSWORD")).await;
+    create(db, "User", "ann", "").await;
+    let plan = plan(db, &with("CODE")).await;
+    assert!(plan.contains("Removes the method PASSWORD: nobody can sign in with a password. This concerns"), "{plan}");
+    assert!(plan.contains("Adds the method CODE: users can sign in with a code"), "{plan}");
+}

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::auth::fixture::{ANN, bearer};
+use crate::auth::ways::{ALL_METHODS, identity, passkey};
 use vivarium_schema::control::Users;
 use vivarium_schema::reinstate::Restores;
 
@@ -169,4 +170,27 @@ async fn users_come_back_signed_out_and_nobody_inherits() {
     assert_eq!(losses(&report), ["1 User: another record has its name", "1 Note: the target of Note.owner is gone"]);
     assert_eq!(host.password(ANN).await, None);
     assert!(is_blocked("eve").await && !is_blocked(ANN).await);
+}
+
+#[tokio::test]
+async fn identities_and_passkeys_come_back_as_passwords_do() {
+    let schema = format!("{ALL_METHODS} type Note @collection {{ id: ID! }}");
+    let host = Host::open(&schema).await;
+    let db = &host.main;
+    let entered = host.by_provider(&identity("ann", Some(ANN))).await.unwrap().session;
+    host.add_passkey(&bearer(&entered.token), "key").await.unwrap();
+    let ways_in = async || {
+        let by_passkey = host.by_passkey(entered.user, passkey("key", 0)).await;
+        [host.by_provider(&identity("ann", None)).await.is_ok(), by_passkey.is_ok()]
+    };
+
+    apply(db, "type Note @collection { id: ID! }").await;
+    host.databases.clean_up().await.unwrap();
+    undrop(db, &["User"]).await;
+    assert_eq!(ways_in().await, [true; 2]);
+
+    let mut backup = Backup::of(&host).await;
+    crate::auth::fixture::mutate(db, &format!(r#"deleteUser(by: {{ email: "{ANN}" }})"#)).await;
+    assert_eq!(counts(&backup.restore(db, &["User"]).await)[0], 1);
+    assert_eq!(ways_in().await, [false; 2]);
 }

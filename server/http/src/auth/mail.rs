@@ -4,7 +4,7 @@
 
 use crate::functions::{Call, Credentials, Destination, FunctionServices, read_signing_key};
 use crate::https;
-use serde_json::json;
+use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::path::Path;
@@ -107,22 +107,20 @@ pub(super) fn hook(url: &str, secret_file: &Path) -> Result<Arc<Destination>, St
 
 impl Errand {
     async fn run(&self, mail: &Mail) {
-        let (database, to, token) = (&self.database_name, &mail.to, mail.token.expose());
-        let (kind, route) = match mail.kind {
-            MailKind::Verify => ("VERIFY", "verify"),
-            MailKind::Reset => ("RESET", "password"),
-        };
+        let database = &self.database_name;
         if self.prints {
             // Not logged, because the log redacts tokens. Standard error may be closed.
-            let _ = writeln!(io::stderr(), "{kind} mail to {to:?}, for /db/{database}/auth/{route}: {token}");
+            let _ = writeln!(io::stderr(), "{}", printed(database, mail));
         }
         match (self.database.compose_mail(mail).await, &self.hook) {
             (Ok(Some(requests)), _) => self.send_composed(requests).await,
             (Ok(None), Some(hook)) => {
+                let mut body = Map::from_iter([("database".to_owned(), Value::from(database.as_str()))]);
+                body.extend(mail.members());
                 let request = Outgoing {
                     method: "POST".to_owned(),
                     headers: vec![("content-type".to_owned(), "application/json".to_owned())],
-                    body: Some(json!({ "database": database, "to": to, "kind": kind, "token": token }).to_string()),
+                    body: Some(Value::Object(body).to_string()),
                     ..Outgoing::default()
                 };
                 if let Err(reason) = self.deliver(hook, request).await {
@@ -171,4 +169,18 @@ impl Errand {
         }
         Err(failure)
     }
+}
+
+/// The line that stands for a mail during development.
+fn printed(database: &str, mail: &Mail) -> String {
+    let heading = format!("{} mail to {:?}", mail.kind.name(), mail.to);
+    let route = match mail.kind {
+        MailKind::Verify => "verify",
+        MailKind::Reset => "password",
+        MailKind::SignIn => "sign-in",
+        MailKind::NewEmail => "email",
+        MailKind::EmailChanged => return heading,
+    };
+    let code = mail.code.as_ref().map(|code| format!(", with the code {}", code.expose())).unwrap_or_default();
+    format!("{heading}{code}, for /db/{database}/auth/{route}: {}", mail.token.expose())
 }

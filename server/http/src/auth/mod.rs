@@ -5,14 +5,16 @@ mod attempts;
 mod caller;
 pub mod jwt;
 mod mail;
+pub mod oauth;
+pub mod passkey;
 mod passwords;
-mod providers;
 mod rate_limiter;
+mod services;
 mod slow_lane;
 
 pub use attempts::{Attempt, AttemptLog};
 pub use caller::{Caller, Privilege};
 pub use passwords::{PasswordPool, check_password_hash, hash_password};
-pub use providers::{ProviderSettings, Providers};
 pub use rate_limiter::{Rate, RateLimiter};
+pub use services::{OutsideServices, ServiceSettings};
 pub use slow_lane::SlowLane;

@@ -1,7 +1,9 @@
 //! Settings of authentication and of the rate limits.
 
-use crate::auth::ProviderSettings;
+use crate::auth::ServiceSettings;
 use crate::auth::jwt::IssuerSettings;
+use crate::auth::oauth::ProviderSettings;
+use crate::auth::passkey::PasskeySettings;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,7 +18,9 @@ pub(super) struct AuthFile {
     mail_hook_secret_file: Option<PathBuf>,
     issuer: Option<IssuerSettings>,
     issuers: Vec<IssuerSettings>,
-    databases: BTreeMap<String, ProviderSettings>,
+    providers: BTreeMap<String, ProviderSettings>,
+    passkeys: Option<PasskeySettings>,
+    databases: BTreeMap<String, ServiceSettings>,
 }
 
 /// How callers are authenticated.
@@ -27,15 +31,16 @@ pub struct AuthSettings {
     /// A cluster admin key to install at startup.
     pub admin_key_file: Option<PathBuf>,
     /// By database name.
-    pub providers: BTreeMap<String, ProviderSettings>,
+    pub services: BTreeMap<String, ServiceSettings>,
 }
 
 impl AuthFile {
-    /// The providers by database name.
-    pub(super) fn providers(self) -> Result<BTreeMap<String, ProviderSettings>, &'static str> {
-        let AuthFile { mail_hook, mail_hook_secret_file, issuer, issuers, mut databases, .. } = self;
-        let main = ProviderSettings { mail_hook, mail_hook_secret_file, issuer, issuers };
-        if main != ProviderSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
+    /// The services by database name.
+    pub(super) fn services(self) -> Result<BTreeMap<String, ServiceSettings>, &'static str> {
+        let AuthFile { mail_hook, mail_hook_secret_file, issuer, issuers, providers, passkeys, mut databases, .. } =
+            self;
+        let main = ServiceSettings { mail_hook, mail_hook_secret_file, issuer, issuers, providers, passkeys };
+        if main != ServiceSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
             return Err("Both [auth] and [auth.databases.main] configure the database main. Keep one of them.");
         }
         Ok(databases)
@@ -48,7 +53,7 @@ impl AuthFile {
 pub struct RateLimitSettings {
     /// Invalid tokens from one address.
     pub failures_per_minute: u32,
-    /// Password and mail requests from one address.
+    /// Sign-ins and mail requests from one address.
     pub sign_ins_per_minute: u32,
     /// The same, for one account.
     pub account_sign_ins_per_minute: u32,

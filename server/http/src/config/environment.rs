@@ -86,7 +86,7 @@ mod tests {
         assert_eq!((file.http.slow_ms, file.http.idle_ms_max, file.http.behind_proxy), (7, Some(2), true));
         assert_eq!(file.http.hosts, ["a.test", "b.test"]);
         assert_eq!(file.auth.admin_key_file, Some("2024".into()));
-        assert_eq!(file.auth.providers().unwrap()["main"].issuer.as_ref().unwrap().audience, ["app"]);
+        assert_eq!(file.auth.services().unwrap()["main"].issuer.as_ref().unwrap().audience, ["app"]);
         assert_eq!(unknown, ["VIVARIUM_HTTP_SLOW"]);
     }
 

@@ -271,7 +271,7 @@ impl Settings {
         let auth = AuthSettings {
             dev: dev || flags.dev_access,
             admin_key_file: flags.admin_key_file.or(file.auth.admin_key_file.clone()).map(key_path).transpose()?,
-            providers: file.auth.providers().map_err(SettingsError::invalid)?,
+            services: file.auth.services().map_err(SettingsError::invalid)?,
         };
         let cluster = cluster(
             flags.cluster_listen.or(file.cluster.listen),

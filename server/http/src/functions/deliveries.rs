@@ -39,7 +39,7 @@ async fn send(service: HttpService, mut delivery: Delivery) {
         now_micros: service.state().node().runtime().now_micros(),
         memory: service.state().databases().main().request_memory().clone(),
     };
-    let reply = match service.providers().functions.destination(&delivery.database, &delivery.request.destination) {
+    let reply = match service.services().functions.destination(&delivery.database, &delivery.request.destination) {
         Ok(destination) => tokio::select! {
             reply = destination.send(call) => reply,
             () = async { delivery.abandoned().await; sleep(ABANDONED_TIME_MAX).await } => return,

@@ -12,7 +12,7 @@ mod settings;
 
 pub use deliveries::deliver;
 pub(crate) use destination::{Call, Credentials, Destination};
-pub(crate) use settings::read_signing_key;
+pub(crate) use settings::{read_secret, read_signing_key};
 pub use settings::{DestinationSettings, FunctionSettings, S3Settings, SecretFiles};
 
 use crate::config::SettingsError;

@@ -255,7 +255,8 @@ fn read_header(path: &Path) -> Result<HeaderValue, String> {
 }
 
 /// The trimmed content of a file. It is decoded if it has a byte order mark, and otherwise may be any bytes.
-fn read_secret(path: &Path) -> Result<Vec<u8>, String> {
+/// Reads a secret, without the white space around it.
+pub(crate) fn read_secret(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     let read = File::open(expanded(path)?).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     match read {

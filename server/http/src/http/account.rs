@@ -1,7 +1,8 @@
-//! `/auth/*`: accounts with passwords, and their sessions. See docs/guide/authentication.md.
+//! `/auth/*`: accounts and their sessions. `account_flow.rs` has providers and passkeys. See docs/guide/authentication.md.
 //!
 //! Invariant: nothing from a request's body is logged, not even the login, which may be a misplaced password.
 
+use super::account_form::{Form, MailRequest, NewAddress, NewPassword, SignIn, SignUp, Unlink, Verification};
 use super::context::{Limit, RequestContext};
 use super::graphql::{body_refusal, require_json};
 use super::response::{self, HttpError};
@@ -10,80 +11,19 @@ use super::{body, credential};
 use crate::auth::Caller;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use vivarium_consensus::Consistency;
 use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
-    Mail, MailKind, Secret, SignedIn, SignedUp, StoredPassword, Token, normalize_login, wrong_password,
+    Entered, LinkedIdentity, Mail, MailKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword, Token, check_address,
+    normalize_login, wrong_password,
 };
+use vivarium_schema::catalog::SignInMethod;
 use vivarium_schema::{Code, Database, GlobalId, TransactionError, control};
 
 /// Room for a profile in `data`.
 const BODY_BYTES_MAX: usize = 64 * 1024;
-
-/// A request body.
-trait Form: DeserializeOwned {
-    /// Shown in place of the parser's error, which may quote a password.
-    const SHAPE: &str;
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SignUp {
-    email: String,
-    password: Secret,
-    data: Option<Box<RawValue>>,
-}
-
-impl Form for SignUp {
-    const SHAPE: &str = r#"the strings "email" (the login, whatever its field is called) and "password", and optionally the object "data""#;
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SignIn {
-    email: String,
-    password: Secret,
-}
-
-impl Form for SignIn {
-    const SHAPE: &str = r#"the strings "email" (the login, whatever its field is called) and "password""#;
-}
-
-#[derive(Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
-enum NewPassword {
-    Change { new: Secret, old: Secret },
-    Reset { new: Secret, token: Secret },
-}
-
-impl Form for NewPassword {
-    const SHAPE: &str = r#"the strings "new" and "old", or "new" and "token""#;
-}
-
-#[derive(Deserialize)]
-#[serde(tag = "kind", rename_all = "UPPERCASE", deny_unknown_fields)]
-enum MailRequest {
-    Verify { email: String },
-    Reset { email: String },
-}
-
-impl Form for MailRequest {
-    const SHAPE: &str = r#"the strings "email" and "kind", which is VERIFY or RESET"#;
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Verification {
-    token: Secret,
-}
-
-impl Form for Verification {
-    const SHAPE: &str = r#"the string "token""#;
-}
 
 /// Answers `GET /auth/session`.
 ///
@@ -101,6 +41,27 @@ pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Re
         "user": identity.user.map(user),
         "open": (identity.open || context.is_development()) && !context.service.options().is_project,
         "accounts": identity.accounts,
+    });
+    Ok(response::json(StatusCode::OK, &body, context.request_id))
+}
+
+/// Answers `GET /auth/methods`.
+///
+/// # Errors
+/// 404 without accounts; 401 for a session that has ended.
+pub async fn methods(context: &RequestContext<'_>, caller: &Caller) -> Result<Response, HttpError> {
+    let own = control::Accounts::of(context.service.database(caller)?).methods(&caller.session).await?;
+    let providers = context.service.services().providers.get(&*caller.database_name);
+    let providers =
+        providers.filter(|_| own.allowed.has(SignInMethod::Provider)).into_iter().flat_map(|all| all.keys());
+    let identity = |LinkedIdentity { id, provider, address, created_at }| json!({ "id": id, "provider": provider, "email": address, "createdAt": time(created_at) });
+    let passkey = |Passkey { id, created_at, .. }| json!({ "id": id, "createdAt": time(created_at) });
+    let body = json!({
+        "methods": Vec::from_iter(own.allowed.iter().map(SignInMethod::name)),
+        "providers": Vec::from_iter(providers),
+        "hasPassword": own.has_password,
+        "identities": Vec::from_iter(own.identities.into_iter().map(identity)),
+        "passkeys": Vec::from_iter(own.passkeys.into_iter().map(passkey)),
     });
     Ok(response::json(StatusCode::OK, &body, context.request_id))
 }
@@ -126,8 +87,12 @@ pub async fn handle(
         AccountAction::SignUp => accounts.sign_up(accounts.read(request).await?).await,
         AccountAction::SignIn => accounts.sign_in(accounts.read(request).await?).await,
         AccountAction::Password => accounts.set_password(accounts.read(request).await?).await,
-        AccountAction::Mail => accounts.request_mail(accounts.read(request).await?),
+        AccountAction::Mail => accounts.request_mail(accounts.read(request).await?).await,
         AccountAction::Verify => accounts.verify(accounts.read(request).await?).await,
+        AccountAction::Email => accounts.change_address(accounts.read(request).await?).await,
+        AccountAction::Start => accounts.start(accounts.read(request).await?).await,
+        AccountAction::Finish => accounts.finish(accounts.read(request).await?).await,
+        AccountAction::Unlink => accounts.unlink(accounts.read(request).await?).await,
         AccountAction::Refresh => {
             let token = credential::token_text(&request);
             Ok(accounts.signed_in("refresh", &control::Accounts::of(database).refresh(&token).await?))
@@ -141,14 +106,14 @@ pub async fn handle(
 }
 
 /// The accounts of a database, for one request.
-struct Accounts<'a> {
-    context: &'a RequestContext<'a>,
-    caller: &'a Caller,
-    database: &'a Database,
+pub(super) struct Accounts<'a> {
+    pub context: &'a RequestContext<'a>,
+    pub caller: &'a Caller,
+    pub database: &'a Database,
 }
 
 impl Accounts<'_> {
-    fn stored(&self) -> control::Accounts<'_> {
+    pub(super) fn stored(&self) -> control::Accounts<'_> {
         control::Accounts::of(self.database)
     }
 
@@ -165,9 +130,28 @@ impl Accounts<'_> {
         }
     }
 
-    async fn sign_in(&self, SignIn { email, password }: SignIn) -> Result<Response, HttpError> {
-        self.charge_account(&normalize_login(&email))?;
-        let stored = self.check_password(password, self.stored().password_of_login(&email).await?).await?;
+    async fn sign_in(&self, form: SignIn) -> Result<Response, HttpError> {
+        let data = form.data.as_deref().map(RawValue::get);
+        let entered = match (form.email, form.password, form.code, form.token) {
+            (Some(email), Some(password), None, None) if data.is_none() => {
+                return self.sign_in_by_password(&email, password).await;
+            }
+            (Some(email), None, Some(code), None) => {
+                self.charge_account(&normalize_login(&email))?;
+                self.stored().sign_in_by_code(&email, &code, data).await
+            }
+            (None, None, None, Some(token)) => {
+                self.charge(Limit::SignIns)?;
+                self.stored().sign_in_by_link(&token, data).await
+            }
+            _ => return Err(SignIn::misshapen()),
+        };
+        Ok(self.ok(&self.entered(&entered.map_err(|abort| self.proof_refused(abort.into()))?)))
+    }
+
+    async fn sign_in_by_password(&self, email: &str, password: Secret) -> Result<Response, HttpError> {
+        self.charge_account(&normalize_login(email))?;
+        let stored = self.check_password(password, self.stored().password_of_login(email).await?).await?;
         let session = self.stored().sign_in(&stored).await.map_err(HttpError::from).inspect_err(|refusal| {
             self.context.audit("sign-in.failed", &format!("user:{}: {}", stored.user, refusal.message));
         })?;
@@ -184,6 +168,12 @@ impl Accounts<'_> {
                 self.context.audit("password.changed", &self.caller.loggable_name());
                 Ok(self.empty(StatusCode::OK))
             }
+            NewPassword::First { new } => {
+                self.charge_account(&self.caller.principal.name)?;
+                self.stored().set_first_password(session, &passwords.hash(new).await?).await?;
+                self.context.audit("password.changed", &self.caller.loggable_name());
+                Ok(self.empty(StatusCode::OK))
+            }
             NewPassword::Reset { new, token } => {
                 let token = self.mailed_token(&token)?;
                 let reset = self.stored().reset_password(token, &passwords.hash(new).await?).await;
@@ -192,22 +182,60 @@ impl Accounts<'_> {
         }
     }
 
-    fn request_mail(&self, form: MailRequest) -> Result<Response, HttpError> {
+    async fn request_mail(&self, form: MailRequest) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
         let (email, kind) = match form {
             MailRequest::Verify { email } => (email, MailKind::Verify),
             MailRequest::Reset { email } => (email, MailKind::Reset),
+            MailRequest::SignIn { email } => {
+                self.stored().require_method(SignInMethod::Code).await?;
+                (check_address(&email)?, MailKind::SignIn)
+            }
         };
         self.context.audit("mail.requested", "");
         let database = self.database.clone();
         Ok(self.send(async move { control::Accounts::of(&database).request_mail(&email, kind).await }))
     }
 
-    async fn verify(&self, Verification { token }: Verification) -> Result<Response, HttpError> {
-        let id =
-            self.stored().verify_login(self.mailed_token(&token)?).await.map_err(|abort| self.token_refused(abort))?;
+    async fn verify(&self, Verification { token, password }: Verification) -> Result<Response, HttpError> {
+        let token = self.mailed_token(&token)?;
+        let verified = match password {
+            Some(password) => {
+                let stored = self.stored().password_of_mail(token).await.map_err(|abort| self.token_refused(abort))?;
+                let matched = self.check_password(password, stored).await?;
+                self.stored().verify_login_with_password(token, &matched).await
+            }
+            None => self.stored().verify_login(token).await,
+        };
+        let id = verified.map_err(|abort| self.token_refused(abort))?;
         self.context.audit("verified", &format!("user:{id}"));
-        Ok(response::json(StatusCode::OK, &json!({ "user": user(id) }), self.context.request_id))
+        Ok(self.ok(&json!({ "user": user(id) })))
+    }
+
+    async fn change_address(&self, form: NewAddress) -> Result<Response, HttpError> {
+        let session = &self.caller.session;
+        match form {
+            NewAddress::Request { email } => {
+                self.charge_account(&self.caller.principal.name)?;
+                let mail = self.stored().request_address(session, &email).await?;
+                self.context.audit("email.requested", &self.caller.loggable_name());
+                Ok(self.send(async move { Ok(mail) }))
+            }
+            NewAddress::Confirm { token } => {
+                let changed = self.stored().change_address(session, self.mailed_token(&token)?).await;
+                let notice = changed.map_err(|abort| self.token_refused(abort))?;
+                self.context.audit("email.changed", &self.caller.loggable_name());
+                self.send(async move { Ok(notice) });
+                Ok(self.empty(StatusCode::OK))
+            }
+        }
+    }
+
+    async fn unlink(&self, Unlink { id }: Unlink) -> Result<Response, HttpError> {
+        self.charge(Limit::SignIns)?;
+        self.stored().unlink(&self.caller.session, &id).await?;
+        self.context.audit("unlinked", &self.caller.loggable_name());
+        Ok(self.empty(StatusCode::OK))
     }
 
     async fn read<T: Form>(&self, mut request: Request) -> Result<T, HttpError> {
@@ -222,7 +250,7 @@ impl Accounts<'_> {
         })?;
         // The parser would also fill a struct from an array.
         let form = serde_json::from_slice(&body).ok().filter(|_| body.trim_ascii_start().starts_with(b"{"));
-        form.ok_or_else(|| HttpError::bad_request(format!("The body must be a JSON object with exactly {}.", T::SHAPE)))
+        form.ok_or_else(T::misshapen)
     }
 
     async fn check_password(
@@ -251,31 +279,54 @@ impl Accounts<'_> {
         refusal
     }
 
+    /// Logs why a code or a flow did not sign in. Every invalid one gets the same answer.
+    pub(super) fn proof_refused(&self, refusal: HttpError) -> HttpError {
+        if refusal.code != Code::Unauthenticated {
+            // Its message may quote `data`.
+            self.context.audit("sign-in.failed", &format!("status {}", refusal.status.as_u16()));
+            return refusal;
+        }
+        self.context.audit("sign-in.failed", &refusal.message);
+        HttpError::of(Code::Unauthenticated, "This code, link or sign-in is not valid: check it, or start again.")
+    }
+
     /// The address's limit comes first, which bounds the keys that one address adds to the limiter.
     fn charge_account(&self, account: &str) -> Result<(), HttpError> {
         self.charge(Limit::SignIns)?;
         self.charge(Limit::AccountSignIns(self.database.id(), account))
     }
 
-    fn charge(&self, limit: Limit<'_>) -> Result<(), HttpError> {
+    pub(super) fn charge(&self, limit: Limit<'_>) -> Result<(), HttpError> {
         let has_admin_key = self.caller.principal.is_admin() && self.caller.session.is_revocable();
         if has_admin_key { Ok(()) } else { self.context.charge(limit) }
     }
 
     fn send(&self, mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static) -> Response {
-        let mailer = &self.context.service.providers().mailer;
+        let mailer = &self.context.service.services().mailer;
         if let Err(reason) = mailer.send(&self.caller.database_name, self.database, mail) {
             self.context.audit("mail.dropped", reason);
         }
         self.empty(StatusCode::ACCEPTED)
     }
 
-    fn signed_in(&self, event: &'static str, session: &SignedIn) -> Response {
+    pub(super) fn signed_in(&self, event: &'static str, session: &SignedIn) -> Response {
+        self.ok(&self.session(event, session))
+    }
+
+    /// The answer to a sign-in that may have been a sign-up.
+    pub(super) fn entered(&self, Entered { session, is_created }: &Entered) -> Value {
+        let mut body = self.session(if *is_created { "sign-up" } else { "sign-in" }, session);
+        body["created"] = Value::Bool(*is_created);
+        body
+    }
+
+    fn session(&self, event: &'static str, session: &SignedIn) -> Value {
         self.context.audit(event, &format!("user:{}", session.user));
-        let expires_at = jiff::Timestamp::from_second((session.expires_at / 1_000_000).cast_signed());
-        let expires_at = expires_at.unwrap_or(jiff::Timestamp::MAX).to_string();
-        let body = json!({ "token": session.token.expose(), "expiresAt": expires_at, "user": user(session.user) });
-        response::json(StatusCode::OK, &body, self.context.request_id)
+        json!({ "token": session.token.expose(), "expiresAt": time(session.expires_at), "user": user(session.user) })
+    }
+
+    pub(super) fn ok(&self, body: &Value) -> Response {
+        response::json(StatusCode::OK, body, self.context.request_id)
     }
 
     fn empty(&self, status: StatusCode) -> Response {
@@ -283,6 +334,10 @@ impl Accounts<'_> {
     }
 }
 
-fn user(id: GlobalId) -> Value {
+fn time(micros: u64) -> String {
+    jiff::Timestamp::from_second((micros / 1_000_000).cast_signed()).unwrap_or(jiff::Timestamp::MAX).to_string()
+}
+
+pub(super) fn user(id: GlobalId) -> Value {
     json!({ "id": id.to_string() })
 }

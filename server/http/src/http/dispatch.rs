@@ -148,6 +148,7 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Schema => schema::handle(service.database(&caller)?, &caller.session, &request).await,
         Handler::Session => account::session(context, &caller).await,
         Handler::Account(action) => account::handle(context, &caller, action, request).await,
+        Handler::Methods => account::methods(context, &caller).await,
         Handler::Admin => admin::handle(context, caller, request).await,
         Handler::Sql => sql::handle(context, caller, request).await,
         Handler::Access => access::handle(context, caller, request).await,

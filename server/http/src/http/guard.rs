@@ -182,7 +182,7 @@ async fn session(
         Credential::Absent => return Ok(context.anonymous()),
         Credential::Token(Some(token)) => return Ok(Session::token(token)),
         Credential::Token(None) => return Err(context.reject_token("the token is malformed")),
-        Credential::Bearer(token) => match context.service.providers().issuers.get(&*context.database_name) {
+        Credential::Bearer(token) => match context.service.services().issuers.get(&*context.database_name) {
             Some(issuers) => return verify_jwt(context, issuers, token).await,
             None => "the token is not Vivarium's, and the database has no issuer of JWTs",
         },

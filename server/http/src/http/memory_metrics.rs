@@ -71,7 +71,7 @@ fn service_bytes(service: &HttpService) -> Series {
         ("responses", service.response_memory().bytes()),
         ("sql_sessions", service.metrics().sessions.memory_bytes()),
         ("persisted_queries", service.persisted_queries().bytes()),
-        ("jwts", service.providers().issuers.values().map(Issuers::cached_bytes).sum()),
+        ("jwts", service.services().issuers.values().map(Issuers::cached_bytes).sum()),
         ("password_hashes", service.passwords().bytes()),
     ]
 }

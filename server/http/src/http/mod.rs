@@ -3,6 +3,8 @@
 mod accept;
 mod access;
 mod account;
+mod account_flow;
+mod account_form;
 mod action;
 mod admin;
 mod admission;

@@ -33,6 +33,11 @@ const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/auth/password", Privilege::Any, Handler::Account(AccountAction::Password)),
     ("/auth/mail", Privilege::Any, Handler::Account(AccountAction::Mail)),
     ("/auth/verify", Privilege::Any, Handler::Account(AccountAction::Verify)),
+    ("/auth/email", Privilege::Any, Handler::Account(AccountAction::Email)),
+    ("/auth/start", Privilege::Any, Handler::Account(AccountAction::Start)),
+    ("/auth/finish", Privilege::Any, Handler::Account(AccountAction::Finish)),
+    ("/auth/unlink", Privilege::Any, Handler::Account(AccountAction::Unlink)),
+    ("/auth/methods", Privilege::Any, Handler::Methods),
     // Each field requires a privilege of its own as well.
     ("/admin/graphql", Privilege::Operator, Handler::Admin),
     ("/admin/sql", Privilege::Admin, Handler::Sql),
@@ -73,6 +78,7 @@ pub enum Handler {
     Schema,
     Session,
     Account(AccountAction),
+    Methods,
     Admin,
     Sql,
     Access,
@@ -110,6 +116,10 @@ pub enum AccountAction {
     Password,
     Mail,
     Verify,
+    Email,
+    Start,
+    Finish,
+    Unlink,
 }
 
 impl Route {
@@ -178,6 +188,7 @@ impl Route {
             Handler::Schema
                 | Handler::File
                 | Handler::Session
+                | Handler::Methods
                 | Handler::Export
                 | Handler::Backup
                 | Handler::BackupLog

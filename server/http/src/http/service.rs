@@ -10,7 +10,7 @@ use super::request_id::RequestIds;
 use super::response::HttpError;
 use super::response_memory::ResponseMemory;
 use super::sql::SqlConsole;
-use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter, SlowLane};
+use crate::auth::{AttemptLog, Caller, OutsideServices, PasswordPool, RateLimiter, SlowLane};
 use crate::config::{HttpSettings, RateLimitSettings, Settings, SqlSettings};
 use crate::metrics::{Counters, Metrics};
 use crate::query_stats::QueryStats;
@@ -91,7 +91,7 @@ struct Inner {
     exemptions: Arc<TimeoutExemptions>,
     occupancy: Occupancy,
     stopping: watch::Sender<bool>,
-    providers: Providers,
+    services: OutsideServices,
     passwords: PasswordPool,
     signature_lane: SlowLane,
     lookup_lane: SlowLane,
@@ -108,7 +108,7 @@ impl HttpService {
         state: AppState,
         handlers: Handlers,
         metrics: Arc<Metrics>,
-        providers: Providers,
+        services: OutsideServices,
         options: ServiceOptions,
     ) -> HttpService {
         let process = (state.node().runtime().random() >> 32) as u32;
@@ -125,7 +125,7 @@ impl HttpService {
             exemptions: Arc::default(),
             occupancy: Occupancy::new(options.http.connections_max),
             stopping: watch::Sender::new(false),
-            providers,
+            services,
             passwords: PasswordPool::new(limits.hashes_max, limits.hashes_waiting_max),
             signature_lane: SlowLane::default(),
             lookup_lane: SlowLane::default(),
@@ -187,8 +187,8 @@ impl HttpService {
         &self.inner.request_ids
     }
     /// The external services of the databases.
-    pub fn providers(&self) -> &Providers {
-        &self.inner.providers
+    pub fn services(&self) -> &OutsideServices {
+        &self.inner.services
     }
     /// Where the JWTs of throttled addresses are verified.
     pub(super) fn signature_lane(&self) -> &SlowLane {

@@ -134,8 +134,11 @@ export interface HookRequest {
 /** The argument of `@account(mail:)`. */
 export interface Mail {
   to: string;
-  kind: "VERIFY" | "RESET";
+  kind: "VERIFY" | "RESET" | "SIGN_IN" | "NEW_EMAIL" | "EMAIL_CHANGED";
+  /** Empty for EMAIL_CHANGED. */
   token: string;
+  /** Eight digits, for SIGN_IN. */
+  code?: string;
 }
 
 /** What a trigger gets for one record. */

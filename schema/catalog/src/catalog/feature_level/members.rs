@@ -43,6 +43,12 @@ impl Stored for LazySourceMap {
     }
 }
 
+impl Stored for SignInMethods {
+    fn visit(&self, _: &mut Levels) -> bool {
+        !self.is_default()
+    }
+}
+
 macro_rules! level {
     ($of_type:literal) => {
         $of_type
@@ -140,7 +146,7 @@ structs! {
         index, unique, name, constraint, deferral, method, expressions @ 5, options, include, predicate @ 5
     }
     ForeignKeyMapping @ 0 { name, on_update, restricts_deletes, deferral, is_match_full, order, types @ 5 }
-    Account @ 2 { collection, login, role, subject, verified }
+    Account @ 2 { collection, login, role, subject, verified, methods @ 9 }
     Rule @ 2 { operations, roles, filter, check }
     BucketRule @ 3 { bucket, rule, owner }
     History @ 3 { retain_micros }

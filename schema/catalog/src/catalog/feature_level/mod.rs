@@ -37,6 +37,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases ignore keys, accounts, access rules and further databases.",
     },
     Feature {
+        is_used: |catalog| catalog.account.is_some_and(|account| !account.methods.is_default()),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases ignore the methods of @account, and would drop identities and passkeys.",
+    },
+    Feature {
         is_used: has_live_data,
         level: FeatureLevel::LIVE_DATA,
         reason: "Older releases ignore @history, @ttl and @bucket.",

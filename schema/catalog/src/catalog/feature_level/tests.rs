@@ -14,6 +14,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     (NONE, r#"@table(name: "ts") { a: Float @column(name: "b", type: "real") up: T @foreignKey(name: "up") }"#),
     (NONE, r#"{ a: Int! @autoIncrement @sequence(kind: SERIAL) @unique(sql: "one", constraint: UNIQUE) }"#),
     ("`@account`", r#"@account(subject: "a") { a: String! @unique }"#),
+    ("`methods` of accounts", r#"@account(login: "a", methods: [PASSWORD, PASSKEY]) { a: String! @unique }"#),
     ("`@access`", r#"@access(to: READ, role: "a") { }"#),
     ("`@access`", r#"{ a: Int @access(to: READ, role: "a") }"#),
     ("`@access`", r#"@access(to: READ, role: "a") { a: String @default(value: "$jwt.sub") }"#),

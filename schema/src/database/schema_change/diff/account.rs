@@ -2,7 +2,7 @@
 
 use super::effect::Effect;
 use crate::access::grants;
-use crate::catalog::{Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner};
+use crate::catalog::{Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner, SignInMethod};
 use crate::sdl::outline::literal;
 use std::collections::BTreeSet;
 use vivarium_storage::FieldId;
@@ -34,7 +34,8 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
         (Some(known), Some(collection)) if known.id == collection.id => {
             let users = Users { previous, next, known, collection };
             let all = [users.login(), users.verified(), users.subject(), users.role(), users.default_role()];
-            let all = all.into_iter().flatten().map(|(sentence, effect)| (collection.name.clone(), sentence, effect));
+            let all = all.into_iter().flatten().chain(users.methods());
+            let all = all.map(|(sentence, effect)| (collection.name.clone(), sentence, effect));
             all.chain(users.renamed_roles()).collect()
         }
         (known, collection) => {
@@ -75,6 +76,26 @@ impl<'a> Users<'a> {
                 format!("Users without {} cannot sign in until they have verified their address.", field.name),
             ),
         }
+    }
+
+    fn methods(self) -> Vec<(String, Effect)> {
+        let of = |catalog: &Catalog| catalog.account.filter(|it| it.login.is_some()).map(|it| it.methods);
+        let Some((old, new)) = of(self.previous).zip(of(self.next)) else { return Vec::new() };
+        let change = |method: SignInMethod| {
+            let way = match method {
+                SignInMethod::Password => "with a password",
+                SignInMethod::Code => "with a code that is mailed to them",
+                SignInMethod::Provider => "through a provider",
+                SignInMethod::Passkey => "with a passkey",
+            };
+            let name = method.name();
+            match (old.has(method), new.has(method)) {
+                (false, true) => Some((format!("Adds the method {name}: users can sign in {way}."), Effect::None)),
+                (true, false) => self.for_all(&format!("Removes the method {name}: nobody can sign in {way}.")),
+                _ => None,
+            }
+        };
+        SignInMethod::ALL.into_iter().filter_map(change).collect()
     }
 
     fn subject(self) -> Option<(String, Effect)> {

@@ -27,8 +27,8 @@ export async function planted(changes, tx) {
   for (const { after } of changes) await grow(JSON.parse(after.text), tx);
 }"#;
 const DEPTH: usize = 3;
-/// The byte after the owner in the keys of sessions and mailed tokens.
-const TOKENS: [u8; 2] = [4, 5];
+/// The byte after the owner in the keys of sessions, mailed tokens and codes, and spent flows.
+const TOKENS: [u8; 4] = [4, 5, 10, 11];
 
 /// The children of a node. Adds the paths of all requests below it to `paths`.
 fn children(rng: &mut Rng, depth: usize, paths: &mut Vec<String>) -> Json {

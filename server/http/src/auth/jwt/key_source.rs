@@ -1,14 +1,12 @@
 //! Reads an issuer's JWKS from a file, from a URL, or from where its discovery document says.
 
-use super::IssuerSettings;
 use super::key_set::KeySet;
+use super::{Discovery, IssuerSettings};
 use crate::{https, text_file};
-use serde_json::Value;
 use std::fs::File;
 use std::io::{self, Read};
 use std::time::Duration;
 use ureq::Agent;
-use ureq::http::Uri;
 
 /// Hundreds of keys with their certificate chains.
 const DOCUMENT_BYTES_MAX: u64 = 1 << 20;
@@ -32,16 +30,7 @@ impl KeySource {
         if let Some(file) = settings.keys.as_ref().filter(|keys| !keys.contains("://")) {
             return Ok(KeySource::File(file.clone()));
         }
-        // The error is dropped, since it may quote the proxy's password.
-        let proxy = settings.proxy.as_deref().map(ureq::Proxy::new).transpose();
-        // No redirects, and no proxy of the environment: only the configuration decides where keys come from.
-        let config = Agent::config_builder()
-            .tls_config(https::client_config(settings.ca_file.as_deref())?)
-            .max_redirects(0)
-            .proxy(proxy.map_err(|_| "`proxy` must be a URL such as http://proxy.example.com:3128")?)
-            .timeout_global(Some(DOWNLOAD_TIME_MAX))
-            .user_agent(concat!("vivarium/", env!("CARGO_PKG_VERSION")));
-        let agent = config.build().into();
+        let agent = https::agent(settings.ca_file.as_deref(), settings.proxy.as_deref(), DOWNLOAD_TIME_MAX)?;
         Ok(match &settings.keys {
             Some(url) => KeySource::Url(url.clone(), agent),
             None => KeySource::Discovery(settings.issuer.clone(), agent),
@@ -59,37 +48,26 @@ impl KeySource {
         if matches!(self, KeySource::File(_)) { FILE_INTERVAL_MIN } else { DOWNLOAD_INTERVAL_MIN }
     }
 
-    /// Blocks until the keys are read.
-    pub fn load(&self) -> Result<KeySet, String> {
-        let location = match self {
-            KeySource::Discovery(issuer, agent) => discover(issuer, agent)?,
-            _ => self.location().to_owned(),
+    /// Blocks until the keys are read. Also returns the document that has led to them, if any.
+    pub fn load(&self) -> Result<(KeySet, Option<Discovery>), String> {
+        let discovery = match self {
+            KeySource::Discovery(issuer, agent) => Some(discover(issuer, agent)?),
+            _ => None,
         };
+        let location = discovery.as_ref().map_or(Ok(self.location()), |found| found.endpoint("jwks_uri"))?;
         let json = match self {
             KeySource::File(path) => File::open(path).and_then(read),
-            KeySource::Url(_, agent) | KeySource::Discovery(_, agent) => download(agent, &location),
+            KeySource::Url(_, agent) | KeySource::Discovery(_, agent) => download(agent, location),
         };
         let json = json.map_err(|error| format!("cannot read the JWKS {location}: {error}"))?;
-        KeySet::parse(text_file::decode(&json).as_bytes())
-            .map_err(|reason| format!("{location} is not a JWKS: {reason}"))
+        let keys = KeySet::parse(text_file::decode(&json).as_bytes());
+        Ok((keys.map_err(|reason| format!("{location} is not a JWKS: {reason}"))?, discovery))
     }
 }
 
-/// The URL of an issuer's keys, by OpenID Connect Discovery.
-fn discover(issuer: &str, agent: &Agent) -> Result<String, String> {
-    let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-    let json = download(agent, &url).map_err(|error| format!("cannot read {url}: {error}"))?;
-    let document: Value = serde_json::from_slice(&json).map_err(|error| format!("{url} is not JSON: {error}"))?;
-    if document["issuer"] != issuer {
-        return Err(format!("{url} is of the issuer {}: set `issuer` to exactly that", document["issuer"]));
-    }
-    // An issuer elsewhere must not point this node to its own loopback.
-    let is_allowed = |keys: &&str| {
-        keys.starts_with("https://")
-            || issuer.starts_with("http://") && keys.parse::<Uri>().is_ok_and(|keys| https::is_confidential(&keys))
-    };
-    let keys = document["jwks_uri"].as_str().filter(is_allowed);
-    keys.map(str::to_owned).ok_or_else(|| format!("{url} has no https URL in jwks_uri"))
+fn discover(issuer: &str, agent: &Agent) -> Result<Discovery, String> {
+    let url = Discovery::location(issuer);
+    Discovery::parse(issuer, &download(agent, &url).map_err(|error| format!("cannot read {url}: {error}"))?)
 }
 
 fn download(agent: &Agent, url: &str) -> io::Result<Vec<u8>> {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use vivarium_schema::access::{ADMIN, Claims, MONITOR};
 use vivarium_schema::auth::{Digest, Jwt};
 use vivarium_schema::untrusted_json;
+use vivarium_storage::runtime::mutant;
 
 /// Room for the 200 groups that Entra lists at most.
 pub const TOKEN_BYTES_MAX: usize = 16 << 10;
@@ -109,7 +110,9 @@ fn check_claims(
         return Err(Invalid("iss is not the configured issuer"));
     }
     let audiences = ["aud", "azp", "client_id"].into_iter().find_map(|name| claims.get(name));
-    if !strings(audiences).any(|audience| settings.audience.iter().any(|accepted| accepted == audience)) {
+    if !strings(audiences).any(|audience| settings.audience.iter().any(|accepted| accepted == audience))
+        && !mutant("aud-is-not-checked")
+    {
         return Err(Invalid("aud is not the configured audience"));
     }
     let subject = claims.get("sub").and_then(Value::as_str).filter(|sub| (1..=SUBJECT_BYTES_MAX).contains(&sub.len()));

@@ -2,11 +2,11 @@
 //!
 //! Invariant: a cached token is accepted only while the key set that verified it is current.
 
-use super::IssuerSettings;
 use super::key_set::{ALGORITHMS, KeySet};
 use super::key_source::KeySource;
 use super::lead::ClockLead;
 use super::token::{Rejection, Unverified};
+use super::{Discovery, IssuerSettings};
 use crate::auth::SlowLane;
 use arc_swap::ArcSwapOption;
 use quick_cache::Weighter;
@@ -45,6 +45,7 @@ struct Shared {
 #[derive(Clone)]
 struct LoadedKeys {
     set: Arc<KeySet>,
+    discovery: Option<Arc<Discovery>>,
     /// Incremented whenever the key set changes.
     generation: u64,
     loaded: Instant,
@@ -119,6 +120,30 @@ impl Verifier {
     /// # Errors
     /// [`Rejection`].
     pub async fn verify(&self, token: &str, now_micros: u64, lane: Option<&SlowLane>) -> Result<Arc<Jwt>, Rejection> {
+        let (mut verified, generation) = self.check(token, now_micros, lane).await?;
+        verified.issued_at = verified.issued_at.map(|issued_at| self.0.lead.local_time(issued_at, now_micros));
+        let verified = Arc::new(verified);
+        let cached = CachedToken { verified: verified.clone(), generation, bytes: token.len() };
+        self.0.cache.insert(verified.digest, cached);
+        Ok(verified)
+    }
+
+    /// Verifies a token that is used once, and so is not cached.
+    ///
+    /// # Errors
+    /// [`Rejection`].
+    pub async fn verify_once(&self, token: &str, now_micros: u64) -> Result<Jwt, Rejection> {
+        Ok(self.check(token, now_micros, None).await?.0)
+    }
+
+    /// The issuer's discovery document, which is read with its keys; `None` while it cannot be read.
+    pub async fn discovery(&self) -> Option<Arc<Discovery>> {
+        self.refresh_if_due().await;
+        self.keys()?.discovery.clone()
+    }
+
+    /// The contents of a valid token, and the generation of the keys that verified it.
+    async fn check(&self, token: &str, now_micros: u64, lane: Option<&SlowLane>) -> Result<(Jwt, u64), Rejection> {
         let (arrived, unverified) = (Instant::now(), Unverified::parse(token, &self.0.settings, now_micros)?);
         if self.0.reserved.iter().any(|prefix| unverified.subject().starts_with(prefix)) {
             return Err(Rejection::Invalid("sub begins with the prefix of another issuer"));
@@ -128,15 +153,11 @@ impl Verifier {
         }
         let keys = self.keys().ok_or(Rejection::KeysUnavailable)?;
         let check = async { unverified.verify(&keys.set) };
-        let mut verified = match lane {
+        let verified = match lane {
             Some(lane) => lane.run(check).await?,
             None => check.await?,
         };
-        verified.issued_at = verified.issued_at.map(|issued_at| self.0.lead.local_time(issued_at, now_micros));
-        let verified = Arc::new(verified);
-        let cached = CachedToken { verified: verified.clone(), generation: keys.generation, bytes: token.len() };
-        self.0.cache.insert(verified.digest, cached);
-        Ok(verified)
+        Ok((verified, keys.generation))
     }
 
     fn keys(&self) -> Option<Arc<LoadedKeys>> {
@@ -186,10 +207,11 @@ impl Verifier {
 
 impl Shared {
     fn load(&self) -> Result<(), String> {
-        let set = Arc::new(self.source.load()?);
+        let (set, discovery) = self.source.load()?;
+        let (set, discovery) = (Arc::new(set), discovery.map(Arc::new));
         let generation = self.keys.load_full().map_or(0, |old| old.generation + u64::from(old.set != set));
         // An empty set is installed too: the issuer has withdrawn its keys.
-        self.keys.store(Some(Arc::new(LoadedKeys { set: set.clone(), generation, loaded: Instant::now() })));
+        self.keys.store(Some(Arc::new(LoadedKeys { set: set.clone(), discovery, generation, loaded: Instant::now() })));
         if set.is_empty() {
             return Err(format!(
                 "{} has no key for {ALGORITHMS} (RSA needs 2048 bits or more)",

@@ -1,0 +1,116 @@
+//! Signing in and up with a mailed code or link. Known and unknown addresses act alike until one is redeemed.
+
+use super::Accounts;
+use super::accounts::refuse_blocked;
+use crate::auth::account::Account;
+use crate::auth::sign_in_mails::SignInMails;
+use crate::auth::{Digest, Entered, Mail, Secret, check_address, invalid_proof};
+use crate::catalog::SignInMethod;
+use crate::database::transact::Attempt;
+use crate::{ApiError, Code, TransactionError};
+use vivarium_storage::MetaKind;
+use vivarium_storage::runtime::BoxFuture;
+
+impl<'f> Accounts<'f> {
+    /// Starts a session with the token of a `SignIn` mail. For a new address it creates the user, as a sign-up does.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` without the method `CODE`; [`invalid_proof`]; `FORBIDDEN` for a blocked user; those of creating a
+    /// record, after which the token is still valid.
+    pub fn sign_in_by_link(
+        self,
+        token: &'f Secret,
+        data_json: Option<&'f str>,
+    ) -> BoxFuture<'f, Result<Entered, TransactionError>> {
+        Box::pin(async move {
+            let link = SignInMails::parse_link(token).filter(|(login, _)| check_address(login).as_ref() == Ok(login));
+            let (login, token) = link.ok_or_else(|| invalid_proof("the mailed token is malformed"))?;
+            self.redeem_mail(&login, token, data_json).await
+        })
+    }
+
+    /// The same with the mail's code. A wrong one is counted before this returns.
+    ///
+    /// # Errors
+    /// As [`Accounts::sign_in_by_link`]; those of [`check_address`].
+    pub fn sign_in_by_code(
+        self,
+        address: &'f str,
+        code: &'f Secret,
+        data_json: Option<&'f str>,
+    ) -> BoxFuture<'f, Result<Entered, TransactionError>> {
+        Box::pin(async move {
+            let login = &check_address(address)?;
+            // A commit of its own: the failure of a sign-up would show that a code is right, and count nothing.
+            let token = self
+                .database
+                .transact(self.database.control_options().without_quota(), |attempt| {
+                    Box::pin(async move {
+                        let mails = attempt.sign_in_mails(login)?;
+                        Ok(mails.guess(&mut attempt.transaction, code, attempt.now)?)
+                    })
+                })
+                .await?;
+            self.redeem_mail(login, token.ok_or_else(|| invalid_proof("wrong code"))?, data_json).await
+        })
+    }
+
+    pub(super) async fn request_code(self, address: &str) -> Result<Option<Mail>, TransactionError> {
+        let login = &check_address(address)?;
+        self.database
+            .transact(self.database.control_options(), |attempt| {
+                Box::pin(async move {
+                    let mails = attempt.sign_in_mails(login)?;
+                    attempt.transaction.check_room_for(MetaKind::Credential)?;
+                    let account = attempt.account_by_login(login).await?;
+                    let is_barred = account.is_some_and(|it| it.state.blocked || attempt.belongs_to_issuer(&it));
+                    // Issued for a barred user too, so that wrong codes take as long as for any other.
+                    let mail = mails.issue(&mut attempt.transaction, login, self.database.node().runtime());
+                    Ok(mail.filter(|_| !is_barred))
+                })
+            })
+            .await
+    }
+
+    async fn redeem_mail(
+        self,
+        login: &str,
+        token: Digest,
+        data_json: Option<&str>,
+    ) -> Result<Entered, TransactionError> {
+        self.database
+            .transact(self.database.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.sign_in_mails(login)?.redeem(&mut attempt.transaction, token)?;
+                    let (account, is_created) = match attempt.account_by_login(login).await? {
+                        Some(mut account) => {
+                            attempt.enter_by_address(&mut account).await?;
+                            (account, false)
+                        }
+                        None => (attempt.create_verified_user(login, data_json).await?, true),
+                    };
+                    Ok(Entered { session: attempt.start_session(account)?, is_created })
+                })
+            })
+            .await
+    }
+}
+
+impl Attempt<'_> {
+    /// Lets the owner of a user's address into the account. The caller saves it.
+    pub(super) async fn enter_by_address(&mut self, account: &mut Account) -> Result<(), TransactionError> {
+        refuse_blocked(account)?;
+        if self.belongs_to_issuer(account) {
+            let message = "This account belongs to an outside issuer: sign in there.";
+            return Err(ApiError::new(Code::Forbidden, message).into());
+        }
+        self.prove_address(account).await
+    }
+
+    fn sign_in_mails(&mut self, login: &str) -> Result<SignInMails, TransactionError> {
+        self.require_method(SignInMethod::Code)?;
+        let now = self.now;
+        let (directory, transaction) = self.directory();
+        SignInMails::of(transaction, directory, login, now)
+    }
+}

@@ -1,0 +1,102 @@
+//! Signs in by each method. The test plays the mailbox, the provider and the authenticator.
+
+use super::fixture::*;
+use std::time::Duration;
+use vivarium_schema::auth::{Entered, Flow, FlowPurpose, Mail, MailKind, Origin, Passkey, ProvedIdentity, SignedIn};
+use vivarium_schema::control::{Accounts, ProviderOutcome};
+use vivarium_schema::{GlobalId, Session, TransactionError};
+
+pub const MINUTE: Duration = Duration::from_secs(60);
+pub const ALL_METHODS: &str = r#"
+    type User @collection @history
+      @account(login: "email", verified: "verifiedAt", subject: "subject", methods: [PASSWORD, CODE, PROVIDER, PASSKEY])
+      @access(to: [CREATE, READ, UPDATE], role: "user", where: { id: { eq: "$user.id" } }) {
+      id: ID!
+      email: Email! @unique @access(to: [READ])
+      name: String
+      subject: String @unique @access(to: [READ])
+      verifiedAt: DateTime @access(to: [READ])
+      changedAt: DateTime @updatedAt
+    }"#;
+
+pub fn visitor() -> Session {
+    Session::anonymous(Origin::Remote)
+}
+
+pub fn identity(subject: &str, address: Option<&str>) -> ProvedIdentity {
+    ProvedIdentity {
+        provider: "sso".into(),
+        issuer: "https://sso.example".into(),
+        subject: subject.into(),
+        address: address.map(str::to_owned),
+        links_by_address: false,
+    }
+}
+
+pub fn passkey(id: &str, counter: u32) -> Passkey {
+    Passkey { id: id.into(), public_key: format!("key of {id}"), counter, created_at: 0 }
+}
+
+impl Host {
+    pub fn accounts(&self) -> Accounts<'_> {
+        Accounts::of(&self.main)
+    }
+
+    pub async fn mail(&self, address: &str, kind: MailKind) -> Option<Mail> {
+        self.accounts().request_mail(address, kind).await.unwrap()
+    }
+
+    pub async fn by_code(&self, mail: &Mail) -> Result<Entered, TransactionError> {
+        self.accounts().sign_in_by_code(&mail.to, mail.code.as_ref().unwrap(), None).await
+    }
+
+    pub async fn by_link(&self, mail: &Mail) -> Result<Entered, TransactionError> {
+        self.accounts().sign_in_by_link(&mail.token, None).await
+    }
+
+    /// Signs in or up as the owner of an address.
+    pub async fn enter(&self, address: &str) -> (GlobalId, Session) {
+        let session = self.by_link(&self.mail(address, MailKind::SignIn).await.unwrap()).await.unwrap().session;
+        (session.user, bearer(&session.token))
+    }
+
+    pub async fn flow(&self, session: &Session, purpose: FlowPurpose) -> Result<Flow, TransactionError> {
+        let (flow, _) = self.accounts().start_flow(session, purpose).await?;
+        self.accounts().open_flow(session, flow.text()).await
+    }
+
+    pub async fn provider_flow(&self, session: &Session) -> Result<Flow, TransactionError> {
+        self.flow(session, FlowPurpose::Provider { name: "sso".into(), redirect: None }).await
+    }
+
+    pub async fn by_provider(&self, proved: &ProvedIdentity) -> Result<Entered, TransactionError> {
+        let flow = self.provider_flow(&visitor()).await?;
+        match self.accounts().finish_provider(&visitor(), &flow, proved, None).await? {
+            ProviderOutcome::Entered(entered) => Ok(entered),
+            ProviderOutcome::Linked(_) => panic!("a visitor has no account"),
+        }
+    }
+
+    pub async fn link(&self, session: &Session, proved: &ProvedIdentity) -> Result<GlobalId, TransactionError> {
+        let flow = self.provider_flow(session).await?;
+        match self.accounts().finish_provider(session, &flow, proved, None).await? {
+            ProviderOutcome::Linked(user) => Ok(user),
+            ProviderOutcome::Entered(_) => panic!("a link starts no session"),
+        }
+    }
+
+    pub async fn add_passkey(&self, session: &Session, id: &str) -> Result<GlobalId, TransactionError> {
+        let flow = self.flow(session, FlowPurpose::CreatePasskey).await?;
+        self.accounts().add_passkey(session, &flow, &passkey(id, 0)).await
+    }
+
+    pub async fn by_passkey(&self, user: GlobalId, signed: Passkey) -> Result<SignedIn, TransactionError> {
+        let flow = self.flow(&visitor(), FlowPurpose::GetPasskey).await?;
+        self.accounts().sign_in_by_passkey(&flow, user, &signed).await
+    }
+
+    /// As an admin, which leaves the new address unverified.
+    pub async fn rename(&self, user: GlobalId, address: &str) {
+        mutate(&self.main, &format!(r#"updateUser(by: {{ id: "{user}" }}, data: {{ email: "{address}" }})"#)).await;
+    }
+}

@@ -1,0 +1,177 @@
+//! One provider: the URL that begins a flow there, and the identity that a flow's end proves.
+
+use super::ProviderSettings;
+use super::client::{Client, Grant, error_name};
+use super::github::Github;
+use super::oidc::Oidc;
+use super::settings::ProviderKind;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use url::{Url, form_urlencoded};
+use vivarium_schema::auth::{Digest, Flow, ProvedIdentity, invalid_proof};
+use vivarium_schema::{ApiError, Code};
+use vivarium_storage::runtime::mutant;
+
+/// The labels of what is derived from a flow.
+const STATE: &str = "state";
+const NONCE: &str = "nonce";
+const VERIFIER: &str = "code verifier";
+
+/// A configured provider.
+pub struct Provider {
+    name: String,
+    settings: ProviderSettings,
+    client: Client,
+    protocol: Protocol,
+}
+
+enum Protocol {
+    Oidc(Oidc),
+    Github(Github),
+}
+
+/// What a provider says about a user, for the app to store.
+#[derive(Serialize)]
+pub struct Profile {
+    /// The full name.
+    pub name: Option<String>,
+    /// The URL of a picture.
+    pub picture: Option<String>,
+}
+
+/// A user, as a provider describes it.
+pub(super) struct Person {
+    pub issuer: String,
+    pub subject: String,
+    pub address: Option<String>,
+    pub is_verified: bool,
+    pub profile: Profile,
+}
+
+impl Provider {
+    /// For valid settings.
+    pub(super) fn new(name: &str, settings: &ProviderSettings) -> Result<Provider, String> {
+        let protocol = match settings.kind {
+            ProviderKind::Oidc => Protocol::Oidc(Oidc::new(settings)?),
+            ProviderKind::Github => Protocol::Github(Github::new(settings)),
+        };
+        Ok(Provider {
+            name: name.to_owned(),
+            settings: settings.clone(),
+            client: Client::new(name, settings)?,
+            protocol,
+        })
+    }
+
+    /// Checks the page to which a flow is to return. A native dialog has none.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT`.
+    pub fn check_redirect(&self, redirect: Option<&str>) -> Result<(), ApiError> {
+        let name = &self.name;
+        let message = match (redirect, &self.protocol) {
+            (Some(redirect), _) if self.settings.redirects.iter().any(|allowed| allowed == redirect) => return Ok(()),
+            (None, Protocol::Oidc(_)) => return Ok(()),
+            (Some(redirect), _) => {
+                format!("Add {redirect:?} to the redirects of the provider {name}, or use one of them.")
+            }
+            (None, Protocol::Github(_)) => format!("The provider {name} has no ID tokens: send \"redirect\"."),
+        };
+        Err(ApiError::new(Code::BadUserInput, message))
+    }
+
+    /// What an ID token of a flow has in `nonce`.
+    pub fn nonce(flow: &Flow) -> String {
+        flow.derive(NONCE)
+    }
+
+    /// The provider's page at which a flow goes on.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE`.
+    pub async fn authorization_url(&self, flow: &Flow, redirect: &str) -> Result<String, ApiError> {
+        let (endpoint, scope, nonce) = match &self.protocol {
+            Protocol::Oidc(oidc) => {
+                (oidc.authorization_endpoint(&self.client).await?, Oidc::SCOPE, Some(Provider::nonce(flow)))
+            }
+            Protocol::Github(github) => (github.authorization_endpoint(), Github::SCOPE, None),
+        };
+        let mut url = Url::parse(&endpoint).map_err(|_| self.client.outage("its authorization endpoint is no URL"))?;
+        let challenge = BASE64_URL_SAFE_NO_PAD.encode(Digest::of(flow.derive(VERIFIER).as_bytes()).0);
+        url.query_pairs_mut()
+            .append_pair("response_type", "code")
+            .append_pair("client_id", &self.client.id)
+            .append_pair("redirect_uri", redirect)
+            .append_pair("scope", scope)
+            .append_pair("state", &flow.derive(STATE))
+            .append_pair("code_challenge", &challenge)
+            .append_pair("code_challenge_method", "S256")
+            .extend_pairs(nonce.map(|nonce| ("nonce", nonce)));
+        Ok(url.into())
+    }
+
+    /// Redeems the code in the URL with which the provider has returned to `redirect`.
+    ///
+    /// # Errors
+    /// [`invalid_proof`]; `UNAVAILABLE`.
+    pub async fn redeem(
+        &self,
+        flow: &Flow,
+        redirect: &str,
+        url: &str,
+        now_micros: u64,
+    ) -> Result<(ProvedIdentity, Profile), ApiError> {
+        let parameters = parameters(url, redirect)?;
+        let parameter = |name: &str| parameters.get(name).map(String::as_str);
+        if parameter("state") != Some(flow.derive(STATE).as_str()) && !mutant("state-is-not-checked") {
+            return Err(invalid_proof("state is not that of the flow"));
+        }
+        let declined = || invalid_proof(format!("the provider has sent no code: {}", error_name(parameter("error"))));
+        let (issuer, verifier) = (parameter("iss"), flow.derive(VERIFIER));
+        let grant = Grant { code: parameter("code").ok_or_else(declined)?, redirect, verifier: &verifier };
+        let person = match &self.protocol {
+            Protocol::Oidc(oidc) => {
+                oidc.redeem(&self.client, grant, issuer, &Provider::nonce(flow), now_micros).await?
+            }
+            Protocol::Github(github) => github.redeem(&self.client, grant, issuer).await?,
+        };
+        Ok(self.identity(person))
+    }
+
+    /// Verifies the ID token of a native dialog.
+    ///
+    /// # Errors
+    /// [`invalid_proof`]; `UNAVAILABLE` without the provider's keys.
+    pub async fn verify(
+        &self,
+        flow: &Flow,
+        id_token: &str,
+        now_micros: u64,
+    ) -> Result<(ProvedIdentity, Profile), ApiError> {
+        let Protocol::Oidc(oidc) = &self.protocol else { return Err(invalid_proof("the provider has no ID tokens")) };
+        Ok(self.identity(oidc.verify(&self.client, id_token, &Provider::nonce(flow), now_micros).await?))
+    }
+
+    fn identity(&self, person: Person) -> (ProvedIdentity, Profile) {
+        let Person { issuer, subject, address, is_verified, profile } = person;
+        let address =
+            address.filter(|_| is_verified || self.settings.trust_email || mutant("unverified-address-links"));
+        let (provider, links_by_address) = (self.name.clone(), self.settings.link_by_email);
+        (ProvedIdentity { provider, issuer, subject, address, links_by_address }, profile)
+    }
+}
+
+/// The query of a URL of the page `redirect`.
+fn parameters(url: &str, redirect: &str) -> Result<BTreeMap<String, String>, ApiError> {
+    let url = url.split_once('#').map_or(url, |(before, _)| before);
+    let query = url.strip_prefix(redirect).and_then(|rest| rest.strip_prefix('?'));
+    let query = query.ok_or_else(|| invalid_proof("url is not the flow's redirect with a query"))?;
+    let mut parameters = BTreeMap::new();
+    for (name, value) in form_urlencoded::parse(query.as_bytes()).into_owned() {
+        if parameters.insert(name, value).is_some() {
+            return Err(invalid_proof("url has a parameter twice"));
+        }
+    }
+    Ok(parameters)
+}

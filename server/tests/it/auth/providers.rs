@@ -1,0 +1,258 @@
+//! Signing in through providers and by mailed codes, against a stub. The chat's tests use a real OpenID provider.
+
+use super::outside::*;
+use crate::app::*;
+use crate::harness::cluster::{Cluster, Deployment};
+use crate::harness::{Reply, Server, TestDir};
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
+use serde_json::{Value, json};
+use vivarium_schema::auth::Digest;
+use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+fn parameter<'a>(query: &'a str, name: &str) -> &'a str {
+    query.split(['?', '&']).find_map(|pair| pair.strip_prefix(name)?.strip_prefix('=')).unwrap()
+}
+
+/// The flow, and the URL at the provider.
+fn start(server: &Server, provider: &str) -> (Value, String) {
+    let body = json!({ "provider": provider, "redirect": format!("{PAGE}/back/{provider}") });
+    let reply = server.post("/auth/start", None, &body);
+    assert_eq!(reply.status, 200, "{}", reply.text());
+    (reply.json()["flow"].take(), reply.json()["url"].as_str().unwrap().to_owned())
+}
+
+/// The body that finishes the flow of a native dialog.
+fn dialog(server: &Server, outside: &Outside, provider: &str, session: Option<&str>, claims: &Value) -> Value {
+    let started = server.post("/auth/start", session, &json!({ "provider": provider })).json();
+    json!({ "flow": started["flow"], "idToken": outside.id_token(1, started["nonce"].as_str().unwrap(), claims) })
+}
+
+fn finish(server: &Server, body: &Value) -> Reply {
+    server.post("/auth/finish", None, body)
+}
+
+#[test]
+fn a_code_is_redeemed_only_for_its_own_flow_page_and_provider() {
+    let outside = Outside::start();
+    let (app, issuer) = (outside.app(), &outside.url);
+    let (flow, url) = start(&app, "sso");
+    assert!(url.starts_with(&format!("{issuer}/authorize?tenant=1&")), "{url}");
+    let (state, nonce) = (parameter(&url, "state"), parameter(&url, "nonce"));
+    let id_token = outside.id_token(1, nonce, &json!({ "email": null }));
+    outside.answer("/token", 200, &json!({ "id_token": id_token, "access_token": "marked-access" }));
+    let user = json!({ "sub": "ada", "email": "ada@example.com", "email_verified": true, "picture": "p" });
+    outside.answer("/userinfo", 200, &user);
+    let back = format!("{PAGE}/back/sso?code=a%2Fb&state={state}&iss={issuer}");
+    let post = |url: &str| finish(&app, &json!({ "flow": flow, "url": url, "data": { "name": "Own" } }));
+    let message = unauthenticated(&finish(&app, &json!({ "flow": "a.b", "url": back })));
+    for wrong in [
+        back.replace(state, parameter(&start(&app, "sso").1, "state")),
+        back.replace("/back/sso", "/back/github"),
+        back.replace("/back/sso", "/back/sso2"),
+        back.replace("&iss=", "&other="),
+        back.replace("code=a%2Fb", "error=access_denied"),
+        format!("{back}/"),
+        format!("{back}&code=c"),
+    ] {
+        assert_eq!(unauthenticated(&post(&wrong)), message, "{wrong}");
+    }
+    unauthenticated(&finish(&app, &json!({ "flow": flow, "idToken": id_token })));
+    assert_eq!(outside.take("/token"), None);
+
+    outside.answer("/userinfo", 200, &json!({ "sub": "eve", "email": "eve@example.com", "email_verified": true }));
+    unauthenticated(&post(&back));
+    for (status, body) in [(500, json!({})), (302, json!({})), (200, json!("x".repeat(256 << 10)))] {
+        outside.answer("/userinfo", status, &body);
+        refused(&post(&back), 503, "UNAVAILABLE");
+    }
+    outside.answer("/userinfo", 200, &user);
+    let entered = post(&format!("{back}#_=_"));
+    let me = data(&app.post("/graphql", Some(&token(&entered)), &query("{ me { email name } }")));
+    assert_eq!(me["me"], json!({ "email": "ada@example.com", "name": "Own" }));
+    assert_eq!(entered.json()["created"], true);
+    assert_eq!(entered.json()["profile"], json!({ "name": "Ada", "picture": "p" }));
+    unauthenticated(&post(&back));
+    unauthenticated(&app.get("/auth/session", Some(&id_token)));
+
+    let (head, form) = outside.take("/token").unwrap();
+    assert!(head.contains(&BASE64_STANDARD.encode(format!("web:{CLIENT_SECRET}"))) && !form.contains(CLIENT_SECRET));
+    let challenge = BASE64_URL_SAFE_NO_PAD.encode(Digest::of(parameter(&form, "code_verifier").as_bytes()).0);
+    assert_eq!((parameter(&form, "code"), parameter(&url, "code_challenge")), ("a%2Fb", challenge.as_str()));
+    let elsewhere = json!({ "provider": "sso", "redirect": format!("{PAGE}/back/github") });
+    refused(&app.post("/auth/start", None, &elsewhere), 400, "BAD_USER_INPUT");
+    refused(&app.post("/auth/start", None, &json!({ "provider": "other" })), 404, "NOT_FOUND");
+    let (_, log) = app.server.stop();
+    assert!(log.contains("state is not that of the flow") && log.contains("access_denied"), "{log}");
+    assert!(!log.contains("marked-") && !log.contains(state), "{log}");
+}
+
+#[test]
+fn an_id_token_counts_only_for_its_flow_and_app_and_links_no_unverified_address() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let enter = |provider: &str, claims: Value| finish(&app, &dialog(&app, &outside, provider, None, &claims));
+    for claims in [
+        json!({ "nonce": "another" }),
+        json!({ "nonce": null }),
+        json!({ "aud": "another" }),
+        json!({ "aud": null, "azp": "web" }),
+        json!({ "aud": ["web", "another"] }),
+        json!({ "azp": "another" }),
+        json!({ "iss": "https://another.example" }),
+        json!({ "exp": 1 }),
+    ] {
+        assert_eq!(enter("sso", claims.clone()).status, 401, "{claims}");
+    }
+    let started = app.post("/auth/start", None, &json!({ "provider": "sso" })).json();
+    let forged = outside.id_token(2, started["nonce"].as_str().unwrap(), &json!({}));
+    unauthenticated(&finish(&app, &json!({ "flow": started["flow"], "idToken": forged })));
+    for verified in [json!(false), json!("false"), json!(null)] {
+        refused(&enter("sso", json!({ "email_verified": verified })), 403, "FORBIDDEN");
+    }
+
+    let ada = enter("sso", json!({ "azp": "phone", "email_verified": "true" }));
+    let again = enter("sso", json!({ "aud": "phone", "email": "moved@example.com" })).json();
+    assert_eq!((&again["user"], &again["created"]), (&ada.json()["user"], &json!(false)));
+    refused(&enter("sso", json!({ "sub": "second" })), 409, "UNIQUE_VIOLATION");
+    assert_eq!(enter("trusted", json!({ "sub": "second", "email_verified": null })).json()["user"], again["user"]);
+
+    let session = token(&ada);
+    let third = dialog(&app, &outside, "sso", Some(&session), &json!({ "sub": "third", "email": null }));
+    unauthenticated(&finish(&app, &third));
+    let linked = app.post("/auth/finish", Some(&session), &third).json();
+    assert!(linked["user"] == again["user"] && linked.get("token").is_none(), "{linked}");
+    let own = app.get("/auth/methods", Some(&session)).json();
+    assert_eq!(own["providers"], json!(["github", "sso", "trusted"]));
+    assert_eq!(own["identities"][1]["provider"], "trusted");
+    assert_eq!(app.post("/auth/unlink", Some(&session), &json!({ "id": own["identities"][2]["id"] })).status, 200);
+    refused(&enter("sso", json!({ "sub": "third", "email": null })), 403, "FORBIDDEN");
+    assert_eq!(app.get("/auth/methods", None).json()["identities"], json!([]));
+}
+
+#[test]
+fn github_names_a_user_by_number_and_by_the_primary_verified_address() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let enter = || {
+        let (flow, url) = start(&app, "github");
+        assert!(url.starts_with(&format!("{}/login/oauth/authorize?", outside.url)), "{url}");
+        let back =
+            format!("{PAGE}/back/github?code=c&state={}&iss={}/login/oauth", parameter(&url, "state"), outside.url);
+        finish(&app, &json!({ "flow": flow, "url": back }))
+    };
+    let addresses = |is_verified: bool| {
+        let other = json!({ "email": "other@example.com", "primary": false, "verified": true });
+        let all = json!([other, { "email": "ada@example.com", "primary": true, "verified": is_verified }]);
+        outside.answer("/api/v3/user/emails", 200, &all);
+    };
+    outside.answer("/login/oauth/access_token", 200, &json!({ "error": "bad_verification_code" }));
+    unauthenticated(&enter());
+    outside.answer("/login/oauth/access_token", 200, &json!({ "access_token": "gho_1" }));
+    outside.answer("/api/v3/user", 200, &json!({ "id": 7, "login": "ada", "name": null, "avatar_url": "p" }));
+    addresses(false);
+    refused(&enter(), 403, "FORBIDDEN");
+    addresses(true);
+    let first = enter().json();
+    assert_eq!(first["profile"], json!({ "name": "ada", "picture": "p" }));
+    outside.answer("/api/v3/user", 200, &json!({ "id": 8, "login": "ada" }));
+    refused(&enter(), 409, "UNIQUE_VIOLATION");
+    outside.answer("/api/v3/user", 200, &json!({ "id": 7, "login": "renamed" }));
+    assert_eq!(enter().json()["user"], first["user"]);
+    assert_eq!(parameter(&outside.take("/login/oauth/access_token").unwrap().1, "client_secret"), CLIENT_SECRET);
+    assert!(outside.take("/api/v3/user").unwrap().0.contains("Bearer gho_1"));
+    refused(&app.post("/auth/start", None, &json!({ "provider": "github" })), 400, "BAD_USER_INPUT");
+}
+
+#[test]
+fn mails_sign_in_verify_with_the_password_and_change_the_address() {
+    let outside = Outside::start();
+    let app = outside.app();
+    let post = |route: &str, session: Option<&str>, body: Value| app.post(&format!("/auth/{route}"), session, &body);
+    refused(&post("mail", None, json!({ "kind": "SIGN_IN", "email": "a@b.c, d@e.f" })), 400, "BAD_USER_INPUT");
+    assert_eq!(post("mail", None, json!({ "kind": "SIGN_IN", "email": ADA })).status, 202);
+    let mail = outside.mail();
+    unauthenticated(&app.get("/auth/session", mail["token"].as_str()));
+    unauthenticated(&post("sign-in", None, json!({ "email": "bob@example.com", "code": mail["code"] })));
+    let session = token(&post("sign-in", None, json!({ "email": ADA, "code": mail["code"] })));
+    unauthenticated(&post("sign-in", None, json!({ "token": mail["token"] })));
+
+    assert_eq!(post("email", Some(&session), json!({ "email": "new@example.com" })).status, 202);
+    let confirmation = json!({ "token": outside.mail()["token"] });
+    unauthenticated(&post("email", None, confirmation.clone()));
+    assert_eq!(post("email", Some(&session), confirmation).status, 200);
+    assert_eq!(outside.mail(), json!({ "database": "main", "to": ADA, "kind": "EMAIL_CHANGED", "token": "" }));
+
+    assert_eq!(post("sign-up", None, login(ADA, PASSWORD)).status, 202);
+    let mailed = outside.mail()["token"].take();
+    refused(&post("verify", None, json!({ "token": mailed })), 400, "BAD_USER_INPUT");
+    unauthenticated(&post("verify", None, json!({ "token": mailed, "password": "another" })));
+    assert_eq!(post("verify", None, json!({ "token": mailed, "password": PASSWORD })).status, 200);
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_three_nodes_redeem_a_code_and_a_flow_once_and_count_all_guesses() {
+    let outside = Outside::start();
+    let mut deployment = Deployment::new(3, ALL_METHODS);
+    let config = deployment.test_dir.write("auth.toml", &outside.config(&deployment.test_dir));
+    deployment.arguments = vec!["--config".to_owned(), config];
+    let cluster = &Cluster::bootstrap(deployment);
+    let at_all_nodes = |path: &str, body: &Value| {
+        let mut statuses = std::thread::scope(|scope| {
+            let post = |node| scope.spawn(move || cluster.with(node, |server| server.post(path, None, body).status));
+            [1, 2, 3].map(post).map(|call| call.join().unwrap())
+        });
+        statuses.sort_unstable();
+        statuses
+    };
+    let mail = || {
+        cluster.with(1, |server| server.post("/auth/mail", None, &json!({ "kind": "SIGN_IN", "email": ADA })));
+        outside.mail()
+    };
+    let finishing = cluster.with(1, |server| dialog(server, &outside, "sso", None, &json!({})));
+    assert_eq!(at_all_nodes("/auth/finish", &finishing), [200, 401, 401]);
+    assert_eq!(at_all_nodes("/auth/sign-in", &json!({ "email": ADA, "code": mail()["code"] })), [200, 401, 401]);
+    let mail = mail();
+    for _ in 0..4 {
+        assert_eq!(at_all_nodes("/auth/sign-in", &json!({ "email": ADA, "code": "wrong" })), [401; 3]);
+    }
+    assert_eq!(at_all_nodes("/auth/sign-in", &json!({ "email": ADA, "code": mail["code"] })), [401; 3]);
+    assert_eq!(at_all_nodes("/auth/sign-in", &json!({ "token": mail["token"] })), [200, 401, 401]);
+}
+
+#[test]
+fn unsafe_settings_stop_the_start() {
+    let dir = TestDir::new();
+    let provider = |name: &str, redirect: &str| {
+        format!(
+            "[auth.providers.{name}]\nissuer = \"http://127.0.0.1:1\"\nclient_id = \"web\"\nredirects = [{redirect:?}]\n"
+        )
+    };
+    let page = "https://app.example.com/back";
+    for (config, advice) in [
+        (provider("a", page) + &provider("b", page), "a page of its own"),
+        (provider("a", "http://app.example.com/back"), "http only for localhost"),
+        (provider("a", PAGE), "as a browser does"),
+        (provider("a", page).replace("127.0.0.1:1", "sso.example"), "`issuer` must be an https URL"),
+        ("[auth.passkeys]\nrp_id = \"https://example.com\"\norigins = []".to_owned(), "must be a domain"),
+    ] {
+        let arguments = ["--data", &dir.text("data"), "--config", &dir.write("vivarium.toml", &config)];
+        let (status, words) = Server::try_start("serve", &arguments).err().unwrap();
+        assert!(status.code() == Some(2) && words.contains(advice), "{words}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bugs_of_providers_are_detected() {
+    assert_killed(
+        "state-is-not-checked",
+        "auth::providers::a_code_is_redeemed_only_for_its_own_flow_page_and_provider",
+    );
+    for bug in ["nonce-is-not-checked", "aud-is-not-checked", "azp-is-not-checked", "unverified-address-links"] {
+        assert_killed(
+            bug,
+            "auth::providers::an_id_token_counts_only_for_its_flow_and_app_and_links_no_unverified_address",
+        );
+    }
+}
