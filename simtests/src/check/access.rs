@@ -1,6 +1,6 @@
 //! The checker of the workload `access`: a grant works from its acknowledgement until its revocation begins, no call
 //! that begins after an acknowledged revocation succeeds (a stale read: 10 s after), and no write commits and no message is
-//! made after one.
+//! made after one. No mailed code and no flow signs in twice.
 
 use super::Violation;
 use crate::history::{Call, End, History};
@@ -40,6 +40,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
         }
         let Task::Use(usage, grant) = task else { continue };
         match revocations.get(grant.name.as_str()).filter(|_| *usage != Usage::Revoke) {
+            Some(_) if *usage == Usage::Reuse => check_reuse(call, grant, data)?,
             Some(revocations) if data.is_null() => check_denied(call, grant, revocations)?,
             // The token is still valid, so its holder may learn that its own earlier write was committed. `check_commit`
             // has shown that this is such a replay.
@@ -61,6 +62,14 @@ fn check_issue(call: &Call) -> Result<(), Violation> {
         return Err(Violation::new("access", "token-lost", detail).about([call]));
     }
     Ok(())
+}
+
+fn check_reuse(call: &Call, grant: &Grant, data: &Value) -> Result<(), Violation> {
+    if data.is_null() {
+        return Ok(());
+    }
+    let detail = format!("the proof of grant {} ({:?}) signed in a second time", grant.name, grant.kind);
+    Err(Violation::new("access", "proof-reused", detail).about([call]))
 }
 
 fn check_commit(call: &Call, entry: &Value, revocations: &[&Call]) -> Result<(), Violation> {

@@ -6,9 +6,9 @@ use super::cells::{self, Cells, LEVELS, LOST_VERSIONS, MEMBERS, SHARD_MAP, VOTER
 use vivarium_storage::Space;
 use vivarium_storage::engine::REQUIRED_LEVEL_KEY;
 
-/// The first byte of credentials, and the kinds of the tokens of sessions and mails.
+/// The first byte of credentials, and the kinds of the tokens of sessions and mails, of mailed codes and of spent flows.
 const CREDENTIALS: u8 = 0x0b;
-const TOKENS: [u8; 2] = [4, 5];
+const TOKENS: [u8; 4] = [4, 5, 10, 11];
 
 /// What a transaction on the cluster read for a point in time.
 #[derive(Clone, Debug)]

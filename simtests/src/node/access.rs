@@ -1,15 +1,16 @@
 //! Runs the tasks of the workload `access` on a node, as the server's routes would.
 
 use super::schema_edit::{self, Breaking};
+use super::sign_in;
 use crate::workload::Reply;
 use crate::workload::access::{Grant, GrantKind, Task, Usage};
 use madsim::time::timeout;
 use serde_json::{Value, json};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::auth::{Expiry, NewKey, Scope, Secret, SignedUp, Token};
+use vivarium_schema::auth::{Expiry, NewKey, Scope, Secret, Token};
 use vivarium_schema::control::{Accounts, Keys, Users};
-use vivarium_schema::{Code, Database, Request, Response, Session, TransactionError};
+use vivarium_schema::{Code, Database, GlobalId, Request, Response, Session, TransactionError};
 use vivarium_storage::runtime::now;
 use vivarium_storage::{DatabaseId, Version};
 
@@ -45,6 +46,10 @@ pub(super) async fn run(database: &Database, task: &Task, request: Request) -> R
             Task::Issue(kind) => Ok(json!(issue(database, *kind).await?)),
             Task::Use(Usage::Revoke, grant) => Ok(json!(revoke(database, grant).await?)),
             Task::Use(Usage::Follow, grant) => follow(database, grant, request).await,
+            Task::Use(Usage::Reuse, grant) => Ok(admitted(sign_in::reuse(database, grant).await?)),
+            Task::Use(Usage::SignIn, grant) if matches!(grant.kind, GrantKind::Identity | GrantKind::Passkey) => {
+                Ok(admitted(sign_in::again(database, grant).await?))
+            }
             Task::Use(usage, grant) => use_grant(database, *usage, grant, request).await,
             Task::Probe | Task::List => Ok(execute(database, request, &Session::admin()).await?.data),
             Task::UseRecent(..) => unreachable!("the client has chosen a grant"),
@@ -56,8 +61,12 @@ pub(super) async fn run(database: &Database, task: &Task, request: Request) -> R
     }
 }
 
+fn admitted(user: Option<GlobalId>) -> Value {
+    json!(user.map(|user| user.to_string()))
+}
+
 async fn use_grant(database: &Database, usage: Usage, grant: &Grant, mut request: Request) -> Result<Value, TaskError> {
-    request.idempotency_key.take_if(|_| usage == Usage::Write);
+    request.idempotency_key.take_if(|_| matches!(usage, Usage::Write | Usage::SignIn));
     request.at_least = (usage == Usage::ReadAtLeast).then_some(Version(1));
     match execute(database, request, &session(grant)).await {
         Err(TaskError(code, _)) if DENIALS.contains(&code.as_str()) => Ok(Value::Null),
@@ -85,20 +94,20 @@ async fn follow(database: &Database, grant: &Grant, request: Request) -> Result<
 
 async fn issue(database: &Database, kind: GrantKind) -> Result<Grant, TaskError> {
     let name = format!("g{:x}", database.node().runtime().random());
-    let token = if matches!(kind, GrantKind::Key | GrantKind::Rule) {
+    let (name, (token, proof)) = if matches!(kind, GrantKind::Key | GrantKind::Rule) {
         ignore(create_key(database, Scope::Cluster, "root", "admin").await, Code::UniqueViolation)?;
         let role = if kind == GrantKind::Rule { &name } else { "member" };
-        create_key(database, Scope::Database, &name, role).await?
+        let token = create_key(database, Scope::Database, &name, role).await?;
+        (name, (token, None))
     } else {
-        match Accounts::of(database).sign_up(&name, &Secret::new("hash".into()), None).await? {
-            SignedUp::SignedIn(signed_in) => signed_in.token,
-            SignedUp::Pending(_) => unreachable!("the schema does not verify logins"),
-        }
+        let address = format!("{name}@example.com");
+        let entered = sign_in::first(database, kind, &address).await?;
+        (address, entered)
     };
     if kind == GrantKind::Rule {
         edit_schema(database, "role: [", &format!("role: [\"{name}\", ")).await?;
     }
-    Ok(Grant { kind, name, token: token.expose().to_owned() })
+    Ok(Grant { kind, name, token: token.expose().to_owned(), proof: proof.map(|proof| proof.expose().to_owned()) })
 }
 
 /// Revokes a grant, unless it is revoked already. Returns the revocation's version, or a later one.
@@ -107,9 +116,11 @@ async fn revoke(database: &Database, grant: &Grant) -> Result<Version, TaskError
     let user = format!("where: {{ name: {{ eq: \"{name}\" }} }}");
     match grant.kind {
         GrantKind::Key => ignore(Keys::of(database).revoke(&admin, Scope::Database, name).await, Code::NotFound)?,
-        GrantKind::Session => ignore(Accounts::of(database).sign_out(&session(grant)).await, Code::Unauthenticated)?,
-        GrantKind::Block => ignore(Users::of(database).block(&admin, name).await, Code::NotFound)?,
-        GrantKind::User => return mutate(database, &format!("deleteUsers({user})")).await,
+        GrantKind::Session | GrantKind::Code => {
+            ignore(Accounts::of(database).sign_out(&session(grant)).await, Code::Unauthenticated)?
+        }
+        GrantKind::Block | GrantKind::Passkey => ignore(Users::of(database).block(&admin, name).await, Code::NotFound)?,
+        GrantKind::User | GrantKind::Identity => return mutate(database, &format!("deleteUsers({user})")).await,
         GrantKind::Role => return mutate(database, &format!("updateUsers({user}, data: {{ role: null }})")).await,
         GrantKind::Rule => edit_schema(database, &format!("\"{name}\", "), "").await?,
     }

@@ -13,6 +13,7 @@ mod notes;
 mod schema_edit;
 mod shards;
 mod shop;
+mod sign_in;
 
 pub use encryption::{MASTER_KEYS, master_keys};
 pub use handle::{AdminResult, NodeHandle};

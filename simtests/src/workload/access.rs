@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 /// The schema that it begins with.
 pub const SCHEMA: &str = include_str!("access.graphql");
 
-/// How a grant is revoked.
+/// How a grant is revoked. Its user signs in with a password, unless the kind names another way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GrantKind {
@@ -27,6 +27,12 @@ pub enum GrantKind {
     Role,
     /// A key's role is removed from the schema's rule.
     Rule,
+    /// A session that began with a mailed code signs out.
+    Code,
+    /// A user who has signed up through a provider is deleted.
+    Identity,
+    /// A user who has signed in with a passkey is blocked.
+    Passkey,
 }
 
 /// An issued grant.
@@ -38,6 +44,9 @@ pub struct Grant {
     pub name: String,
     /// Its bearer token.
     pub token: String,
+    /// The mailed link or the flow that was used up for its session, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proof: Option<String>,
 }
 
 /// What a client does with a grant. A denied read or write is answered with null `data`, not as an error.
@@ -54,6 +63,10 @@ pub enum Usage {
     Write,
     /// The same under an idempotency key, so that a repetition may be a replay.
     IdempotentWrite,
+    /// Signs in anew with its identity or its passkey. Another grant reads.
+    SignIn,
+    /// Signs in with its proof again, which must always be denied.
+    Reuse,
     /// Revokes it. `data` is a version by which the revocation was committed.
     Revoke,
 }
@@ -76,7 +89,17 @@ pub enum Task {
 
 impl GrantKind {
     /// All kinds.
-    pub const ALL: [GrantKind; 6] = [Self::Key, Self::Session, Self::Block, Self::User, Self::Role, Self::Rule];
+    pub const ALL: [GrantKind; 9] = [
+        Self::Key,
+        Self::Session,
+        Self::Block,
+        Self::User,
+        Self::Role,
+        Self::Rule,
+        Self::Code,
+        Self::Identity,
+        Self::Passkey,
+    ];
 }
 
 impl Task {
@@ -109,8 +132,8 @@ impl Task {
     /// Empty for the tasks that are not GraphQL operations.
     pub(super) fn document(&self) -> &'static str {
         match self {
-            Task::Issue(_) | Task::UseRecent(..) | Task::Use(Usage::Revoke, _) => "",
-            Task::Use(Usage::Read | Usage::ReadAtLeast, _) => "query { visits { totalCount } }",
+            Task::Issue(_) | Task::UseRecent(..) | Task::Use(Usage::Revoke | Usage::Reuse, _) => "",
+            Task::Use(Usage::Read | Usage::ReadAtLeast | Usage::SignIn, _) => "query { visits { totalCount } }",
             Task::Use(Usage::Follow, _) => "subscription { visits { totalCount } }",
             Task::Use(Usage::Write | Usage::IdempotentWrite, _) | Task::Probe => {
                 "mutation($grant: String! = \"\") { createVisit(data: { grant: $grant }) { visit { grant _meta { version } } } }"
@@ -131,13 +154,17 @@ impl Task {
 
 /// Most steps use the newest grant, so that writes race with its revocation.
 pub(super) fn draw(rng: &mut Rng) -> Task {
-    let usage = match rng.below(16) {
+    let usage = match rng.below(22) {
         0..=2 => return Task::Issue(*rng.pick(&GrantKind::ALL)),
-        3..=4 => Usage::Revoke,
+        // Only these leave the token valid, so that a subscription must notice the loss of its rights.
+        16 => return Task::Issue(*rng.pick(&[GrantKind::Role, GrantKind::Rule])),
+        3..=4 | 19 => Usage::Revoke,
         5..=8 => Usage::Write,
         9..=10 => Usage::IdempotentWrite,
         11 => Usage::ReadAtLeast,
-        12 => Usage::Follow,
+        12 | 17 | 18 => Usage::Follow,
+        13 => Usage::SignIn,
+        14..=15 => Usage::Reuse,
         _ => Usage::Read,
     };
     Task::UseRecent(usage, *rng.pick(&[0, 0, 0, 0, 1, 1, 2, 5]))

@@ -12,8 +12,8 @@ mod settings;
 
 pub use deliveries::deliver;
 pub(crate) use destination::{Call, Credentials, Destination};
-pub(crate) use settings::{read_secret, read_signing_key};
 pub use settings::{DestinationSettings, FunctionSettings, S3Settings, SecretFiles};
+pub(crate) use settings::{read_secret, read_signing_key};
 
 use crate::config::SettingsError;
 use std::collections::BTreeMap;
