@@ -16,6 +16,7 @@ mod compaction;
 mod crash;
 mod dev;
 mod encryption;
+mod files;
 mod folders;
 mod foreign_exports;
 mod founding;

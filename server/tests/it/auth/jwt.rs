@@ -1,6 +1,7 @@
 //! Tokens of an outside issuer, from a JWKS file to a rule.
 
 use crate::app::*;
+use crate::files::Sample;
 use crate::harness::TestDir;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use ring::hmac;
@@ -8,7 +9,8 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 
 const REPORTS: &str = r#"
-type Report @collection @access(to: [READ], role: "analyst", where: { org: { eq: "$jwt.org" } }) { id: ID! org: String! }
+type Report @collection @access(to: [READ], role: "analyst", where: { org: { eq: "$jwt.org" } }) {
+  id: ID! org: String! file: File }
 "#;
 
 fn key(seed: u8) -> Ed25519KeyPair {
@@ -56,6 +58,22 @@ fn claims_reach_the_rules_of_one_database() {
     unauthenticated(&app.get("/db/other/auth/session", Some(&jwt)));
     assert_eq!(app.post("/auth/sign-out", Some(&jwt), &json!({})).status, 200);
     unauthenticated(&reports(&jwt));
+}
+
+#[test]
+fn a_file_token_has_the_claims_and_the_life_of_its_jwt() {
+    let app = start(UNLIMITED);
+    let report = json!({ "org": "a", "file": Sample::text("a").json() });
+    let url = app.post("/rest/reports", Some(&app.admin), &report).json()["file"]["url"].take();
+    let [own, other] = ["a", "b"].map(|org| {
+        let issued = app.post("/auth/file-token", Some(&signed(1, json!({}), json!({ "org": org }))), &json!({}));
+        let expires_at: jiff::Timestamp = issued.json()["expiresAt"].as_str().unwrap().parse().unwrap();
+        assert!(expires_at.as_second() < jiff::Timestamp::now().as_second() + 3_600);
+        format!("{}?t={}", url.as_str().unwrap(), token(&issued))
+    });
+    assert_eq!([&own, &other].map(|url| app.get(url, None).status), [200, 404]);
+    app.administer("", r#"mutation { signOutSubject(subject: "ada") }"#);
+    unauthenticated(&app.get(&own, None));
 }
 
 #[test]

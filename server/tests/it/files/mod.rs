@@ -1,0 +1,11 @@
+//! Files as values: their way in and out, and all that must reach their bytes.
+
+mod downloads;
+mod fixture;
+mod functions;
+mod lifecycle;
+mod s3;
+mod surfaces;
+mod uploads;
+
+pub use fixture::Sample;

@@ -1,0 +1,240 @@
+//! The multipart request, the scalar `Upload`, and their limits.
+
+use super::fixture::*;
+use crate::app::{App, UNLIMITED, data, refused, sign_up};
+use crate::harness::cluster::until;
+use crate::harness::{Reply, Server, TestDir, request};
+use crate::instance::Instance;
+use serde_json::{Value, json};
+use std::io::{Read, Write};
+use std::net::Shutdown;
+use std::process::Command;
+use vivarium_schema::file::FILE_BYTES_MAX;
+use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+const PROFILES: &str = r#"
+type User @collection @account(login: "email") @access(to: [CREATE, READ, UPDATE], role: "user", where: { id: { eq: "$user.id" } }) {
+  id: ID!
+  email: Email! @unique
+  avatar: File @check(expr: { size: { lte: 100 }, type: { in: ["image/png", "image/jpeg"] } })
+}"#;
+const SET_AVATAR: &str = r#"mutation ($file: Upload!) {
+  updateUser(by: { id: "$user.id" }, data: { avatar: $file }) { user { avatar { size } } } }"#;
+
+fn count(server: &Server) -> Value {
+    server.data("{ docs { totalCount } }", json!({}))["docs"]["totalCount"].take()
+}
+
+fn with_limits(config: &str) -> (Server, TestDir) {
+    let dir = TestDir::new();
+    let (schema, config) = (dir.write("schema.graphql", DOCS), dir.write("vivarium.toml", config));
+    (Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--config", &config]), dir)
+}
+
+/// A form that creates a `Doc` for each file.
+fn many(files: &[Sample]) -> Vec<u8> {
+    let rows = Value::from_iter((0..files.len()).map(|at| json!({ "name": format!("n{at}"), "file": null })));
+    let operation = "mutation ($rows: [DocCreate!]!) { createDocs(data: $rows) { affectedCount } }";
+    let map = Value::from_iter((0..files.len()).map(|at| (at.to_string(), [format!("variables.rows.{at}.file")])));
+    let mut parts =
+        vec![json_part("operations", &json!({ "query": operation, "variables": { "rows": rows } })), json_part("map", &map)];
+    parts.extend(files.iter().enumerate().map(|(at, file)| file.part(&at.to_string())));
+    body(&parts)
+}
+
+#[test]
+fn curl_uploads_a_file_whose_members_filter_and_add_up() {
+    let Instance { server, dir } = &docs();
+    dir.write("résumé 1.txt", "abc");
+    let operations = json!({ "query": PUT_DOC, "variables": { "name": "a", "file": null } });
+    let output = Command::new("curl")
+        .args(["--silent", "--noproxy", "*", &format!("{}/graphql", server.url), "-H", "Apollo-Require-Preflight: true"])
+        .args(["--form-string", &format!("operations={operations}"), "--form-string", r#"map={"0":["variables.file"]}"#])
+        .args(["-F", &format!("0=@{}", dir.text("résumé 1.txt"))])
+        .output()
+        .unwrap();
+    let payload = serde_json::from_slice::<Value>(&output.stdout).unwrap()["data"]["upsertDoc"].take();
+    let (url, id) = (url_of(&payload), payload["doc"]["id"].as_str().unwrap());
+    assert!(url.starts_with(&format!("/files/Doc/{id}/file/")) && url.ends_with("/r%C3%A9sum%C3%A9%201.txt"), "{url}");
+    let sha256 = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+    let members = json!({ "url": url, "name": "résumé 1.txt", "type": "text/plain", "size": 3, "sha256": sha256 });
+    assert_eq!(payload["doc"]["file"], members);
+    assert_is(&server.get(&url, None), &Sample::text("abc"));
+
+    let files = [Sample::text(""), Sample::picture(), Sample::large()];
+    data(&send_form(server, None, &many(&files)));
+    for (at, file) in files.iter().enumerate() {
+        assert_is(&server.get(&current_url(server, &format!("n{at}")), None), file);
+    }
+    let texts = r#"{ docs(where: { file: { type: { eq: "text/plain" } } }) { totalCount aggregate { file { size { sum } } } } }"#;
+    let texts = server.data(texts, json!({}))["docs"].take();
+    assert_eq!((&texts["totalCount"], &texts["aggregate"]["file"]["size"]["sum"]), (&json!(2), &json!("3")));
+    assert_verified(server);
+}
+
+#[test]
+fn a_broken_upload_writes_nothing() {
+    let Instance { server, dir: _dir } = &docs();
+    let file = Sample::text("abc");
+    let operations = json_part("operations", &json!({ "query": PUT_DOC, "variables": { "name": "a", "file": null } }));
+    let map = |paths: Value| json_part("map", &paths);
+    let right = map(json!({ "0": ["variables.file"] }));
+    for (parts, words) in [
+        (vec![right.clone(), operations.clone(), file.part("0")], "has the parts operations and map"),
+        (vec![operations.clone(), file.part("0")], "has the parts operations and map"),
+        (vec![operations.clone(), right.clone()], "which the request lacks"),
+        (vec![operations.clone(), right.clone(), file.part("0"), file.part("0")], "comes twice"),
+        (vec![operations.clone(), right, file.part("1")], "is not in the map"),
+        (vec![operations.clone(), map(json!(["variables.file"])), file.part("0")], "must be JSON like"),
+        (vec![operations.clone(), map(json!({ "0": [] })), file.part("0")], "has no place"),
+        (vec![operations.clone(), map(json!({ "0": ["variables.name"] })), file.part("0")], "has no null there"),
+        (vec![operations, map(json!({ "0": ["query"] })), file.part("0")], "has no null there"),
+    ] {
+        let message = refused(&send_form(server, None, &body(&parts)), 400, "BAD_USER_INPUT");
+        assert!(message.contains(words), "{message}");
+    }
+    let whole = form(PUT_DOC, json!({ "name": "a" }), &file);
+    for length in (0..whole.len() - 4).rev().step_by(11) {
+        refused(&send_form(server, None, &whole[..length]), 400, "BAD_USER_INPUT");
+    }
+    let (mut stream, sent) = (server.connect(), request("POST", "/graphql", &[MULTIPART, PREFLIGHT], &whole));
+    stream.write_all(&sent[..sent.len() - 13]).unwrap();
+    stream.shutdown(Shutdown::Write).unwrap();
+    assert!(Reply::read(stream).map_or(true, |reply| reply.status == 400));
+    assert_eq!(count(server), 0);
+    assert_verified(server);
+}
+
+#[test]
+fn a_form_of_another_site_cannot_upload() {
+    let Instance { server, dir: _dir } = &docs();
+    let form = form(PUT_DOC, json!({ "name": "a" }), &Sample::text("abc"));
+    let message = refused(&server.request("POST", "/graphql", &[MULTIPART], &form), 415, "BAD_USER_INPUT");
+    assert!(message.contains("Apollo-Require-Preflight"), "{message}");
+    assert_eq!(count(server), 0);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bug_of_uploads_is_detected() {
+    assert_killed("upload-needs-no-preflight", "files::uploads::a_form_of_another_site_cannot_upload");
+}
+
+#[test]
+fn names_types_and_members_are_checked_and_a_key_compares_the_bytes() {
+    let Instance { server, dir: _dir } = &docs();
+    let ask = |file: Value| {
+        server.post("/graphql", None, &json!({ "query": PUT_DOC, "variables": { "name": "a", "file": file } }))
+    };
+    let named = |name: &str| Sample::new(name, "text/plain", b"abc").json();
+    for (file, words) in [
+        (named("../a"), "no path"),
+        (named("a\r\nb"), "control character"),
+        (named("gpj.\u{202e}exe"), "control character"),
+        (named(&"é".repeat(128)), "255 bytes"),
+        (Sample::new("a", "text", b"").json(), "media type"),
+        (Sample::new("a.png", "image/png", b"<script>").json(), "does not begin as image/png"),
+        (Sample::new("a.pdf", "Application/PDF; x=1", b"<html>").json(), "does not begin as application/pdf"),
+        (json!({ "name": "a", "base64": "!" }), "not base64"),
+        (json!({ "base64": "" }), "needs a name"),
+        (json!({ "name": "a", "base64": "", "size": 1 }), "not that of its bytes"),
+        (json!({ "name": "a", "size": 3, "sha256": "0".repeat(64) }), "has no bytes"),
+        (json!("a.txt"), "multipart"),
+    ] {
+        let message = error(&ask(file), "BAD_USER_INPUT");
+        assert!(message.contains(words), "{message}");
+    }
+
+    let keyed = |text| {
+        let form = form(PUT_DOC, json!({ "name": "a" }), &Sample::text(text));
+        server.request("POST", "/graphql", &[MULTIPART, ("idempotency-key", "once")], &form)
+    };
+    let first = data(&keyed("abc"));
+    assert_eq!(data(&keyed("abc")), first);
+    assert!(error(&keyed("abd"), "BAD_USER_INPUT").contains("key"));
+
+    let mut read = first["upsertDoc"]["doc"]["file"].clone();
+    assert_eq!(data(&ask(read.clone()))["upsertDoc"]["doc"]["file"], read);
+    read["name"] = json!("renamed.txt");
+    assert!(error(&ask(read), "BAD_USER_INPUT").contains("cannot be changed or copied"));
+}
+
+#[test]
+fn the_files_of_one_mutation_are_limited_in_number_and_size() {
+    let (server, _dir) = with_limits("[limits]\nfile_bytes_max = 1000\n[http]\narrival_ms_max = 2000");
+    let small = Vec::from_iter((0..21).map(Sample::of_size));
+    assert!(refused(&send_form(&server, None, &many(&small)), 400, "BAD_USER_INPUT").contains("at most 20 files"));
+    let two = [Sample::of_size(500), Sample::of_size(501)];
+    assert!(refused(&send_form(&server, None, &many(&two)), 413, "BAD_USER_INPUT").contains("file_bytes_max"));
+    for (files, words) in [(&small[..], "at most 20 files"), (&two[..], "file_bytes_max")] {
+        let rows = files.iter().enumerate().map(|(at, file)| format!("{{ name: \"n{at}\", file: {} }}", file.literal()));
+        let operation = format!("mutation {{ createDocs(data: [{}]) {{ affectedCount }} }}", String::from_iter(rows));
+        assert!(error(&server.post("/graphql", None, &json!({ "query": operation })), "BAD_USER_INPUT").contains(words));
+    }
+    let announced = [MULTIPART, PREFLIGHT, ("content-length", "100000000")];
+    refused(&server.request("POST", "/graphql", &announced, b""), 413, "BAD_USER_INPUT");
+    let stalled = [MULTIPART, PREFLIGHT, ("content-length", "900")];
+    assert_eq!(server.request("POST", "/graphql", &stalled, b"--edge\r\n").status, 408);
+    assert_eq!(count(&server), 0);
+}
+
+#[test]
+fn a_user_is_checked_before_its_bytes_are_read_and_has_few_uploads_at_once() {
+    let app = App::start_in(TestDir::new(), PROFILES, &format!("{UNLIMITED}uploads_max = 1"));
+    let [ada, bob] = ["ada@example.com", "bob@example.com"].map(|email| sign_up(&app, email));
+    let set = |token: &str, file: &Sample| send_form(&app, Some(token), &form(SET_AVATAR, json!({}), file));
+    data(&set(&ada, &Sample::picture()));
+    error(&set(&ada, &Sample::text("no picture")), "CHECK_VIOLATION");
+    let heavy = Sample { bytes: Sample::picture().bytes.repeat(10), ..Sample::picture() };
+    error(&set(&ada, &heavy), "CHECK_VIOLATION");
+
+    // All but the end of the file.
+    let begin = |operation: &str, credential: (&str, &str)| {
+        let sent = request("POST", "/graphql", &[MULTIPART, credential], &form(operation, json!({}), &Sample::picture()));
+        let (begun, rest) = sent.split_at(sent.len() - 20);
+        let mut stream = app.connect();
+        stream.write_all(begun).unwrap();
+        (stream, rest.to_vec())
+    };
+    let bearer = format!("Bearer {ada}");
+    let credential = ("authorization", bearer.as_str());
+    let as_text = r#"mutation ($file: Email) { updateUser(by: { id: "$user.id" }, data: { email: $file }) { __typename } }"#;
+    for (operation, credential) in [(SET_AVATAR, PREFLIGHT), ("mutation { nothing }", credential), (as_text, credential)] {
+        let reply = Reply::read(begin(operation, credential).0).unwrap();
+        assert!(reply.status != 408 && !reply.code().is_empty(), "{}", reply.text());
+    }
+
+    let (mut stream, rest) = until("an upload is in progress", || {
+        let (mut stream, rest) = begin(SET_AVATAR, credential);
+        if set(&ada, &Sample::picture()).status == 429 {
+            return Some((stream, rest));
+        }
+        // The second one came first.
+        let _ = stream.write_all(&rest).and_then(|()| stream.read_to_end(&mut Vec::new()));
+        None
+    });
+    data(&set(&bob, &Sample::picture()));
+    stream.write_all(&rest).unwrap();
+    data(&Reply::read(stream).unwrap());
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_the_largest_file_is_stored_and_a_download_outlives_its_replacement_but_not_its_erasure() {
+    let instance = docs();
+    let (server, file) = (&instance.server, Sample::of_size(FILE_BYTES_MAX));
+    let too_large = form(PUT_DOC, json!({ "name": "a" }), &Sample::of_size(FILE_BYTES_MAX + 1));
+    refused(&send_form(server, None, &too_large), 413, "BAD_USER_INPUT");
+    let payload = put(server, "a", &file);
+    let [replaced, erased] = [(); 2].map(|()| {
+        let mut stream = server.connect();
+        stream.write_all(&request("GET", &url_of(&payload), &[], b"")).unwrap();
+        stream.peek(&mut [0]).unwrap();
+        stream
+    });
+    put(server, "a", &Sample::of_size(FILE_BYTES_MAX - 1));
+    assert_is(&Reply::read(replaced).unwrap(), &file);
+    instance.cli(&format!("erase Doc {}", payload["doc"]["id"].as_str().unwrap())).succeed();
+    assert!(Reply::read(erased).is_err());
+    assert_verified(server);
+}
