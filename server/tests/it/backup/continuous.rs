@@ -1,5 +1,6 @@
 //! `backup --follow` and `restore --at`, while the command and the servers are killed.
 
+use crate::files::Sample;
 use crate::harness::cluster::{Cluster, Load, free_address, until};
 use crate::harness::{Server, TestDir, fail, vivarium};
 use crate::instance::{Instance, READ_NOTES, TODOS, cli, column};
@@ -12,8 +13,8 @@ use std::path::PathBuf;
 use std::process::Child;
 
 const HISTORY: &str =
-    r#"type Doc @collection @history(retain: "P1D") { id: ID! name: String! @unique size: Int! @index }"#;
-const STATE: &str = r#"{ docs { nodes { id size } } kv(bucket: "b", key: "k") { value version }
+    r#"type Doc @collection @history(retain: "P1D") { id: ID! name: String! @unique size: Int! @index file: File }"#;
+const STATE: &str = r#"{ docs { nodes { id size file { url sha256 } } } kv(bucket: "b", key: "k") { value version }
   docHistory(by: { name: "a" }) { kind doc { size } commit { version } } }"#;
 
 /// A running `backup --follow --out copy`, which is killed when dropped.
@@ -90,10 +91,8 @@ fn every_moment_is_restored_with_buckets_and_history_after_a_torn_write() {
     source.declare("main", HISTORY);
     server.data(r#"mutation { createDoc(data: { name: "a", size: 0 }) { doc { id } } }"#, json!({}));
     let write = |size: u32| {
-        server.data(
-            &format!(r#"mutation {{ updateDoc(by: {{ name: "a" }}, data: {{ size: {size} }}) {{ doc {{ id }} }} }}"#),
-            json!({}),
-        );
+        let data = format!("size: {size}, file: {}", Sample::text(&size.to_string()).literal());
+        server.data(&format!(r#"mutation {{ updateDoc(by: {{ name: "a" }}, data: {{ {data} }}) {{ doc {{ id }} }} }}"#), json!({}));
         (put(server, &size.to_string()), server.data(STATE, json!({})))
     };
     let (_, at_snapshot) = write(1);

@@ -8,6 +8,7 @@ mod scheduled;
 mod shards;
 mod survivors;
 
+use crate::files::Sample;
 use crate::harness::cluster::{Cluster, Load, free_address, until};
 use crate::harness::disk::SmallDisk;
 use crate::harness::{Server, TestDir, fail, files, request, run, succeed, vivarium};
@@ -19,7 +20,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 
-/// Every kind of field: hidden, server-written, auto-incremented, linked, embedded.
+/// Every kind of field: hidden, server-written, auto-incremented, linked, embedded, a file.
 const SHOP: &str = r#"
 type Product @collection {
   id: ID!
@@ -33,6 +34,7 @@ type Product @collection {
   size: Size
   notes: JSON
   photo: String
+  manual: File
   maker: Maker @relation(inverse: "products")
   tags: [Tag!]! @relation(inverse: "products")
   next: Product @relation
@@ -47,7 +49,7 @@ const CREATE: &str = "mutation ($data: ProductCreate!) { createProduct(data: $da
 
 /// Queries that cover the shop.
 const QUESTIONS: [&str; 4] = [
-    "{ products(first: 1000, orderBy: { number: ASC }) { totalCount nodes { id number name price createdAt changedAt notes photo
+    "{ products(first: 1000, orderBy: { number: ASC }) { totalCount nodes { id number name price createdAt changedAt notes photo manual { url }
        size { width height unit } maker { id } tags { nodes { slug } } next { id } } } }",
     "{ makers(first: 1000) { nodes { id name products { totalCount nodes { number } } } } }",
     "{ tags(first: 1000, orderBy: { slug: DESC }) { nodes { id slug products { nodes { name } } } } }",
@@ -76,6 +78,9 @@ fn shop(test_dir: &TestDir) -> Server {
         if last.is_string() {
             data["next"] = json!({ "connect": { "id": last } });
         }
+        if number % 3 == 0 {
+            data["manual"] = Sample::of_size(number * 50).json();
+        }
         last = server.data(CREATE, json!({ "data": data }))["createProduct"]["product"]["id"].take();
     }
     server.data("mutation { deleteProduct(by: { number: \"40\" }) { deletedId } }", json!({}));
@@ -95,6 +100,7 @@ fn answers(server: &Server) -> Vec<String> {
     let mut answers: Vec<String> = QUESTIONS.iter().map(ask).collect();
     answers.push(server.request("GET", "/schema.graphql", &[], b"").text().to_owned());
     answers.push(succeed(&["schema", "history", "--url", &server.url]));
+    answers.push(succeed(&["export", "--collection", "Product", "--url", &server.url]));
     answers
 }
 

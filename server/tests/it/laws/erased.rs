@@ -1,6 +1,7 @@
 //! Erased is gone, and retired is useless. After a drawn history and the commands that the manual asks for, no byte of the
 //! folder, of a new backup or of the log has a value that must be gone, unless a command has said until when it stays.
 
+use crate::files::Sample;
 use crate::functions::provider::Provider;
 use crate::harness::cluster::until;
 use crate::harness::{Server, TestDir, files};
@@ -14,13 +15,14 @@ const SCHEMA: &str = r#"
 type Mutation { misuse(how: String!, ssn: String!): Boolean @function(role: "public") }
 enum Diagnosis { NONE HEPATITIS }
 type Place { city: String street: String }
-type Patient @collection @history { id: ID! text: String @index pad: String }
-type Visit @collection @history { id: ID! text: String pad: String owner: Patient! @relation(onDelete: CASCADE) faith: String }
-type Note @collection { id: ID! text: String pad: String owner: Visit! @relation(onDelete: CASCADE) place: Place }
+type Patient @collection @history { id: ID! text: String @index pad: String scan: File }
+type Visit @collection @history { id: ID! text: String pad: String owner: Patient! @relation(onDelete: CASCADE) faith: String
+  scan: File }
+type Note @collection { id: ID! text: String pad: String owner: Visit! @relation(onDelete: CASCADE) place: Place scan: File }
 type Card @collection @history { id: ID! text: String @unique owner: Patient! @relation(onDelete: CASCADE)
   pad: String }
 type Chart @collection @history { id: ID! text: String @unique @encrypted owner: Patient @relation(onDelete: CASCADE)
-  diagnosis: Diagnosis @encrypted pad: String }"#;
+  diagnosis: Diagnosis @encrypted pad: String scan: File @encrypted }"#;
 const MODULE: &str = r#"
 export async function misuse({ how, ssn }, tx) {
   const create = 'mutation ($ssn: String) { createChart(data: { text: $ssn }) { __typename } }';
@@ -96,6 +98,8 @@ enum Kind {
 
 struct History {
     rng: Rng,
+    /// For the bytes of files, so that they shift no other draw.
+    file_rng: Rng,
     dir: TestDir,
     server: Option<Server>,
     lab: Provider,
@@ -109,7 +113,7 @@ struct History {
 #[test]
 fn what_must_be_gone_is_in_no_file_no_new_backup_and_no_log() {
     for seed in law_seeds(1, STEPS.iter().map(|(_, count)| *count as u64).sum()) {
-        let mut history = History::begin(Rng::stream(seed, "erased"));
+        let mut history = History::begin(seed);
         let mut steps = Vec::from_iter(STEPS.iter().flat_map(|(step, count)| vec![*step; *count]));
         steps.sort_by_cached_key(|_| history.rng.next());
         // Shown only if the test fails.
@@ -131,13 +135,14 @@ fn erasure_law_kills_its_planted_bugs() {
         "log-quotes-errors-of-encrypted-database",
         "slow-log-keeps-encrypted-enums",
         "purge-misses-embedded-fields",
+        "replaced-file-outlives-erasure",
     ] {
         assert_killed(bug, "laws::erased::what_must_be_gone_is_in_no_file_no_new_backup_and_no_log");
     }
 }
 
 impl History {
-    fn begin(rng: Rng) -> History {
+    fn begin(seed: u64) -> History {
         let (dir, lab) = (TestDir::new(), Provider::new());
         let config = format!(
             "[http]\nslow_ms = 1\n[storage]\nsegment_bytes = 1048576\ncache_bytes = {CACHE_BYTES}\n\
@@ -148,7 +153,8 @@ impl History {
         dir.write("config", &config);
         dir.write("app.js", MODULE);
         let mut history = History {
-            rng,
+            rng: Rng::stream(seed, "erased"),
+            file_rng: Rng::stream(seed, "erased files"),
             dir,
             server: None,
             lab,
@@ -165,6 +171,8 @@ impl History {
             let visit = history.create("Visit", Some(patient));
             history.create("Note", Some(visit));
             history.create("Card", Some(patient));
+            let scan = history.scan_of(patient, "Patient");
+            history.mutate("update", patient, &format!("data: {{ {scan} }}"));
         }
         history
     }
@@ -180,7 +188,8 @@ impl History {
             }
             Step::Update => {
                 let Some(record) = self.draw(|record| !record.is_deleted) else { return };
-                let data = format!("text: {:?}", self.text_of(record, self.records[record].collection));
+                let collection = self.records[record].collection;
+                let data = format!("text: {:?} {}", self.text_of(record, collection), self.scan_of(record, collection));
                 self.mutate("update", record, &format!("data: {{ {data} }}"));
             }
             Step::Move => {
@@ -215,6 +224,7 @@ impl History {
         let record = self.records.len();
         let mut data = format!("text: {:?} pad: {:?} ", self.text_of(record, collection), "-".repeat(PAD_BYTES));
         data.extend(owner.map(|owner| self.connection(owner)));
+        data += &self.scan_of(record, collection);
         let removable = match collection {
             "Visit" => Some("faith: TEXT"),
             "Note" => Some("place: { street: TEXT }"),
@@ -337,16 +347,21 @@ impl History {
         self.canary(Some(record), if is_encrypted { Kind::Encrypted } else { Kind::Plain })
     }
 
-    /// No four letters in a row are in another canary, so compression keeps the first occurrence whole.
-    fn canary(&mut self, record: Option<usize>, kind: Kind) -> String {
-        loop {
-            let text = String::from_iter((0..16).map(|_| char::from(*self.rng.pick(b"BCDFGHJKQVWXZbcdfghjkqvwxz"))));
-            let is_shared = |other: &Canary| (0..=12).any(|at| other.text.contains(&text[at..at + 4]));
-            if !self.canaries.iter().any(is_shared) {
-                self.canaries.push(Canary { text: text.clone(), record, kind });
-                return text;
-            }
+    /// A new file for the field `scan`, whose bytes are a canary.
+    fn scan_of(&mut self, record: usize, collection: &str) -> String {
+        if collection == "Card" {
+            return String::new();
         }
+        let text = unshared_text(&mut self.file_rng, b"LMNPRSTYlmnprsty23456789", &self.canaries);
+        let kind = if collection == "Chart" { Kind::Encrypted } else { Kind::Plain };
+        self.canaries.push(Canary { text: text.clone(), record: Some(record), kind });
+        format!("scan: {} ", Sample::text(&text).literal())
+    }
+
+    fn canary(&mut self, record: Option<usize>, kind: Kind) -> String {
+        let text = unshared_text(&mut self.rng, b"BCDFGHJKQVWXZbcdfghjkqvwxz", &self.canaries);
+        self.canaries.push(Canary { text: text.clone(), record, kind });
+        text
     }
 
     fn connection(&self, owner: usize) -> String {
@@ -392,5 +407,15 @@ impl History {
 
     fn server(&self) -> &Server {
         self.server.as_ref().unwrap()
+    }
+}
+
+/// No four letters in a row are in another canary, so compression keeps the first occurrence whole.
+fn unshared_text(rng: &mut Rng, letters: &[u8], others: &[Canary]) -> String {
+    loop {
+        let text = String::from_iter((0..16).map(|_| char::from(*rng.pick(letters))));
+        if !others.iter().any(|other| (0..=12).any(|at| other.text.contains(&text[at..at + 4]))) {
+            return text;
+        }
     }
 }

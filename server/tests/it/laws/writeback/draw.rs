@@ -1,5 +1,6 @@
 //! Drawn schemas, rules and records with hidden parts.
 
+use crate::files::Sample;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::Runtime;
@@ -75,6 +76,7 @@ impl Schema {
             ("data", "JSON"),
             ("part", "Part"),
             ("parts", "[Part!]"),
+            ("file", "File"),
         ];
         for (name, of) in types {
             use Access::{Full, Locked, Masked, ReadOnly, WriteOnly};
@@ -156,7 +158,7 @@ type Doc @collection @history @access(to: [READ, UPDATE, HISTORY], role: {ROLES:
         };
         let mut doc = json!({
             "title": "a", "note": "a", "price": "1.50", "owner": dice.pick(persons), "data": data(), "part": part(),
-            "parts": list(&part),
+            "parts": list(&part), "file": Sample::of_size(dice.below(4)).json(),
         });
         for (_, value) in doc.as_object_mut().unwrap().iter_mut().filter(|(name, _)| !self.is_required(name)) {
             *value = dice.or_null(value.take());
