@@ -92,7 +92,10 @@ fn every_moment_is_restored_with_buckets_and_history_after_a_torn_write() {
     server.data(r#"mutation { createDoc(data: { name: "a", size: 0 }) { doc { id } } }"#, json!({}));
     let write = |size: u32| {
         let data = format!("size: {size}, file: {}", Sample::text(&size.to_string()).literal());
-        server.data(&format!(r#"mutation {{ updateDoc(by: {{ name: "a" }}, data: {{ {data} }}) {{ doc {{ id }} }} }}"#), json!({}));
+        server.data(
+            &format!(r#"mutation {{ updateDoc(by: {{ name: "a" }}, data: {{ {data} }}) {{ doc {{ id }} }} }}"#),
+            json!({}),
+        );
         (put(server, &size.to_string()), server.data(STATE, json!({})))
     };
     let (_, at_snapshot) = write(1);

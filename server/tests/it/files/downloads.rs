@@ -142,7 +142,10 @@ fn no_uploaded_page_runs_in_the_origin_of_the_server() {
     let page = b"<svg xmlns='http://www.w3.org/2000/svg'><script>alert(1)</script></svg>";
     let types = ["text/html", "image/svg+xml", "application/xhtml+xml", "text/xml", "text/javascript", ""];
     let pages = types.map(|media_type| (Sample::new("a;b.png", media_type, page), "attachment", Some("sandbox")));
-    let shown = [(Sample::picture(), "inline", Some("sandbox")), (Sample::new("a", "application/pdf", b"%PDF-1.7"), "inline", None)];
+    let shown = [
+        (Sample::picture(), "inline", Some("sandbox")),
+        (Sample::new("a", "application/pdf", b"%PDF-1.7"), "inline", None),
+    ];
     for (file, disposition, policy) in pages.into_iter().chain(shown) {
         let reply = server.get(&url_of(&put(server, "a", &file)), None);
         assert_is(&reply, &file);

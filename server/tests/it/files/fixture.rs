@@ -115,7 +115,9 @@ pub fn url_of(payload: &Value) -> String {
 /// The URL that a `Doc` has now.
 #[track_caller]
 pub fn current_url(server: &Server, name: &str) -> String {
-    url_of(&server.data("query ($name: String!) { doc(by: { name: $name }) { file { url } } }", json!({ "name": name })))
+    url_of(
+        &server.data("query ($name: String!) { doc(by: { name: $name }) { file { url } } }", json!({ "name": name })),
+    )
 }
 
 pub fn mutate(server: &Server, field: &str) {

@@ -34,15 +34,17 @@ fn a_function_and_an_action_store_an_upload_whose_bytes_they_never_see() {
     dir.write("app.js", MODULE);
     instance.cli("schema apply schema.graphql --functions app.js").succeed();
     let call = |field: &str, name: &str| {
-        let operation =
-            format!("mutation ($name: String!, $file: Upload!) {{ doc: {field}(name: $name, file: $file) {{ file {{ url }} }} }}");
+        let operation = format!(
+            "mutation ($name: String!, $file: Upload!) {{ doc: {field}(name: $name, file: $file) {{ file {{ url }} }} }}"
+        );
         send_form(server, None, &form(&operation, json!({ "name": name }), &Sample::text("abc")))
     };
     for field in ["attach", "attachLater"] {
         assert_is(&server.get(&url_of(&data(&call(field, field))), None), &Sample::text("abc"));
     }
     error(&call("attach", "regretted"), "REJECTED");
-    let entries = data(&server.post("/graphql", None, &query("{ entries(orderBy: { text: ASC }) { nodes { text } } }")));
+    let entries =
+        data(&server.post("/graphql", None, &query("{ entries(orderBy: { text: ASC }) { nodes { text } } }")));
     let expected = ["argument name,sha256,size,type", "trigger note.txt 3"].map(|text| [text; 2]).concat();
     assert_eq!(column(&entries["entries"]["nodes"], "text"), expected);
     assert_verified(server);

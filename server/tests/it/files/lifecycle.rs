@@ -17,7 +17,8 @@ fn history_keeps_a_replaced_file_and_a_restore_brings_it_back() {
     assert_eq!(server.get(&url_of(&first), None).status, 404);
     assert_verified(server);
 
-    let as_of = "query ($id: ID!, $version: CommitVersion!) @asOf(version: $version) { doc(by: { id: $id }) { file { url } } }";
+    let as_of =
+        "query ($id: ID!, $version: CommitVersion!) @asOf(version: $version) { doc(by: { id: $id }) { file { url } } }";
     let earlier = url_of(&server.data(as_of, variables.clone()));
     assert_eq!(earlier, format!("{}?at={}", url_of(&first), first["commit"]["version"].as_str().unwrap()));
     assert_is(&server.get(&earlier, None), &old);
@@ -57,7 +58,13 @@ fn a_cascade_and_an_expiry_delete_the_bytes() {
     assert_eq!(server.get(&url, None).status, 404);
     assert_verified(server);
 
-    instance.declare("main", &DOCS.replace("@history { id: ID! name: String! @unique file", r#"@history @ttl(field: "until") { id: ID! until: DateTime name: String! @unique file"#));
+    force(
+        &instance,
+        &DOCS
+            .replace("file: File", "file: File until: DateTime")
+            .replace("Doc @collection", r#"Doc @collection @ttl(field: "until")"#),
+    )
+    .succeed();
     let url = url_of(&put(server, "b", &Sample::text("b")));
     let soon = jiff::Timestamp::now() + jiff::SignedDuration::from_millis(300);
     mutate(server, &format!(r#"updateDoc(by: {{ name: "b" }}, data: {{ until: "{soon:.3}" }})"#));
@@ -73,10 +80,20 @@ fn a_file_is_renamed_dropped_and_brought_back_with_its_field_and_its_collection(
     let (server, file) = (&instance.server, Sample::large());
     let url = url_of(&put(server, "a", &file));
     instance.cli("backup --out backup").succeed();
-    let apply = |sdl: &str| instance.cli(&format!("schema apply {} --force", instance.dir.write("next.graphql", sdl)));
-    apply(&DOCS.replace("type Doc", r#"type Paper @rename(from: "Doc")"#).replace("file: File", r#"scan: File @rename(from: "file")"#)).succeed();
+    let apply = |sdl: &str| force(&instance, sdl);
+    apply(
+        &DOCS
+            .replace("type Doc", r#"type Paper @rename(from: "Doc")"#)
+            .replace("file: File", r#"scan: File @rename(from: "file")"#),
+    )
+    .succeed();
     assert_is(&server.get(&url, None), &file);
-    apply(&DOCS.replace("type Doc", r#"type Doc @rename(from: "Paper")"#).replace("file: File", r#"file: File @rename(from: "scan")"#)).succeed();
+    apply(
+        &DOCS
+            .replace("type Doc", r#"type Doc @rename(from: "Paper")"#)
+            .replace("file: File", r#"file: File @rename(from: "scan")"#),
+    )
+    .succeed();
 
     let (without_field, without_collection) = (DOCS.replace("file: File", ""), DOCS.split("type Doc").next().unwrap());
     for (sdl, way_back) in [
@@ -97,7 +114,7 @@ fn a_file_is_renamed_dropped_and_brought_back_with_its_field_and_its_collection(
 #[test]
 fn a_schema_keeps_its_own_names_and_refuses_files_that_bytes_could_not_follow() {
     let instance = docs();
-    let apply = |sdl: &str| instance.cli(&format!("schema apply {} --force", instance.dir.write("next.graphql", sdl)));
+    let apply = |sdl: &str| force(&instance, sdl);
     for (sdl, words) in [
         (DOCS.replace("file: File", "file: File more: [File!]"), "is a list of files"),
         (DOCS.replace("file: File", "part: Part") + " type Part { file: File }", "inside an embedded value"),
@@ -107,7 +124,8 @@ fn a_schema_keeps_its_own_names_and_refuses_files_that_bytes_could_not_follow() 
     }
     let own = "type File @collection { id: ID! content: File_ } type Upload @collection { id: ID! file: File }";
     apply(own).succeed();
-    let create = "mutation ($file: Upload_!) { createFile(data: { content: $file }) { doc: file { file: content { url } } } }";
+    let create =
+        "mutation ($file: Upload_!) { createFile(data: { content: $file }) { doc: file { file: content { url } } } }";
     let created = send_form(&instance.server, None, &form(create, json!({}), &Sample::picture())).json();
     assert_is(&instance.server.get(&url_of(&created["data"]["createFile"]), None), &Sample::picture());
 }
@@ -125,13 +143,14 @@ fn encryption_seals_the_bytes_that_a_field_has_and_those_that_it_gets() {
     put(server, "after", &after);
     let backup = || {
         instance.cli("backup --out backup").succeed();
-        let (_, mut decoder) = vivarium_backup::Decoder::begin(std::fs::File::open(instance.dir.path("backup")).unwrap()).unwrap();
+        let (_, mut decoder) =
+            vivarium_backup::Decoder::begin(std::fs::File::open(instance.dir.path("backup")).unwrap()).unwrap();
         let bytes = Vec::from_iter(std::iter::from_fn(|| decoder.next_chunk().unwrap())).concat();
         ["QxZvKwJb", "WgFjXcHq"].map(|text| String::from_utf8_lossy(&bytes).contains(text))
     };
     assert_eq!(backup(), [false; 2]);
     assert_is(&server.get(&current_url(server, "before"), None), &before);
-    instance.declare("main", &plain);
+    force(&instance, &plain).succeed();
     assert_eq!(backup(), [true; 2]);
     assert_is(&server.get(&current_url(server, "after"), None), &after);
 }
@@ -153,7 +172,8 @@ fn files_move_with_their_shards_and_are_served_by_any_node() {
     let cluster = Cluster::bootstrap(Deployment::new(2, DOCS));
     let samples = Vec::from_iter((1..6).map(Sample::of_size).chain([Sample::large()]));
     let upload = |node, prefix: &str| {
-        let one = |(at, file): (usize, &Sample)| cluster.with(node, |it| url_of(&put(it, &format!("{prefix}{at}"), file)));
+        let one =
+            |(at, file): (usize, &Sample)| cluster.with(node, |it| url_of(&put(it, &format!("{prefix}{at}"), file)));
         Vec::from_iter(samples.iter().enumerate().map(one))
     };
     let moved = upload(1, "moved");

@@ -51,14 +51,25 @@ impl Videos {
              s3 = {{ region = \"us-east-1\", access_key_id = \"tester\", secret_file = {:?} }}",
             dir.write("secret", &format!("{SECRET}\n"))
         );
-        let (config, schema, module) = (dir.write("config", &config), dir.write("schema", SCHEMA), dir.write("app.js", MODULE));
-        let server = Server::start(&["--data", &dir.text("data"), "--config", &config, "--schema", &schema, "--functions", &module]);
+        let (config, schema, module) =
+            (dir.write("config", &config), dir.write("schema", SCHEMA), dir.write("app.js", MODULE));
+        let server = Server::start(&[
+            "--data",
+            &dir.text("data"),
+            "--config",
+            &config,
+            "--schema",
+            &schema,
+            "--functions",
+            &module,
+        ]);
         Videos { server, store: store.to_owned(), _dir: dir }
     }
 
     /// The target of the signed URL, or the message of the refusal.
     fn sign(&self, request: Value) -> String {
-        let signed = self.server.data("mutation ($request: JSON!) { sign(request: $request) }", json!({ "request": request }));
+        let signed =
+            self.server.data("mutation ($request: JSON!) { sign(request: $request) }", json!({ "request": request }));
         signed["sign"].as_str().unwrap().replace(&self.store, "")
     }
 
@@ -67,7 +78,9 @@ impl Videos {
     }
 
     fn create_and_delete(&self, path: &str) {
-        for field in [format!("createVideo(data: {{ path: {path:?} }})"), format!("deleteVideo(by: {{ path: {path:?} }})")] {
+        for field in
+            [format!("createVideo(data: {{ path: {path:?} }})"), format!("deleteVideo(by: {{ path: {path:?} }})")]
+        {
             super::fixture::mutate(&self.server, &field);
         }
     }
@@ -78,16 +91,25 @@ impl Minio {
         let (dir, address) = (TestDir::new(), free_address());
         let mut command = Command::new("minio");
         command.args(["server", &dir.text("data"), "--address", &address, "--certs-dir", &dir.text("certificates")]);
-        command.envs([("MINIO_ROOT_USER", "tester"), ("MINIO_ROOT_PASSWORD", SECRET), ("MINIO_BROWSER", "off"), ("MINIO_UPDATE", "off")]);
+        command.envs([
+            ("MINIO_ROOT_USER", "tester"),
+            ("MINIO_ROOT_PASSWORD", SECRET),
+            ("MINIO_BROWSER", "off"),
+            ("MINIO_UPDATE", "off"),
+        ]);
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("minio is on the PATH");
         let minio = Minio { child, address, _dir: dir };
-        until("MinIO is ready", || minio.send("GET", "/minio/health/cluster", &[], b"").filter(|reply| reply.status == 200));
+        until("MinIO is ready", || {
+            minio.send("GET", "/minio/health/cluster", &[], b"").filter(|reply| reply.status == 200)
+        });
         minio
     }
 
     fn send(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<Reply> {
         let mut stream = Endpoint::new(&self.address, None).connect().ok()?;
-        stream.write_all(&request(method, target, &[&[("host", self.address.as_str())], headers].concat(), body)).ok()?;
+        stream
+            .write_all(&request(method, target, &[&[("host", self.address.as_str())], headers].concat(), body))
+            .ok()?;
         Reply::read(stream).ok()
     }
 }
@@ -116,8 +138,16 @@ fn signatures_are_those_of_the_published_examples() {
     for (request, body, signature) in [
         (Request { headers: &range, ..get }, "", "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"),
         (put, "Welcome to Amazon S3.", "98ad721746da40c64f1a55b78f14c238d841ea1380cd77a1b5971af0ece108bd"),
-        (Request { target: "/?lifecycle", ..get }, "", "fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543"),
-        (Request { target: "/?prefix=J&max-keys=2", ..get }, "", "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"),
+        (
+            Request { target: "/?lifecycle", ..get },
+            "",
+            "fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543",
+        ),
+        (
+            Request { target: "/?prefix=J&max-keys=2", ..get },
+            "",
+            "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7",
+        ),
     ] {
         let (_, authorization) = signer.sign(&request, body.as_bytes()).headers.pop().unwrap();
         assert!(authorization.ends_with(&format!(",Signature={signature}")), "{}: {authorization}", request.target);
@@ -148,7 +178,8 @@ fn a_function_signs_one_object_of_a_store_and_its_requests_are_signed() {
         let message = videos.sign(request);
         assert!(message.contains(words) && !message.contains("X-Amz"), "{message}");
     }
-    let plain = videos.server.post("/graphql", None, &query(r#"mutation { sign(to: "plain", request: { path: "/a" }) }"#));
+    let plain =
+        videos.server.post("/graphql", None, &query(r#"mutation { sign(to: "plain", request: { path: "/a" }) }"#));
     assert!(plain.text().contains("add s3 to functions.destinations.plain"), "{}", plain.text());
 
     videos.create_and_delete("/a+b.mp4");
@@ -184,7 +215,9 @@ fn long_minio_takes_what_is_signed_and_nothing_else() {
         videos.create_and_delete(path);
         until("the trigger's request deletes it", || (send("GET", &get, "", "").status == 404).then_some(()));
     }
-    let written = videos.call(json!({ "method": "PUT", "path": "/a.json", "json": { "é": 1 }, "headers": { "x-amz-meta-by": "a  b" } }));
+    let written = videos.call(
+        json!({ "method": "PUT", "path": "/a.json", "json": { "é": 1 }, "headers": { "x-amz-meta-by": "a  b" } }),
+    );
     assert_eq!(written["status"], 200, "{written}");
     let brief = videos.sign(json!({ "path": "/a.json", "expires": "PT1S" }));
     until("the URL expires", || (send("GET", &brief, "", "").status == 403).then_some(()));

@@ -55,7 +55,10 @@ fn sql_reads_the_members_and_its_writes_and_deletes_reach_the_bytes() {
     let urls = ["a", "b", "c", "d", "e"].map(|name| url_of(&put(&server, name, &Sample::text(name))));
     let statuses = || urls.each_ref().map(|url| server.get(url, None).status);
     let mut sql = server.session("");
-    assert_eq!(sql.rows("SELECT file_name, file_type, sum(file_size) FROM docs GROUP BY 1, 2"), "note.txt|text/plain|5");
+    assert_eq!(
+        sql.rows("SELECT file_name, file_type, sum(file_size) FROM docs GROUP BY 1, 2"),
+        "note.txt|text/plain|5"
+    );
     sql.run("UPDATE docs SET file_url = file_url, file_size = file_size, name = upper(name)");
     for refused in [
         "UPDATE docs SET file_name = 'other.txt'",

@@ -36,20 +36,35 @@ fn many(files: &[Sample]) -> Vec<u8> {
     let rows = Value::from_iter((0..files.len()).map(|at| json!({ "name": format!("n{at}"), "file": null })));
     let operation = "mutation ($rows: [DocCreate!]!) { createDocs(data: $rows) { affectedCount } }";
     let map = Value::from_iter((0..files.len()).map(|at| (at.to_string(), [format!("variables.rows.{at}.file")])));
-    let mut parts =
-        vec![json_part("operations", &json!({ "query": operation, "variables": { "rows": rows } })), json_part("map", &map)];
+    let mut parts = vec![
+        json_part("operations", &json!({ "query": operation, "variables": { "rows": rows } })),
+        json_part("map", &map),
+    ];
     parts.extend(files.iter().enumerate().map(|(at, file)| file.part(&at.to_string())));
     body(&parts)
 }
 
 #[test]
 fn curl_uploads_a_file_whose_members_filter_and_add_up() {
-    let Instance { server, dir } = &docs();
+    let instance = docs();
+    let Instance { server, dir } = &instance;
     dir.write("résumé 1.txt", "abc");
     let operations = json!({ "query": PUT_DOC, "variables": { "name": "a", "file": null } });
     let output = Command::new("curl")
-        .args(["--silent", "--noproxy", "*", &format!("{}/graphql", server.url), "-H", "Apollo-Require-Preflight: true"])
-        .args(["--form-string", &format!("operations={operations}"), "--form-string", r#"map={"0":["variables.file"]}"#])
+        .args([
+            "--silent",
+            "--noproxy",
+            "*",
+            &format!("{}/graphql", server.url),
+            "-H",
+            "Apollo-Require-Preflight: true",
+        ])
+        .args([
+            "--form-string",
+            &format!("operations={operations}"),
+            "--form-string",
+            r#"map={"0":["variables.file"]}"#,
+        ])
         .args(["-F", &format!("0=@{}", dir.text("résumé 1.txt"))])
         .output()
         .unwrap();
@@ -66,9 +81,9 @@ fn curl_uploads_a_file_whose_members_filter_and_add_up() {
     for (at, file) in files.iter().enumerate() {
         assert_is(&server.get(&current_url(server, &format!("n{at}")), None), file);
     }
-    let texts = r#"{ docs(where: { file: { type: { eq: "text/plain" } } }) { totalCount aggregate { file { size { sum } } } } }"#;
-    let texts = server.data(texts, json!({}))["docs"].take();
-    assert_eq!((&texts["totalCount"], &texts["aggregate"]["file"]["size"]["sum"]), (&json!(2), &json!("3")));
+    force(&instance, &DOCS.replace("file: File", r#"file: File bytes: Int @computed(expr: "file.size")"#)).succeed();
+    let texts = r#"{ docs(where: { file: { type: { eq: "text/plain" } } }) { aggregate { count bytes { sum } } } }"#;
+    assert_eq!(server.data(texts, json!({}))["docs"]["aggregate"], json!({ "count": 2, "bytes": { "sum": "3" } }));
     assert_verified(server);
 }
 
@@ -167,9 +182,12 @@ fn the_files_of_one_mutation_are_limited_in_number_and_size() {
     let two = [Sample::of_size(500), Sample::of_size(501)];
     assert!(refused(&send_form(&server, None, &many(&two)), 413, "BAD_USER_INPUT").contains("file_bytes_max"));
     for (files, words) in [(&small[..], "at most 20 files"), (&two[..], "file_bytes_max")] {
-        let rows = files.iter().enumerate().map(|(at, file)| format!("{{ name: \"n{at}\", file: {} }}", file.literal()));
+        let rows =
+            files.iter().enumerate().map(|(at, file)| format!("{{ name: \"n{at}\", file: {} }}", file.literal()));
         let operation = format!("mutation {{ createDocs(data: [{}]) {{ affectedCount }} }}", String::from_iter(rows));
-        assert!(error(&server.post("/graphql", None, &json!({ "query": operation })), "BAD_USER_INPUT").contains(words));
+        assert!(
+            error(&server.post("/graphql", None, &json!({ "query": operation })), "BAD_USER_INPUT").contains(words)
+        );
     }
     let announced = [MULTIPART, PREFLIGHT, ("content-length", "100000000")];
     refused(&server.request("POST", "/graphql", &announced, b""), 413, "BAD_USER_INPUT");
@@ -188,33 +206,34 @@ fn a_user_is_checked_before_its_bytes_are_read_and_has_few_uploads_at_once() {
     let heavy = Sample { bytes: Sample::picture().bytes.repeat(10), ..Sample::picture() };
     error(&set(&ada, &heavy), "CHECK_VIOLATION");
 
-    // All but the end of the file.
-    let begin = |operation: &str, credential: (&str, &str)| {
-        let sent = request("POST", "/graphql", &[MULTIPART, credential], &form(operation, json!({}), &Sample::picture()));
-        let (begun, rest) = sent.split_at(sent.len() - 20);
-        let mut stream = app.connect();
-        stream.write_all(begun).unwrap();
-        (stream, rest.to_vec())
-    };
-    let bearer = format!("Bearer {ada}");
-    let credential = ("authorization", bearer.as_str());
-    let as_text = r#"mutation ($file: Email) { updateUser(by: { id: "$user.id" }, data: { email: $file }) { __typename } }"#;
-    for (operation, credential) in [(SET_AVATAR, PREFLIGHT), ("mutation { nothing }", credential), (as_text, credential)] {
-        let reply = Reply::read(begin(operation, credential).0).unwrap();
-        assert!(reply.status != 408 && !reply.code().is_empty(), "{}", reply.text());
+    let as_text =
+        r#"mutation ($file: Email) { updateUser(by: { id: "$user.id" }, data: { email: $file }) { __typename } }"#;
+    for (operation, token, code, words) in [
+        (SET_AVATAR, Some(ada.as_str()), "BAD_USER_INPUT", "incomplete"),
+        (SET_AVATAR, None, "GRAPHQL_VALIDATION_FAILED", ""),
+        (as_text, Some(&ada), "BAD_USER_INPUT", "$file"),
+    ] {
+        // Only a request that reads its file finds that broken.
+        let whole = form(operation, json!({}), &Sample::large());
+        let message = error(&send_form(&app, token, &whole[..whole.len() - 20]), code);
+        assert!(message.contains(words), "{message}");
     }
 
-    let (mut stream, rest) = until("an upload is in progress", || {
-        let (mut stream, rest) = begin(SET_AVATAR, credential);
+    let (bearer, whole) = (format!("Bearer {ada}"), form(SET_AVATAR, json!({}), &Sample::picture()));
+    let sent = request("POST", "/graphql", &[MULTIPART, ("authorization", &bearer)], &whole);
+    let (begun, rest) = sent.split_at(sent.len() - 20);
+    let mut stream = until("an upload is in progress", || {
+        let mut stream = app.connect();
+        stream.write_all(begun).unwrap();
         if set(&ada, &Sample::picture()).status == 429 {
-            return Some((stream, rest));
+            return Some(stream);
         }
         // The second one came first.
-        let _ = stream.write_all(&rest).and_then(|()| stream.read_to_end(&mut Vec::new()));
+        let _ = stream.write_all(rest).and_then(|()| stream.read_to_end(&mut Vec::new()));
         None
     });
     data(&set(&bob, &Sample::picture()));
-    stream.write_all(&rest).unwrap();
+    stream.write_all(rest).unwrap();
     data(&Reply::read(stream).unwrap());
 }
 

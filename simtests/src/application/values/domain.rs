@@ -24,6 +24,7 @@ pub(super) struct Domain<'c> {
     scalar: Scalar,
     field: Option<&'c Field>,
     is_embedded: bool,
+    is_upload: bool,
     checks: Vec<CompiledCheck>,
     /// What the checks compare the field with, each with its operator.
     operands: Vec<(&'c str, &'c Input)>,
@@ -41,7 +42,8 @@ impl<'c> Domain<'c> {
         let embedded = catalog.embedded.iter().find(|each| each.name == place.owner);
         let name = if place.field.is_empty() { "text".to_owned() } else { place.field.to_lowercase() };
         let (checks, operands) = (Vec::new(), Vec::new());
-        let mut domain = Domain { catalog, name, scalar, field, is_embedded: embedded.is_some(), checks, operands };
+        let (is_embedded, is_upload) = (embedded.is_some(), catalog.upload_type.as_deref() == Some(of));
+        let mut domain = Domain { catalog, name, scalar, field, is_embedded, is_upload, checks, operands };
         let declared = collection.map(|each| &each.checks).or(embedded.map(|each| &each.checks));
         for check in declared.into_iter().flatten().filter(|check: &&Check| check.predicate.names(&place.field)) {
             let compiled = match (collection, embedded) {
@@ -63,6 +65,12 @@ impl<'c> Domain<'c> {
         let (name, whole) = (&self.name, number as i64);
         let half = if number.is_multiple_of(2) { "" } else { ".5" };
         let typed = |value: Value| to_json(self.scalar, &value);
+        if self.is_upload {
+            // Most checks of files take a small picture.
+            let bytes = [&b"\x89PNG\r\n\x1a\n"[..], &number.to_be_bytes().repeat(number as usize % 32 + 1)].concat();
+            let base64 = to_json(Scalar::Bytes, &Value::Bytes(bytes));
+            return json!({ "name": format!("{name}-{number}.png"), "type": "image/png", "base64": base64 });
+        }
         match self.scalar {
             Scalar::Id | Scalar::String => format!("{name}-{number}").into(),
             Scalar::Email => format!("user{number}@example.com").into(),
@@ -159,6 +167,9 @@ impl<'c> Domain<'c> {
 
     /// Whether the field takes a value. Conditions on other fields are unknown, so they count as met.
     pub(super) fn accepts(&self, json: &Json) -> bool {
+        if self.is_upload {
+            return json.is_object();
+        }
         let Some(value) = self.coerce(json) else { return false };
         let Some(field) = self.field else { return true };
         let Ok(value) = field.fit(value) else { return false };
