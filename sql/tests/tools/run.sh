@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Runs ORMs and migration tools, unchanged, each against a new server on loopback.
+# Runs ORMs, migration tools and their own test suites, unchanged, each against a new server on loopback.
 #   run.sh BINARY [TOOL...]       against Vivarium; without a TOOL, all of them
 #   run.sh --postgres [TOOL...]   against PostgreSQL 15, which shows that the flows expect the right results
-# A tool is a folder with flow.js and package-lock.json, or with flow.py and requirements.txt. Its flow runs in that folder, and gets
-# DATABASE_URL, GRAPHQL_URL (empty with PostgreSQL), POSTGRES_BIN and an empty folder work/.
+# A tool is a folder with flow.js and package-lock.json, with flow.py and requirements.txt, or with flow.rb, which uses Debian's
+# packages. Its flow runs in that folder, and gets DATABASE_URL, GRAPHQL_URL (empty with PostgreSQL), POSTGRES_BIN and an empty
+# folder work/.
+# RECORD=1 rewrites the expected-failures.txt of a test suite: see suites.py.
 # LOG_FOLDER keeps the server's log of each tool. That of PostgreSQL has every statement.
 set -euo pipefail
 [ $# -gt 0 ] || { echo "usage: $0 BINARY|--postgres [TOOL...]" >&2; exit 2; }
@@ -18,6 +20,8 @@ export POSTGRES_BIN="${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}"
 unset "${!VIVARIUM_@}" "${!PG@}"
 # The flows in Python share steps.py, and servers.py starts the servers.
 export PYTHONPATH="$PWD:$PWD/../clients" PYTHONDONTWRITEBYTECODE=1 SERVER_BINARY="$binary"
+# Some tests of SQLAlchemy take an arbitrary member of a set of strings.
+export PYTHONHASHSEED=0
 
 # Installs the pinned packages, unless these very ones are installed.
 install() {
@@ -37,7 +41,11 @@ for tool; do
     echo "$tool"
     install
     rm -rf work && mkdir work
-    if [ -e flow.js ]; then flow=(node flow.js); elif [ -e .venv ]; then flow=(.venv/bin/python -B flow.py); else flow=(python3 -B flow.py); fi
+    case $(echo flow.*) in
+        flow.js) flow=(node flow.js) ;;
+        flow.rb) flow=(ruby flow.rb) ;;
+        *) flow=(.venv/bin/python -B flow.py) ;;
+    esac
     python3 ../with_server.py timeout 900 "${flow[@]}" || failed+=("$tool")
     popd > /dev/null
 done
