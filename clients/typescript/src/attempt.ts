@@ -1,6 +1,7 @@
 // One HTTP exchange with one node: its timeout, and whether its failure is retried.
 
 import { NetworkError, type ResponseError } from './errors.js';
+import { TIMER_MS_MAX } from './limits.js';
 import { onAbort, throwIfAborted } from './platform.js';
 import type { Session } from './session.js';
 
@@ -37,8 +38,8 @@ export class Attempt {
   }
 
   /** Runs I/O of this attempt with the timeout. Throws a `NetworkError`, or the reason of the caller's abort. */
-  async timed<T>(io: () => Promise<T>): Promise<T> {
-    const { timeoutMs } = this.session;
+  async timed<T>(io: () => Promise<T>, extraMs = 0): Promise<T> {
+    const timeoutMs = Math.min(this.session.timeoutMs + Math.ceil(extraMs), TIMER_MS_MAX);
     let timeout: Error | undefined;
     const timer = setTimeout(() => {
       timeout = new Error(`no response within ${timeoutMs} ms`);

@@ -19,6 +19,7 @@ import type {
 } from './live-types.js';
 import type { Message } from './message.js';
 import { type Observable, type Operation, observable } from './observable.js';
+import { onDemand } from './on-demand.js';
 import { type Options, Session, type SessionState } from './session.js';
 import { sessionStore } from './session-store.js';
 import type { Store } from './store.js';
@@ -62,6 +63,8 @@ export interface Client {
   observe(version: string | undefined): void;
   /** `fetch` with the credential, retries, idempotency keys and `Prefer-Version`, for URLs under `url`. */
   fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response>;
+  /** The URL of a `File` for an image or a link, with a token that is good only for downloads, for at most a day. */
+  fileUrl(file: { url: string }): Promise<string>;
   /** With optimistic changes, whose types follow from their documents. */
   request<Data = unknown, Variables = Record<string, unknown>, Targets extends readonly unknown[] = Documents>(
     document: Document<Data, Variables>,
@@ -109,6 +112,7 @@ export function connect(options: Options): Client {
     },
     observe: version => session.observe(version),
     fetch: (input, init) => retryingFetch(session, input, init),
+    fileUrl: async file => (await onDemand(import('./file-url.js'))).fileUrl(session, file),
     request: (document: Document, variables?: unknown, options: object = {}) =>
       request<never>(stores, textOf(document), variables, options),
     subscribe: (document, ...[variables, options = {}]) =>

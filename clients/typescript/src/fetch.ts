@@ -4,13 +4,14 @@
 
 import { Attempt, askedDelayMs, isTransient } from './attempt.js';
 import { errorOf, NetworkError, OutcomeUnknownError, parseResult } from './errors.js';
-import { stringify } from './json.js';
+import { UPLOAD_BYTES_PER_MS_MIN } from './limits.js';
 import { type Interruption, interruptionOf, refusalOf } from './message.js';
 import { type Answer, judge, type Write } from './outcome.js';
 import { type PendingWrite, pendingWrite } from './pending-write.js';
 import { decodeUtf8, isBrowser, onAbort, randomKey, resolveUrl, throwIfAborted, untilAborted } from './platform.js';
 import { sendFollowing } from './redirect.js';
 import { type Session, versionOf } from './session.js';
+import { encodeBody } from './upload.js';
 
 /** The routes on which the server honours `Idempotency-Key`. */
 const IDEMPOTENT_ROUTE = /^\/(graphql(\?|$)|kv\/|rest\/)/;
@@ -96,8 +97,8 @@ export async function retryingFetch(
 /** Returns the response and its text. */
 export async function post(session: Session, path: string, body: object, options: PostOptions) {
   const headers = new Headers(options.headers);
-  headers.set('content-type', 'application/json');
-  const init = { method: 'POST', headers, body: stringify(body), signal: options.signal ?? null };
+  const init = { method: 'POST', headers, body: encodeBody(body), signal: options.signal ?? null };
+  if (typeof init.body === 'string') headers.set('content-type', 'application/json');
   const response = await retryingFetch(session, session.node + path, init, options);
   return [response, await response.text()] as const;
 }
@@ -257,6 +258,7 @@ function mayMutate(body: string | ArrayBuffer | null): boolean {
 /** Reads a JSON body here, so that a connection that breaks within it is retried too. */
 async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise<Answer | NetworkError> {
   let isStreaming = false;
+  const uploadMs = ((call.init.body as ArrayBuffer | null)?.byteLength ?? 0) / UPLOAD_BYTES_PER_MS_MIN;
   try {
     return await attempt.timed(async () => {
       const init = { ...call.init, headers };
@@ -270,7 +272,7 @@ async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise
       // A value of a bucket may look like errors. The search avoids parsing other responses twice.
       const mayHaveErrors = (!response.ok || call.path.startsWith('/graphql')) && text.includes('"errors"');
       return { response, text, errors: mayHaveErrors ? parseResult(text)?.errors : undefined };
-    });
+    }, uploadMs);
   } catch (error) {
     if (error instanceof NetworkError) return error;
     throw error;

@@ -39,3 +39,6 @@ export const CONFIRMATION_MS = 1_000;
 export const PAGE_SIZE = 20;
 /** A page may grow to twice its size, and the server's limit is 1,000. */
 export const PAGE_SIZE_MAX = 500;
+
+/** The server waits for an upload that is this slow, and so does an attempt. */
+export const UPLOAD_BYTES_PER_MS_MIN = 16;

@@ -2,7 +2,7 @@
 
 'use client';
 
-import { useMemo, useState, useSyncExternalStore } from 'react';
+import { useEffect, useMemo, useState, useSyncExternalStore } from 'react';
 import type { Arguments, Client } from './client.js';
 import type { Document } from './document.js';
 import { keyOf } from './live-stores.js';
@@ -20,6 +20,17 @@ import { NO_SESSION, type SessionState } from './session.js';
 /** The signed-in user, the status of the connection, and the number of pending writes. A server renders no user. */
 export function useSession(db: Client): SessionState {
   return useSyncExternalStore(db.session.subscribe, db.session.get, () => NO_SESSION);
+}
+
+/** The result of `db.fileUrl`, once it is there. Each render renews a token that has become old. */
+export function useFileUrl(db: Client, file: { url: string } | null | undefined): string | undefined {
+  const [url, setUrl] = useState<string>();
+  // Another user, or the network's return, renders again.
+  useSession(db);
+  useEffect(() => {
+    if (file) db.fileUrl(file).then(setUrl, () => {});
+  });
+  return file && url?.includes(file.url) ? url : undefined;
 }
 
 /** The newest result of a live query. */
