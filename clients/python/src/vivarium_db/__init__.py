@@ -5,6 +5,7 @@ from ._async.bucket import AsyncBucket
 from ._async.client import AsyncVivarium
 from ._async.collection import AsyncCollection
 from ._async.query import AsyncQuery
+from ._files import File, Upload
 from ._relations import Ref, Related
 from ._results import Change, ChangeBatch, CollectionInfo, Entry, Hit, Message, Meta, Neighbor, Page
 from ._server import start
@@ -24,6 +25,7 @@ __all__ = [
     "Collection",
     "CollectionInfo",
     "Entry",
+    "File",
     "Hit",
     "Message",
     "Meta",
@@ -32,6 +34,7 @@ __all__ = [
     "Query",
     "Ref",
     "Related",
+    "Upload",
     "Vivarium",
     "errors",
     "start",

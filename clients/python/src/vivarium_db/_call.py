@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 import httpx
 
+from ._files import encode_operation
 from ._scalars import dumps
 from .errors import BY_CODE, NetworkError, ResponseError
 
@@ -27,6 +28,7 @@ class Call:
     headers: dict[str, str] = field(default_factory=dict)
     idempotency_key: str | None = None
     is_graphql: bool = False
+    is_download: bool = False
 
     def __post_init__(self) -> None:
         if self.effect == "keyed write":
@@ -36,7 +38,7 @@ class Call:
             if self.is_graphql:
                 self.headers["prefer"] = "respond-async"
         if self.body is not None:
-            self.headers["content-type"] = "application/json"
+            self.headers.setdefault("content-type", "application/json")
 
 
 def graphql_call(
@@ -44,8 +46,8 @@ def graphql_call(
 ) -> Call:
     # A query that contains the word also gets a key, which the server ignores.
     effect: Effect = "keyed write" if re.search(r"\bmutation\b", query) else "read"
-    body = json_body({"query": query, "variables": variables, "operationName": name})
-    return Call("POST", path, effect, body, idempotency_key=key, is_graphql=True)
+    media_type, body = encode_operation({"query": query, "variables": variables, "operationName": name})
+    return Call("POST", path, effect, body, headers={"content-type": media_type}, idempotency_key=key, is_graphql=True)
 
 
 def json_body(value: object) -> bytes:
@@ -72,6 +74,8 @@ def if_match(version: str | None) -> dict[str, str]:
 
 def error_in(call: Call, response: httpx.Response) -> ResponseError | NetworkError | None:
     """None for the server's success. Any response that is not recognizably the server's is a `NetworkError`."""
+    if call.is_download and response.is_success:
+        return None if {"x-request-id", "content-disposition"} <= response.headers.keys() else _foreign(response)
     is_json = "json" in response.headers.get("content-type", "")
     may_be_success = response.is_success and (is_json or not response.content)
     # This avoids parsing the response to a read twice.

@@ -8,6 +8,7 @@ from collections import abc
 from functools import lru_cache
 from typing import Any
 
+from ._files import Upload
 from ._relations import Ref, Related
 from ._results import Meta
 
@@ -95,7 +96,7 @@ def _attribute(name: str, alias: str | None, hint: Any) -> Attribute:
 
 
 def _bare(hint: Any) -> Any:
-    """A type without `Annotated`, `NewType`, `| None` and `| Ref`."""
+    """A type without `Annotated`, `NewType`, `| None`, `| Ref` and `| Upload`."""
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
     if origin is typing.Annotated:
         return _bare(arguments[0])
@@ -103,6 +104,7 @@ def _bare(hint: Any) -> Any:
         return _bare(hint.__supertype__)
     if origin in (typing.Union, types.UnionType):
         members = [member for member in arguments if member not in (types.NoneType, Ref)]
+        members = [member for member in members if member is not Upload] or members
         if len(members) == 1:
             return _bare(members[0])
         return Ref if not members else Any

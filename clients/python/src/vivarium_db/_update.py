@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._api import Api, FieldType
+from ._files import is_encoded_upload
 from ._json import ExactFloat, frozen, same
 
 Object = dict[str, Any]
@@ -25,7 +26,7 @@ def differences(wanted: Object, read: Object, seen: Object) -> Object:
     for name, value in wanted.items():
         if name in read and same(value, read[name]):
             continue
-        if name in read and name in seen:
+        if name in read and name in seen and not is_encoded_upload(value):
             if seen[name] is None and _has_objects(read[name]) and _has_objects(value) and not _is_reference(value):
                 raise ValueError(f"nothing was saved: {name!r} was cleared or hidden since it was read. Read it again")
             value = _rebase(value, read[name], seen[name])
@@ -63,6 +64,10 @@ class Update:
         if kind is None or self._is_relation(kind):
             # Without a type, the field is simple or the server refuses it.
             self.data[name] = wanted if _is_reference(wanted) else self._complete(None, wanted, seen, stored, name)
+            return
+        if kind.name.rstrip("_") == "Upload":
+            # A file has no parts that could change.
+            self.data[name] = wanted
             return
         if self._is_append(name, wanted, seen):
             self.push[name], self.is_merge_patch = self._input(kind.name, wanted[len(seen) :]), False

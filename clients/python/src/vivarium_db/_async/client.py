@@ -10,6 +10,7 @@ import httpx
 
 from .._call import Call, graphql_call, json_body, segment
 from .._codec import Codec
+from .._files import File, download_path
 from .._results import CollectionInfo, Message
 from .._session import Key, Session, locate
 from ..errors import SchemaError
@@ -136,6 +137,10 @@ class AsyncVivarium:
     def bucket(self, name: str) -> AsyncBucket:
         """A key-value bucket. It needs no declaration."""
         return AsyncBucket(self._transport, f"{self._prefix}/kv/{segment(name)}")
+
+    async def download(self, file: File | Mapping[str, Any]) -> bytes:
+        """The bytes of a file that was read. Raises `NotFoundError` if it is gone, replaced or hidden by now."""
+        return (await self._transport.send(Call("GET", self._prefix + download_path(file), is_download=True))).content
 
     async def graphql(
         self,

@@ -11,6 +11,7 @@ import httpx
 
 from .._call import Call, graphql_call, json_body, segment
 from .._codec import Codec
+from .._files import File, download_path
 from .._results import CollectionInfo, Message
 from .._session import Key, Session, locate
 from ..errors import SchemaError
@@ -137,6 +138,10 @@ class Vivarium:
     def bucket(self, name: str) -> Bucket:
         """A key-value bucket. It needs no declaration."""
         return Bucket(self._transport, f"{self._prefix}/kv/{segment(name)}")
+
+    def download(self, file: File | Mapping[str, Any]) -> bytes:
+        """The bytes of a file that was read. Raises `NotFoundError` if it is gone, replaced or hidden by now."""
+        return (self._transport.send(Call("GET", self._prefix + download_path(file), is_download=True))).content
 
     def graphql(
         self,
