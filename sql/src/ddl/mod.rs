@@ -33,11 +33,11 @@ pub use print::print;
 pub use protection::Protections;
 pub use sequence::Restart;
 
-use crate::tables::{SearchPath, names};
+use crate::tables::{SearchPath, Tables, names};
 use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
-use vivarium_schema::sdl::{self, SchemaError};
+use vivarium_schema::sdl::{self, Compiler, SchemaError};
 use vivarium_sql_engine::{Command, Error, Result, SqlState, TimeZone, hint};
 use vivarium_storage::CollectionId;
 
@@ -84,7 +84,15 @@ impl Draft {
     /// # Errors
     /// XX000 if its SDL cannot be read.
     pub fn new(catalog: &Catalog) -> Result<Draft> {
-        Schema::of(catalog).map(|schema| Draft { schema })
+        Draft::with(catalog, &Tables::of(catalog), &mut Compiler::default())
+    }
+
+    /// As [`Draft::new`], for a caller that has the catalog's tables, and edits it again and again.
+    ///
+    /// # Errors
+    /// As [`Draft::new`].
+    pub fn with(catalog: &Catalog, tables: &Tables, compiler: &mut Compiler) -> Result<Draft> {
+        Schema::of(catalog, tables, compiler).map(|schema| Draft { schema })
     }
 
     /// Begins with nothing, for the statements of a dump. A table that is created with two foreign keys, a primary key
@@ -137,19 +145,29 @@ impl Draft {
 
     /// The schema changes to apply, in order. There are several if a name is dropped and used again, because a type or a
     /// field that keeps its name keeps its data.
+    pub fn steps(&self) -> Vec<SchemaChangeStep> {
+        let filling = (!self.schema.fills.is_empty()).then(|| self.schema.filling_text());
+        let earlier = self.schema.steps.iter().map(ToString::to_string);
+        let mut texts = Vec::from_iter(earlier.chain(filling).chain([self.sdl()]));
+        texts.dedup();
+        let step = |sdl: String| SchemaChangeStep {
+            sdl,
+            must_be_empty: self.schema.must_be_empty.clone(),
+            unconvertible: self.schema.unconvertible.clone(),
+        };
+        texts.into_iter().map(step).collect()
+    }
+
+    /// [`Draft::steps`], each of which is known to compile.
     ///
     /// # Errors
     /// 42P16 if the rest of the SDL does not fit the edits, such as a rule that names a dropped column.
     pub fn finish(&self) -> Result<Vec<SchemaChangeStep>> {
-        let last = [self.schema.filling_text(), self.sdl()];
-        let mut texts = Vec::from_iter(self.schema.steps.iter().map(ToString::to_string).chain(last));
-        texts.dedup();
-        let step = |sdl: String| {
-            sdl::declare(&sdl, None).map_err(|errors| invalid_schema(&errors))?;
-            let (must_be_empty, unconvertible) = (self.schema.must_be_empty.clone(), self.schema.unconvertible.clone());
-            Ok(SchemaChangeStep { sdl, must_be_empty, unconvertible })
-        };
-        texts.into_iter().map(step).collect()
+        let steps = self.steps();
+        for step in &steps {
+            sdl::declare(&step.sdl, None).map_err(|errors| invalid_schema(&errors))?;
+        }
+        Ok(steps)
     }
 }
 
@@ -277,7 +295,7 @@ struct Dropping {
     cascade: bool,
 }
 
-fn invalid_schema(errors: &[SchemaError]) -> Error {
+pub(crate) fn invalid_schema(errors: &[SchemaError]) -> Error {
     /// The number of errors to report; clients display more poorly.
     const SHOWN_MAX: usize = 5;
     let sentences = Vec::from_iter(errors.iter().take(SHOWN_MAX).map(|error| error.message.as_str()));

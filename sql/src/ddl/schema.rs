@@ -8,6 +8,7 @@ use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::catalog::{Module, RootFunction};
+use vivarium_schema::sdl::Compiler;
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState};
@@ -111,16 +112,13 @@ pub(super) struct CheckEntry {
 }
 
 impl Schema {
-    pub(super) fn of(catalog: &Catalog) -> Result<Schema> {
-        let outline = Outline::parse(&sdl::without_extensions(&sdl::editable_text(catalog)))
+    /// `shown` are the tables of `catalog`.
+    pub(super) fn of(catalog: &Catalog, shown: &Tables, compiler: &mut Compiler) -> Result<Schema> {
+        let outline = compiler
+            .outline(catalog)
             .map_err(|errors| Error { code: SqlState::INTERNAL_ERROR, ..invalid_schema(&errors) })?;
-        // A collection that no role may list has no table, but its name and references still count.
-        let mut listed = catalog.clone();
-        for collection in &mut listed.collections {
-            collection.operations.list = true;
-            collection.indexes.iter_mut().for_each(|index| index.ready = true);
-        }
-        let Tables { tables, enums, .. } = Tables::of(&listed);
+        let all = with_unlisted(catalog);
+        let Tables { tables, enums, .. } = all.as_ref().unwrap_or(shown);
         let enum_name = |each: &tables::Enum| {
             Some((names::key(&each.schema, &each.name), catalog.enum_type(each.id)?.name.clone()))
         };
@@ -335,6 +333,20 @@ impl Entry {
     pub(super) fn foreign_key(&self, column: &str) -> Option<&ReferenceEntry> {
         self.foreign_keys.iter().find(|key| key.columns.iter().any(|each| each == column))
     }
+}
+
+/// The tables with those that SQL does not show, if there are any. A collection that no role may list has no table,
+/// but its name and references still count.
+fn with_unlisted(catalog: &Catalog) -> Option<Tables> {
+    if catalog.collections.iter().all(|each| each.operations.list && each.indexes.iter().all(|index| index.ready)) {
+        return None;
+    }
+    let mut listed = catalog.clone();
+    for collection in &mut listed.collections {
+        collection.operations.list = true;
+        collection.indexes.iter_mut().for_each(|index| index.ready = true);
+    }
+    Some(Tables::of(&listed))
 }
 
 /// A new collection with only its id.

@@ -5,6 +5,7 @@
 mod abstract_type;
 mod aggregate;
 mod change;
+mod changed_part;
 mod collection;
 mod definition;
 pub mod federation;
@@ -23,8 +24,10 @@ use crate::catalog::FILE_TYPE;
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{Schema, ast};
 use definition::{Definition, TypeNames};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use changed_part::changed_part;
 pub use filter::{list_operators, operators};
 pub use function::{argument_type, result_type};
 pub use input::literal;
@@ -88,7 +91,7 @@ pub(crate) fn taken_names(catalog: &Catalog) -> TakenNames {
 /// All name collisions, including those with names reserved for future releases.
 pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
     let mut clashes = Vec::new();
-    let definitions = definitions(catalog);
+    let definitions = definitions(&with_all_keys(catalog));
     let reserved = shared::reserved(catalog);
     let mut seen: BTreeMap<&str, &Definition> = BTreeMap::new();
     // The collisions in `Subscription` are those of `Query`.
@@ -158,6 +161,15 @@ pub fn warnings(catalog: &Catalog) -> Vec<String> {
         ))
     };
     buckets.into_iter().chain(streams).filter_map(sentence).chain(crate::access::warnings(catalog)).collect()
+}
+
+/// The catalog once its indexes are built, which adds the unique ones to the API.
+fn with_all_keys(catalog: &Catalog) -> Cow<'_, Catalog> {
+    let mut built = Cow::Borrowed(catalog);
+    if catalog.collections.iter().flat_map(|each| &each.indexes).any(|index| !index.ready) {
+        built.to_mut().collections.iter_mut().flat_map(|each| &mut each.indexes).for_each(|index| index.ready = true);
+    }
+    built
 }
 
 fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {

@@ -45,7 +45,7 @@ struct Builder<'a, 'b> {
 
 /// Builds the catalog that follows `previous`.
 pub(super) fn catalog(
-    sdl: &str,
+    (sdl, origin): (&str, super::Origin),
     shapes: &Shapes<'_>,
     (relations, carry): (&BTreeMap<FieldAt, Relation>, &RelationCarryOver),
     numbers: &Ids,
@@ -120,7 +120,9 @@ pub(super) fn catalog(
     catalog.collections.sort_by_key(|collection| collection.id);
     catalog.embedded.sort_by_key(|embedded| embedded.id);
     catalog.enums.sort_by_key(|each| each.id);
-    check_api_names(&catalog, shapes, report);
+    if origin != super::Origin::Edit {
+        check_api_names(&catalog, shapes, report);
+    }
     check_predicates(&catalog, shapes, numbers, report);
     catalog.account = account::resolve(&catalog, shapes, numbers, report);
     catalog.buckets = bucket::rules(&catalog, shapes.buckets, report);

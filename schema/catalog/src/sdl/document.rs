@@ -16,7 +16,7 @@ use apollo_compiler::{Name, Node};
 use std::collections::BTreeMap;
 
 /// Larger than any handwritten schema; parsing this much takes tens of milliseconds.
-const SDL_BYTES_MAX: usize = 1 << 20;
+pub(super) const SDL_BYTES_MAX: usize = 1 << 20;
 /// Deeper nesting than any default value needs, and far below the stack limit.
 const RECURSION_MAX: usize = 64;
 /// Keeps the generated API within what clients can load.

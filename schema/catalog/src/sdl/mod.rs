@@ -13,6 +13,7 @@ mod build;
 mod caller_value;
 mod carry_over;
 mod column_type;
+mod compiler;
 mod computed;
 mod condition;
 mod constraint;
@@ -46,6 +47,7 @@ mod table;
 pub use crate::catalog::feature_level::is_extended;
 pub use annotation::is_annotated;
 pub use caller_value::{editable_text, escape_warnings, escaped, stored_warnings, unescaped};
+pub use compiler::{Compiler, CompilerWork};
 pub use entry_point::{check_endpoint_name, check_exports};
 pub use extension::without_extensions;
 
@@ -118,6 +120,8 @@ pub fn resealed(catalog: &Catalog, generation: Generation) -> Result<Catalog, Ve
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
     New,
+    /// It is new too, and the caller checks the names of its API.
+    Edit,
     /// It was applied, perhaps by an earlier release.
     Stored,
 }
@@ -128,7 +132,14 @@ fn compile(
     previous: Option<&Catalog>,
     origin: Origin,
 ) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
-    let mut parsed = document::parse(sdl)?;
+    compile_parsed((sdl, document::parse(sdl)?), previous, origin)
+}
+
+fn compile_parsed(
+    (sdl, mut parsed): (&str, apollo_compiler::ast::Document),
+    previous: Option<&Catalog>,
+    origin: Origin,
+) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
     let sources = parsed.sources.clone();
     let mut report = Report::new(&sources);
     extension::merge(&mut parsed);
@@ -140,8 +151,8 @@ fn compile(
     report.stop_on_errors()?;
     let carry = carry_over::resolve(&shapes, &relations, previous::PreviousCatalog(previous));
     let numbers = ids::assign(&shapes, (&relations, &carry), previous, &mut report);
-    let catalog = build::catalog(sdl, &shapes, (&relations, &carry), &numbers, previous, &mut report);
-    if let Some(previous) = previous.filter(|_| origin == Origin::New && report.count() == 0) {
+    let catalog = build::catalog((sdl, origin), &shapes, (&relations, &carry), &numbers, previous, &mut report);
+    if let Some(previous) = previous.filter(|_| origin != Origin::Stored && report.count() == 0) {
         source::check(&catalog, (&shapes, &numbers), previous, &mut report);
     }
     let warnings = if origin == Origin::Stored { report.take(caller_value::RULE) } else { Vec::new() };

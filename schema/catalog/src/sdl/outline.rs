@@ -57,12 +57,23 @@ impl Outline {
     /// # Errors
     /// Syntax errors.
     pub fn parse(sdl: &str) -> Result<Outline, Vec<SchemaError>> {
-        let parsed = document::parse(sdl)?;
+        Ok(Outline::of_parsed(sdl, &document::parse(sdl)?))
+    }
+
+    pub(super) fn of_parsed(sdl: &str, parsed: &ast::Document) -> Outline {
         let is_ignored = |kind| matches!(kind, TokenKind::Whitespace | TokenKind::Comment | TokenKind::Comma);
         let tokens = Lexer::new(sdl).flatten().filter(|token| !is_ignored(token.kind()));
         let mut reader = Reader { sdl, tokens: tokens.collect(), at: 0, taken: 0 };
         let definitions = parsed.definitions.iter().map(|definition| reader.definition(definition)).collect();
-        Ok(Outline { definitions, end: sdl[reader.taken..].to_owned() })
+        Outline { definitions, end: sdl[reader.taken..].to_owned() }
+    }
+
+    /// Continues it with the text that follows.
+    pub(super) fn append(&mut self, next: &Outline) {
+        let first = self.definitions.len();
+        self.definitions.extend_from_slice(&next.definitions);
+        let between = std::mem::replace(&mut self.end, next.end.clone());
+        self.definitions.get_mut(first).map_or(&mut self.end, |item| &mut item.leading).insert_str(0, &between);
     }
 
     /// Appends a definition.

@@ -179,7 +179,10 @@ pub(super) fn field_mut<'c>(
 ) -> &'c mut Field {
     let id = ids.objects[object].id;
     let fields = match shapes.objects[object].collection {
-        Some(_) => catalog.collections.iter_mut().find(|each| each.id.0 == id).map(|each| &mut each.fields),
+        Some(_) => {
+            let at = catalog.collections.binary_search_by_key(&id, |each| each.id.0).ok();
+            at.map(|at| &mut catalog.collections[at].fields)
+        }
         None => catalog.embedded.iter_mut().find(|each| each.id == id).map(|each| &mut each.fields),
     };
     &mut fields.expect("the catalog has what was declared")[place]

@@ -1,5 +1,6 @@
 //! Declaring a schema, and the GraphQL API that is generated from it.
 
+mod compiler;
 mod convert;
 mod generated;
 mod lifetimes;
