@@ -73,6 +73,20 @@ impl ReadSet {
         }
     }
 
+    /// Records all reads of another set.
+    pub fn absorb(&mut self, other: ReadSet) {
+        for (space, reads) in SPACES_IN_ORDER.into_iter().zip(other.spaces) {
+            reads.keys.iter().for_each(|key| self.key(space, key));
+            reads.ranges.into_iter().for_each(|range| self.range(space, range));
+        }
+    }
+
+    /// The keys that were looked up in a space, and the ranges that were scanned. Both may repeat.
+    pub fn in_space(&self, space: Space) -> (&[Key], &[KeyRange]) {
+        let reads = &self.spaces[space_index(space)];
+        (&reads.keys, &reads.ranges)
+    }
+
     /// Drops point reads; used only by a planted bug.
     pub(crate) fn forget(&mut self, keys: &[(Space, Key)]) {
         for (space, key) in keys {
@@ -97,7 +111,7 @@ impl ReadSet {
     }
 
     /// The number of its keys and ranges.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.spaces.iter().map(|reads| reads.keys.len() + reads.ranges.len()).sum()
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Transaction, tombstone};
 use crate::Result;
-use crate::conflict_check::uncommitted_cell;
+use crate::conflict_check::{ReadSet, uncommitted_cell};
 use crate::state_machine::FeatureLevel;
 use vivarium_storage::cipher::{SEALED_DOCUMENT_OVERHEAD, SEALED_VALUE_OVERHEAD, Sealed};
 use vivarium_storage::key::{InQuota, MetaGuards};
@@ -41,6 +41,16 @@ impl Transaction {
         if self.recording {
             self.read_set.key(space, key);
         }
+    }
+
+    /// Takes the reads so far out of the read set. The commit validates only those that were given back.
+    pub fn take_reads(&mut self) -> ReadSet {
+        std::mem::take(&mut self.read_set)
+    }
+
+    /// Gives back what [`Transaction::take_reads`] returned.
+    pub fn give_back_reads(&mut self, reads: ReadSet) {
+        self.read_set.absorb(reads);
     }
 
     /// As [`Transaction::catalog_version`], without adding to the read set.

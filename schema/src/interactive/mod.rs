@@ -10,6 +10,7 @@ mod earlier;
 mod find;
 mod locks;
 mod pause;
+mod postponed;
 mod scan;
 mod schema;
 mod search;
@@ -17,7 +18,7 @@ mod sequence;
 mod write;
 
 pub use crate::commit::Attempts;
-pub use crate::database::schema_change::{SchemaEdit, SchemaRefusal};
+pub use crate::database::schema_change::{HeldWrites, SchemaEdit, SchemaRefusal};
 pub use crate::migrate::Violation;
 pub use crate::sequence::SequenceState;
 pub use aggregate::{Grouped, GroupedQuery};
@@ -67,6 +68,7 @@ pub struct Interactive {
     drawn: Vec<((CollectionId, FieldId), i64)>,
     /// Its change of the schema, which `caller` has adopted.
     change: Option<Arc<BufferedChange>>,
+    aside: Option<Box<postponed::ReadsAside>>,
     has_used_records: bool,
     has_moved_own_sequence: bool,
     savepoints: Vec<(Savepoint, Option<Arc<BufferedChange>>)>,
@@ -126,6 +128,7 @@ impl Interactive {
                 deadline,
                 drawn: Vec::new(),
                 change: None,
+                aside: None,
                 has_used_records: false,
                 has_moved_own_sequence: false,
                 savepoints: Vec::new(),
@@ -236,6 +239,7 @@ impl Interactive {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
+            self.give_back_reads();
             self.refuse_dangling().await?;
             let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
             if transaction.is_read_only() && change.is_none() {

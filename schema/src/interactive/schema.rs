@@ -1,15 +1,19 @@
 //! The schema changes of an interactive transaction. Its later calls see them, and nobody else does until it commits.
 
+use super::postponed::Migrating;
 use super::{Interactive, Mode, SchemaEdit, SchemaRefusal, triggers};
 use crate::TransactionError;
 use crate::database::Error;
 use crate::database::functions::Reported;
 use crate::database::schema_change::BufferedChange;
+use crate::sdl::Compiler;
 use std::sync::Arc;
 use vivarium_storage::runtime::BoxFuture;
 
 /// The estimated memory of a catalog, and of what a caller derives from it, for each byte of its SDL.
 const BYTES_PER_SDL_BYTE: usize = 30;
+/// The estimated memory of a read that is kept aside.
+const READ_BYTES: usize = 96;
 
 impl Interactive {
     /// Fires the triggers of the writes so far, changes the schema, and migrates the records that the transaction sees.
@@ -20,12 +24,30 @@ impl Interactive {
     /// See [`SchemaRefusal`]. `Refused` unless the caller is an admin, and the transaction may write.
     pub fn change_schema<'f>(&'f mut self, edit: SchemaEdit<'f>) -> BoxFuture<'f, Result<(), SchemaRefusal>> {
         Box::pin(async move {
+            self.change_schema_with(edit, &mut Compiler::default()).await?;
+            self.postponed().map_or(Ok(()), |reason| Err(SchemaRefusal::TooLarge(reason.to_owned())))
+        })
+    }
+
+    /// As [`Interactive::change_schema`], for a caller that makes many edits. A migration that is too large is
+    /// [postponed](Interactive::postponed), and the transaction goes on with the new schema.
+    ///
+    /// # Errors
+    /// As [`Interactive::change_schema`].
+    pub fn change_schema_with<'f>(
+        &'f mut self,
+        edit: SchemaEdit<'f>,
+        compiler: &'f mut Compiler,
+    ) -> BoxFuture<'f, Result<(), SchemaRefusal>> {
+        Box::pin(async move {
             if self.admin().is_none() || self.mode == Mode::ReadOnly {
                 return Err(Error::Refused("This transaction may not change the schema.".to_owned()).into());
             }
             if edit.sdl == self.whole_catalog().sdl {
                 return Ok(());
             }
+            let previous = Some(&**self.whole_catalog()).filter(|previous| previous.version > 0);
+            let target = compiler.declare(edit.sdl, previous).map_err(Error::Schema)?;
             let mut change = match &self.change {
                 Some(change) => BufferedChange::clone(change),
                 None => BufferedChange::begin(&self.database, &self.transaction, self.caller.schema.clone())?,
@@ -35,11 +57,18 @@ impl Interactive {
             if let Some((mut execution, reported)) = triggers {
                 execution.fire_triggers(&mut self.transaction, reported).await.map_err(refusal)?;
             }
-            change.edit(&self.database, &mut self.transaction, edit, self.now_micros).await?;
-            let written = Reported::all_written(&self.database, &change.schema.catalog, &mut self.transaction);
+            let migrating = Migrating::begin(&mut self.transaction, self.aside.get_or_insert_default());
+            change.edit(&self.database, migrating.transaction, target, edit.records_max, self.now_micros).await?;
+            let written = Reported::all_written(&self.database, &change.schema.catalog, migrating.transaction);
             change.reported = written.await.map_err(refusal)?;
+            drop(migrating);
+            // The undo log of its savepoints may have outgrown its limit.
+            match self.check_bounds().map_err(SchemaRefusal::from) {
+                Err(SchemaRefusal::TooLarge(reason)) => change.postponed = change.postponed.or(Some(reason)),
+                checked => checked?,
+            }
             self.set_change(Some(Arc::new(change)));
-            Ok(self.check_bounds()?)
+            Ok(())
         })
     }
 
@@ -69,7 +98,8 @@ impl Interactive {
         let mut kept =
             Vec::from_iter(self.savepoints.iter().filter_map(|(_, change)| change.as_ref()).chain([current]));
         kept.dedup_by_key(|change| Arc::as_ptr(change));
-        kept.iter().map(|change| change.schema.catalog.sdl.len() * BYTES_PER_SDL_BYTE).sum()
+        let texts: usize = kept.iter().map(|change| change.schema.catalog.sdl.len()).sum();
+        texts * BYTES_PER_SDL_BYTE + self.aside.as_ref().map_or(0, |aside| aside.count()) * READ_BYTES
     }
 
     pub(super) fn set_change(&mut self, change: Option<Arc<BufferedChange>>) {
@@ -77,6 +107,9 @@ impl Interactive {
             (Some(change), _) => self.caller.adopt(change.schema.clone()),
             (None, Some(undone)) => self.caller.adopt(undone.base.clone()),
             (None, None) => {}
+        }
+        if change.is_none() {
+            self.give_back_reads();
         }
         self.change = change;
     }

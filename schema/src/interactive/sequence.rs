@@ -44,6 +44,7 @@ impl Interactive {
     pub fn restart_sequence(&mut self, place: Place, next: i64) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             let (sequences, at) = self.admins_sequence(place)?;
+            self.has_moved_own_sequence |= sequences.is_uncommitted(place.0, place.1);
             sequences.restart(&mut self.transaction, at, SequenceState { last: next, is_called: false }).await
         })
     }

@@ -252,7 +252,7 @@ fn sql_reads_encrypted_columns_and_its_ddl_keeps_them_encrypted() {
         assert_eq!(sdl.matches("@encrypted").count(), 2, "{statement}\n{sdl}");
     }
     session.run("CREATE TABLE visit (ssn text REFERENCES patients (ssn)); INSERT INTO visit VALUES ('canary')");
-    assert!(session.query("ALTER TABLE visit DROP CONSTRAINT visit_ssn_fkey").report(b'E', b'M').contains("encrypted"));
+    assert!(session.query("ALTER TABLE visit DROP CONSTRAINT visit_ssn_fkey").report(b'E', b'D').contains("encrypted"));
     assert_only_decoy(&folder_bytes(&server.dir, "data"));
 }
 

@@ -4,6 +4,7 @@ use super::{Schema, TableScan, sequence, text};
 use crate::catalog::{Cursor, LockEntry, SessionEntry, SessionState, SystemCatalog};
 use crate::port::lock;
 use crate::session::memory::Held;
+use crate::session::online_change::of_refusal;
 use crate::session::{Context, functions};
 use crate::tables::{self, INFORMATION_SCHEMA, PG_CATALOG};
 use std::sync::{Arc, Mutex};
@@ -54,6 +55,9 @@ impl TableSource {
             .as_mut()
             .ok_or_else(|| Error::new(SqlState::INVALID_TRANSACTION_STATE, "the transaction has ended"))?;
         let answer = call(open);
+        if open.has_changed_schema() {
+            open.check_postponed().map_err(of_refusal)?;
+        }
         let counted = lock(&self.memory).resize(open.memory_bytes());
         if counted.is_err() {
             open.discard_unsaved();

@@ -16,6 +16,7 @@ mod extended;
 mod freshness;
 pub(crate) mod functions;
 pub(crate) mod memory;
+pub(crate) mod online_change;
 mod portal;
 mod replay;
 mod schema_change;
@@ -77,6 +78,7 @@ pub(crate) struct Session<'w> {
     confirmed_at: Instant,
     /// How many of its transactions in a row have migrated rows, and then conflicted.
     schema_conflicts: u32,
+    compiler: schema_change::SessionCompiler,
 }
 
 /// A unit of work.
@@ -128,6 +130,7 @@ impl<'w> Session<'w> {
             output_memory: context.hold(),
             confirmed_at: runtime::now(),
             schema_conflicts: 0,
+            compiler: schema_change::SessionCompiler::new(context.hold()),
             portals: Portals::new(context.memory.clone()),
             context: Arc::new(context),
             credential: session,

@@ -145,7 +145,6 @@ impl Session<'_> {
     /// The snapshot, to plan a statement in.
     pub(super) fn snapshot(&mut self, mode: Mode) -> Result<TableSource> {
         self.apply_gathered()?;
-        self.transaction.schema_change.as_ref().map_or(Ok(()), SchemaChange::refuse_if_postponed)?;
         if let Some(source) = &mut self.transaction.snapshot {
             source.refresh();
             return Ok(source.clone());
@@ -222,9 +221,7 @@ impl Session<'_> {
     pub(super) fn commit(&mut self) -> Result<()> {
         self.transaction.block = Block::None;
         self.apply_gathered()?;
-        // Postponed DDL has made all portals hold their rows.
-        let is_postponed = self.transaction.schema_change.as_ref().is_some_and(SchemaChange::is_postponed);
-        if self.portals.has_holdable() && !is_postponed {
+        if self.portals.has_holdable() {
             self.snapshot_to_run(Mode::ReadWrite)?;
             self.portals.hold_holdable(self.context.held_bytes_max())?;
         }

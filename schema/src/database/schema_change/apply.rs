@@ -6,6 +6,7 @@
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::diff::Difference;
+use super::held::{self, HeldCommit};
 use super::module_change::ModuleChange;
 use super::progress::ProgressReport;
 use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
@@ -36,6 +37,8 @@ type Place<'a> = (&'a Node, DatabaseId, &'a ProgressReport);
 #[derive(Clone, Copy)]
 enum Goal<'a> {
     Text(&'a str, &'a ModuleChange),
+    /// The text of a transaction's DDL, and its writes.
+    WithWrites(&'a str, &'a HeldCommit),
     /// Today's text, with plain records where no field is encrypted.
     Unseal,
     /// As `Unseal`, with all other records and their indexes under this generation.
@@ -92,6 +95,16 @@ pub(super) fn apply_within<'f>(
     })
 }
 
+/// Applies the DDL of a transaction in one commit with its writes.
+pub(super) async fn apply_with(
+    place: Place<'_>,
+    sdl: &str,
+    options: &ApplyOptions,
+    writes: &HeldCommit,
+) -> Result<Applied, Error> {
+    reach(place, Goal::WithWrites(sdl, writes), options).await
+}
+
 /// Seals all records again and rebuilds the blind indexes, unless that was done with `generation` or a later one.
 pub(in crate::database) async fn reseal(
     place: Place<'_>,
@@ -136,7 +149,11 @@ fn reach<'f>(place: Place<'f>, goal: Goal<'f>, options: &'f ApplyOptions) -> Box
     })
 }
 
-impl Goal<'_> {
+impl<'a> Goal<'a> {
+    fn writes(self) -> Option<&'a HeldCommit> {
+        if let Goal::WithWrites(_, writes) = self { Some(writes) } else { None }
+    }
+
     fn target(self, stored: Option<&Catalog>, options: &ApplyOptions) -> Result<Catalog, Vec<sdl::SchemaError>> {
         let none = Catalog::default();
         let previous = stored.unwrap_or(&none);
@@ -146,6 +163,7 @@ impl Goal<'_> {
                 module.apply(sdl::redeclare::declare_again(sdl, previous, dropped), previous)
             }
             (Goal::Text(sdl, module), None) => module.apply(sdl::declare(sdl, stored), previous),
+            (Goal::WithWrites(sdl, _), _) => ModuleChange::Keep.apply(sdl::declare(sdl, stored), previous),
             (Goal::Unseal, _) if sealing::has_needless_seal(previous) => sdl::resealed(previous, in_use),
             (Goal::Reseal(newer), _) if previous.is_sealed() && newer > in_use => sdl::resealed(previous, newer),
             (Goal::Unseal | Goal::Reseal(_), _) => Ok(previous.clone()),
@@ -185,13 +203,14 @@ async fn try_apply(
     gate::check(&changes, (&previous, &last), options)?;
     access::check_applicable((node, database), &mut transaction, &stage.target).await?;
     validate::check_empty(&mut transaction, database, &previous, &options.must_be_empty).await.map_err(refused)?;
-    let builds = transition::needs_backfill(&previous, &stage.target);
+    let held_writes = goal.writes().map(|writes| announce(&mut transaction, writes, &last)).transpose()?;
+    let builds = transition::needs_backfill(&previous, &stage.target) || held_writes.is_some();
     let has_backfill = builds || last.version != stage.target.version;
     if has_backfill {
         sealing::check_readable(&transaction, database, &stage.target)?;
     }
     let legacy = if builds { compatibility::legacy_transitional(node, &previous, &stage.target).await? } else { None };
-    let build = Build { dual_writes: legacy.is_none(), ..build_of(previous, stage, options) };
+    let build = Build { dual_writes: legacy.is_none(), held_writes, ..build_of(previous, stage, options) };
     let changes = try_on_records(place, &build, &differences, options).await?.unwrap_or(changes);
     if options.dry_run {
         return Ok(Attempt::Done(Applied { version: last.version, changes, backfilled: 0 }));
@@ -213,7 +232,7 @@ async fn try_apply(
         apply_at_once((node, database), &mut transaction, &pending, &build).await?;
     }
     match commit::commit_internal(transaction, deadline).await {
-        Ok(()) => run_stored(place, &last, changes).await,
+        Ok(()) => run_stored(place, &last, changes, goal.writes()).await,
         Err(vivarium_consensus::Error::Conflict) => Ok(Attempt::Retry),
         Err(vivarium_consensus::Error::UnknownOutcome) => {
             *unconfirmed = Some(changes);
@@ -258,6 +277,16 @@ fn first_stage<'o>(
     Ok(Some((stage, differences)))
 }
 
+/// Prepares the first commit of a change that ends with `last` and these writes. Returns their token.
+fn announce(transaction: &mut Transaction, writes: &HeldCommit, last: &Catalog) -> Result<u64, Error> {
+    // A change that was rolled back meanwhile has used up IDs.
+    if writes.collections != last.collections {
+        return Err(vivarium_consensus::Error::Conflict.into());
+    }
+    transaction.require_level(held::LEVEL)?;
+    Ok(writes.token)
+}
+
 async fn refuse_outdated(
     transaction: &mut Transaction,
     database: DatabaseId,
@@ -283,6 +312,7 @@ fn build_of(previous: Catalog, Stage { target, later }: Stage<'_>, options: &App
         must_be_empty: options.must_be_empty.clone(),
         later: later.to_vec(),
         is_continuation: false,
+        held_writes: None,
     }
 }
 
@@ -323,8 +353,9 @@ async fn run_stored(
     (node, database, report): Place<'_>,
     last: &Catalog,
     changes: Vec<Change>,
+    writes: Option<&HeldCommit>,
 ) -> Result<Attempt, Error> {
-    match finish(node, database, report).await? {
+    match finish(node, database, report, writes).await? {
         Finished::Built(backfilled) if is_applied(node, database, last).await? => {
             Ok(Attempt::Done(Applied { version: last.version, changes, backfilled }))
         }

@@ -1,12 +1,13 @@
 //! A schema change inside an open transaction: the records are migrated among its writes, and the catalog is stored
 //! with its commit. The reasons are in docs/decisions/0057-transactional-ddl.md.
 //!
-//! Invariant: after each edit, all that the transaction sees conforms to the edited catalog. The ranges that a migration
-//! has read are in the read set, so no record commits unmigrated.
+//! Invariant: after each edit, all that the transaction sees conforms to the edited catalog, unless the migration is
+//! postponed. The ranges that a migration has read are validated by the commit, so no record commits unmigrated.
 
 use super::backfill::{link, records};
 use super::catalog_history::{self, CommittedMigration};
 use super::catalog_store::{self, PendingChange};
+use super::migrated::Migrated;
 use super::record_migrator::{InvalidDocument, RecordMigrator};
 use super::{Error, access, gate, transition};
 use crate::catalog::{Collection, Conversion, Logic};
@@ -15,10 +16,10 @@ use crate::database::compiled_schema::CompiledSchema;
 use crate::database::functions::Reported;
 use crate::migrate::{Migration, Violation};
 use crate::write::Sequences;
-use crate::{ApiError, Catalog, Code, blind_keys, meta, sdl};
+use crate::{ApiError, Catalog, Code, blind_keys, meta};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use vivarium_consensus::{Error as NodeError, FeatureLevel, Transaction};
+use vivarium_consensus::{Error as NodeError, FeatureLevel, ReadSet, Transaction};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::{Runtime, mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
@@ -84,6 +85,10 @@ pub(crate) struct BufferedChange {
     pub(crate) sequences: Sequences,
     /// The written records as they were after the last edit. Triggers see only later changes.
     pub(crate) reported: Reported,
+    /// Why the records of `migrated` do not fit into the transaction. They are then as the snapshot has them, and only an
+    /// online change can commit.
+    pub(crate) postponed: Option<String>,
+    pub(super) migrated: Migrated,
     migrations: Vec<Arc<CommittedMigration>>,
     /// An edit has read the records of a collection that others can write, if only to index them.
     has_read_records: bool,
@@ -109,6 +114,8 @@ impl BufferedChange {
             base,
             sequences: database.inner.sequences.clone(),
             reported: Reported::default(),
+            postponed: None,
+            migrated: Migrated::default(),
             migrations: Vec::new(),
             has_read_records: false,
             drop_collections: Vec::new(),
@@ -121,17 +128,22 @@ impl BufferedChange {
         self.has_read_records || !self.migrations.is_empty()
     }
 
-    /// Makes an edit. After a failure, the transaction has a part of its writes.
+    /// Refuses reads of the collections whose migration is postponed.
+    pub(crate) fn refuse_unmigrated(&self, database: DatabaseId, reads: &ReadSet) -> Result<(), SchemaRefusal> {
+        let read = self.migrated.among(database, reads).filter(|_| !mutant("unmigrated-records-are-read"));
+        read.map_or(Ok(()), |name| Err(super::held::uses_migrated(name)))
+    }
+
+    /// Changes the schema to its successor `target`. After a failure, the transaction has a part of its writes.
     pub(crate) async fn edit(
         &mut self,
         database: &Database,
         transaction: &mut Transaction,
-        edit: SchemaEdit<'_>,
+        mut target: Catalog,
+        records_max: usize,
         now_micros: i64,
     ) -> Result<(), SchemaRefusal> {
         let (id, previous) = (database.id(), self.schema.catalog.clone());
-        let known = (previous.version > 0).then_some(&*previous);
-        let mut target = sdl::declare(edit.sdl, known).map_err(Error::Schema)?;
         gate::check_step(&previous, &target)?;
         let is_created = |(collection, field): &(CollectionId, FieldId)| {
             self.sequences.is_uncommitted(*collection, *field) || !is_numbered(&previous, (*collection, *field))
@@ -143,7 +155,6 @@ impl BufferedChange {
         access::check_applicable((database.node(), id), transaction, &target).await?;
         let migration = Migration { previous: &previous, target: &target, lossy: false };
         let to_migrate = transition::tightened(&previous, &target);
-        self.record_migration(database, transaction, migration, &to_migrate).await?;
         self.sequences.store_uncommitted(transaction).await;
         let migrator = Migrator {
             database: id,
@@ -151,10 +162,7 @@ impl BufferedChange {
             to_migrate: &to_migrate,
             clock: (database.node().runtime(), now_micros),
         };
-        migrator.check_sizes(transaction, edit.records_max).await?;
-        self.has_read_records |= migrator.collections().iter().any(|it| self.base.catalog.collection(it.id).is_some());
-        migrator.migrate_records(transaction).await?;
-        migrator.convert_links(transaction).await?;
+        self.migrate(database, transaction, &migrator, records_max).await?;
         catalog_store::carry_sequences(transaction, id, &target).await?;
         self.sequences = self.sequences.with_uncommitted(transaction, self.base.catalog.version, created).await?;
         self.drop_collections.extend(transition::dropped_collections(&previous, &target));
@@ -167,6 +175,9 @@ impl BufferedChange {
 
     /// Refuses the edits, taken together, if they break what DDL may not.
     pub(crate) fn check(&self) -> Result<(), ApiError> {
+        if let Some(reason) = &self.postponed {
+            return Err(ApiError::new(Code::PreconditionFailed, format!("Only an online change can commit. {reason}")));
+        }
         let changes = gate::unasked(&self.base.catalog, &self.schema.catalog);
         if changes.is_empty() {
             return Ok(());
@@ -212,6 +223,51 @@ impl BufferedChange {
             catalog_store::put_pending(transaction, id, &pending);
         }
         Ok(())
+    }
+
+    /// Whether an edit has dropped an index.
+    pub(super) fn drops(&self, index: IndexId) -> bool {
+        self.drop_indexes.contains(&index)
+    }
+
+    /// Migrates the records of an edit. From the first edit that is too large on, only those of new collections.
+    async fn migrate(
+        &mut self,
+        database: &Database,
+        transaction: &mut Transaction,
+        migrator: &Migrator<'_>,
+        records_max: usize,
+    ) -> Result<(), SchemaRefusal> {
+        let read = Vec::from_iter(migrator.collections().iter().map(|collection| collection.id));
+        self.has_read_records |= read.iter().any(|id| self.base.catalog.collection(*id).is_some());
+        self.migrated.add(&self.base.catalog, migrator.migration, &read);
+        if self.postponed.is_none() {
+            let attempt = transaction.begin_subtransaction();
+            match self.migrate_all(database, transaction, migrator, records_max).await {
+                Err(SchemaRefusal::TooLarge(reason)) => self.postponed = Some(reason),
+                migrated => {
+                    transaction.keep(attempt);
+                    return migrated;
+                }
+            }
+            transaction.undo(attempt);
+        }
+        let new = migrator.collections().into_iter().filter(|each| self.migrated.name(each.id).is_none());
+        let new = Vec::from_iter(new);
+        migrator.migrate_records(transaction, &new).await
+    }
+
+    async fn migrate_all(
+        &mut self,
+        database: &Database,
+        transaction: &mut Transaction,
+        migrator: &Migrator<'_>,
+        records_max: usize,
+    ) -> Result<(), SchemaRefusal> {
+        self.record_migration(database, transaction, migrator.migration, migrator.to_migrate).await?;
+        migrator.check_sizes(transaction, records_max).await?;
+        migrator.migrate_records(transaction, &migrator.collections()).await?;
+        Ok(migrator.convert_links(transaction).await?)
     }
 
     /// Keeps what readers of history need to show the older versions of the records in the new schema.
@@ -280,8 +336,12 @@ impl Migrator<'_> {
         Ok(())
     }
 
-    async fn migrate_records(&self, transaction: &mut Transaction) -> Result<(), SchemaRefusal> {
-        for collection in self.collections() {
+    async fn migrate_records(
+        &self,
+        transaction: &mut Transaction,
+        collections: &[&Collection],
+    ) -> Result<(), SchemaRefusal> {
+        for collection in collections {
             let migrator = RecordMigrator::new(self.database, self.migration, self.clock, |id| id == collection.id);
             let mut rest = Some(key::documents(self.database, collection.id));
             while let Some(rows) = next_rows(transaction, Space::Document, &mut rest).await? {

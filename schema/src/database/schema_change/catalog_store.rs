@@ -70,6 +70,9 @@ pub(super) struct Build {
     /// An earlier stage of the change is applied already.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_continuation: bool,
+    /// The target is applied only together with the writes that have this token. Their node keeps them in memory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) held_writes: Option<u64>,
 }
 
 impl Build {
@@ -86,6 +89,7 @@ impl Build {
             must_be_empty: Vec::new(),
             later: Vec::new(),
             is_continuation: false,
+            held_writes: None,
         }
     }
 

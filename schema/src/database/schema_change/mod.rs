@@ -1,5 +1,5 @@
 //! Online schema changes: `diff` -> `gate` -> `validate` -> `apply` -> `runner` -> `backfill`, with `dual_write` for concurrent
-//! writes. `buffered` makes a change inside an open transaction instead.
+//! writes. `buffered` makes a change inside an open transaction instead; `held` keeps its other writes if that goes online.
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
 mod access;
@@ -13,7 +13,9 @@ mod compatibility;
 mod diff;
 mod dual_write;
 mod gate;
+mod held;
 mod keys;
+mod migrated;
 mod module_change;
 mod pairs;
 mod progress;
@@ -51,6 +53,7 @@ pub(super) use dual_write::{dual_write, written_records};
 
 pub use apply::apply;
 pub use buffered::{SchemaEdit, SchemaRefusal};
+pub use held::HeldWrites;
 pub use progress::{Progress, ProgressReport, RunningChange, SchemaChangeStep};
 pub use runner::resume;
 

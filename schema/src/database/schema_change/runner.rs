@@ -5,6 +5,7 @@
 use super::access;
 use super::backfill::{BATCH_TIMEOUT, Backfill, BackfillError, Task, deadline};
 use super::catalog_store::{self, Build, PendingChange};
+use super::held::HeldCommit;
 use super::progress::ProgressReport;
 use super::record_migrator::RecordMigrator;
 use super::{Error, compatibility, stage, transition, validate};
@@ -13,12 +14,16 @@ use crate::commit;
 use crate::commit::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
 use crate::sdl::SchemaError;
-use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node};
-use vivarium_storage::runtime::{BoxFuture, mutant};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node, Transaction};
+use vivarium_storage::runtime::{self, BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
 pub(super) const TRIES_MAX: u32 = 8;
+/// How often a node looks whether a change has ended that only another can finish.
+const HELD_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The outcome of a change.
 pub(super) enum Finished {
@@ -38,7 +43,7 @@ pub fn resume<'f>(
     report: &'f ProgressReport,
 ) -> BoxFuture<'f, Result<(), Error>> {
     Box::pin(async move {
-        match finish(node, database, report).await? {
+        match finish(node, database, report, None).await? {
             Finished::Built(_) => {}
             Finished::RolledBack(sentence) => {
                 tracing::error!(%database, %sentence, "schema change rolled back")
@@ -59,6 +64,7 @@ pub(super) fn finish<'f>(
     node: &'f Node,
     database: DatabaseId,
     report: &'f ProgressReport,
+    writes: Option<&'f HeldCommit>,
 ) -> BoxFuture<'f, Result<Finished, Error>> {
     Box::pin(async move {
         let mut backfilled = 0;
@@ -85,9 +91,21 @@ pub(super) fn finish<'f>(
                 }
                 continue;
             };
+            let writes = writes.filter(|writes| build.held_writes == Some(writes.token));
+            if build.held_writes.is_some() && writes.is_none() && !mutant("change-ends-without-its-writes") {
+                await_or_give_up(node, database, version, (&pending, build)).await?;
+                continue;
+            }
             let outcome = run_backfill((node, database), &mut backfill, build).await;
             match outcome.and_then(|written| Ok((written, built(&pending, build)?))) {
                 Ok((_, switch)) if build.restores => switch_catalog(node, database, version, 0, &switch).await?,
+                Ok((written, switch)) if let Some(writes) = writes => {
+                    backfilled += written;
+                    if !switch_with(node, database, (version, build.target.version), &switch, writes).await? {
+                        switch_catalog(node, database, version, 0, &rolled_back(&pending, build)).await?;
+                        invalid = Some(NodeError::Conflict.into());
+                    }
+                }
                 Ok((written, switch)) => {
                     backfilled += written;
                     switch_catalog(node, database, version, build.target.version, &switch).await?;
@@ -117,6 +135,23 @@ pub(super) fn finish<'f>(
             }
         }
     })
+}
+
+/// For a change that ends with the writes of a transaction: waits while their node may still have them, and otherwise
+/// rolls it back.
+async fn await_or_give_up(
+    node: &Node,
+    database: DatabaseId,
+    version: Version,
+    (pending, build): (&PendingChange, &Build),
+) -> Result<(), Error> {
+    let other = pending.runner.filter(|runner| *runner != node.status().node);
+    if node.members()?.iter().any(|member| Some(member.node) == other && member.active != Some(false)) {
+        runtime::sleep(HELD_POLL_INTERVAL).await;
+        return Ok(());
+    }
+    tracing::info!(%database, "rolling back the schema change of a transaction that has ended");
+    switch_catalog(node, database, version, 0, &rolled_back(pending, build)).await
 }
 
 /// Ignores `Superseded` and `DiskFull`, so that the caller reloads the pending change and goes on.
@@ -209,6 +244,7 @@ fn rolled_back(pending: &PendingChange, build: &Build) -> CatalogSwitch {
         must_be_empty: Vec::new(),
         later: Vec::new(),
         is_continuation: false,
+        held_writes: None,
     };
     let pending = PendingChange { build: Some(build), drop_collections, drop_indexes, runner: pending.runner };
     CatalogSwitch { catalog: transition::transitional(migration), pending }
@@ -228,31 +264,65 @@ async fn switch_catalog(
     switch: &CatalogSwitch,
 ) -> Result<(), Error> {
     let switched = transact_internal(node, step_options(), |InternalAttempt { transaction, .. }| {
+        Box::pin(write_switch(transaction, (node, database), (version, history_version), switch))
+    });
+    Ok(switched.await.map(drop)?)
+}
+
+/// As [`switch_catalog`], together with the writes of a transaction. Returns false if what that has read has changed.
+async fn switch_with(
+    node: &Node,
+    database: DatabaseId,
+    versions: (Version, u32),
+    switch: &CatalogSwitch,
+    writes: &HeldCommit,
+) -> Result<bool, Error> {
+    let options = step_options().on_unknown_outcome(OnUnknownOutcome::Resolve);
+    let switched = transact_internal(node, options, |InternalAttempt { transaction, .. }| {
         Box::pin(async move {
-            let build = match catalog_store::pending(transaction, database).await? {
-                Some((pending, found)) if found == version => pending.build,
-                _ => return Ok(()),
-            };
-            if let Some(build) = build.filter(|_| history_version > 0) {
-                match validate::check_empty(transaction, database, &build.previous, &build.must_be_empty).await {
-                    Err(BackfillError::Consensus(error)) => return Err(error),
-                    // The next run of the backfill finds the record too, and rolls the change back.
-                    Err(_) => return Ok(()),
-                    Ok(()) => {}
-                }
-                access::activate((node, database), transaction, (&build.previous, &switch.catalog), &build.actor)?;
+            if !writes.is_current(transaction).await? {
+                return Ok(None);
             }
-            catalog_store::carry_sequences(transaction, database, &switch.catalog).await?;
-            let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
-            catalog_store::put_catalog(transaction, database, &catalog).await?;
-            if history_version > 0 {
-                catalog_store::put_history(transaction, database, &switch.catalog, node.runtime().now_micros())?;
+            let is_due = write_switch(transaction, (node, database), versions, switch).await?;
+            if is_due {
+                writes.write(transaction);
             }
-            catalog_store::put_pending(transaction, database, &switch.pending);
-            Ok(())
+            Ok(Some(is_due))
         })
     });
-    Ok(switched.await?)
+    let switched = switched.await?;
+    writes.is_committed.store(switched == Some(true), Ordering::Relaxed);
+    Ok(switched.is_some())
+}
+
+/// Writes a catalog switch. Returns false if it is not due.
+async fn write_switch(
+    transaction: &mut Transaction,
+    (node, database): (&Node, DatabaseId),
+    (version, history_version): (Version, u32),
+    switch: &CatalogSwitch,
+) -> Result<bool, NodeError> {
+    let build = match catalog_store::pending(transaction, database).await? {
+        Some((pending, found)) if found == version => pending.build,
+        _ => return Ok(false),
+    };
+    if let Some(build) = build.filter(|_| history_version > 0) {
+        match validate::check_empty(transaction, database, &build.previous, &build.must_be_empty).await {
+            Err(BackfillError::Consensus(error)) => return Err(error),
+            // The next run of the backfill finds the record too, and rolls the change back.
+            Err(_) => return Ok(false),
+            Ok(()) => {}
+        }
+        access::activate((node, database), transaction, (&build.previous, &switch.catalog), &build.actor)?;
+    }
+    catalog_store::carry_sequences(transaction, database, &switch.catalog).await?;
+    let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };
+    catalog_store::put_catalog(transaction, database, &catalog).await?;
+    if history_version > 0 {
+        catalog_store::put_history(transaction, database, &switch.catalog, node.runtime().now_micros())?;
+    }
+    catalog_store::put_pending(transaction, database, &switch.pending);
+    Ok(true)
 }
 
 /// Deletes the rows of dropped collections and indexes.

@@ -38,7 +38,16 @@ impl<'t> Stage<'t> {
         Ok(stage)
     }
 
-    /// The catalog that the last stage applies. Refuses the later steps as the first would be.
+    /// The catalog that the last stage applies.
+    pub(super) fn last(&self) -> Result<Catalog, Error> {
+        let (mut applied, mut next) = end(&self.target, self.later).map_err(Error::Schema)?;
+        while let Some(stage) = next {
+            (applied, next) = end(&stage.target, stage.later).map_err(Error::Schema)?;
+        }
+        Ok(applied)
+    }
+
+    /// As [`Stage::last`]. Refuses the later steps as the first would be.
     pub(super) async fn check_later(
         &self,
         (node, database): (&Node, DatabaseId),

@@ -14,6 +14,7 @@ pub mod fixture;
 mod keys;
 mod memory_figure;
 mod migrations;
+mod online_migrations;
 mod places;
 mod points;
 mod protections;
@@ -46,6 +47,15 @@ fn planted_bugs_are_detected() {
         (
             "transaction-forgets-its-migrations",
             "sql::schema_transactions::history_is_shown_in_the_schema_that_a_transaction_has_made",
+        ),
+        (
+            "held-entries-keep-their-index-ids",
+            "sql::online_migrations::a_migration_beside_a_writer_commits_with_the_rows_of_its_other_tables",
+        ),
+        ("held-writes-are-not-validated", "sql::online_migrations::a_migration_that_fails_online_leaves_no_row_of_the_tool"),
+        (
+            "unmigrated-records-are-read",
+            "sql::online_migrations::a_table_that_is_too_large_for_one_commit_is_changed_with_the_row_of_the_tool",
         ),
         ("column-type-not-enforced", "sql::declarations::graphql_obeys_the_types_and_gets_the_defaults"),
         ("stale-spelling-is-shown", "sql::values::an_export_and_an_undrop_keep_spellings_and_both_kinds_of_null"),

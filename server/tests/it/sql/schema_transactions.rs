@@ -8,7 +8,7 @@ const ROWS: &str = "SELECT * FROM accounts ORDER BY id";
 
 /// Asserts that the records fit the schema, and the indexes the records.
 #[track_caller]
-fn assert_consistent(server: &SqlServer) {
+pub(super) fn assert_consistent(server: &SqlServer) {
     let verified = data(&server.post("/admin/graphql", None, &query("{ verify { problems } }")));
     assert_eq!(verified["verify"]["problems"], json!([]));
 }
@@ -82,6 +82,7 @@ fn no_concurrent_write_escapes_a_migration() {
     let server = SqlServer::start();
     let (mut session, mut other) = (server.session(ACCOUNTS), server.session("CREATE TABLE log (n int)"));
     session.run("BEGIN; INSERT INTO log VALUES (1); ALTER TABLE accounts ADD level int NOT NULL DEFAULT 1");
+    session.run("UPDATE accounts SET level = 2 WHERE id = 1");
     other.run("INSERT INTO accounts VALUES (4, 4)");
     session.fails("COMMIT", "40001");
 
@@ -102,28 +103,6 @@ fn no_concurrent_write_escapes_a_migration() {
     session.run("BEGIN; CREATE TABLE b (n int)");
     other.run("CREATE TABLE c (n int)");
     session.fails("COMMIT", "40001");
-    assert_consistent(&server);
-}
-
-#[test]
-fn a_table_that_is_too_large_is_changed_online_or_not_at_all() {
-    const REWRITE: &str = "ALTER TABLE blobs ADD n int NOT NULL DEFAULT 1";
-    let server = SqlServer::start();
-    let mut session = server.session("CREATE TABLE blobs (body text); CREATE TABLE log (n int)");
-    for _ in 0..2 {
-        session.run("INSERT INTO blobs SELECT repeat('x', 500000) FROM generate_series(1, 18)");
-    }
-    let refusal = session.query(&format!("INSERT INTO log VALUES (1); {REWRITE}"));
-    assert_eq!(refusal.code(), "0A000");
-    assert!(refusal.report(b'E', b'H').contains("outside a transaction block"));
-    session.run(&format!("BEGIN; CREATE TABLE a (n int); SAVEPOINT s; {REWRITE}"));
-    session.fails("INSERT INTO log VALUES (2)", "0A000");
-    session.run("ROLLBACK TO s; INSERT INTO log VALUES (3); ALTER TABLE blobs ADD note text; COMMIT");
-    session.fails("SELECT n FROM blobs", "42703");
-    session.run(&format!("BEGIN; DROP TABLE a; {REWRITE}; CREATE INDEX ON blobs (n); COMMIT"));
-    assert_eq!(session.rows("SELECT sum(n), (SELECT sum(n) FROM log) FROM blobs WHERE n = 1"), "36|3");
-    session.fails("SELECT * FROM a", "42P01");
-    session.run("INSERT INTO log VALUES (4); DROP TABLE blobs");
     assert_consistent(&server);
 }
 
@@ -166,7 +145,7 @@ fn a_migration_that_a_busy_table_starves_is_told_the_way_out() {
     let server = SqlServer::start();
     let (mut session, mut other) = (server.session(ACCOUNTS), server.session("CREATE TABLE log (n int)"));
     for attempt in 1..=10 {
-        session.run("BEGIN; INSERT INTO log VALUES (1); CREATE INDEX ON accounts (balance)");
+        session.run("BEGIN; CREATE INDEX ON accounts (balance); INSERT INTO log SELECT max(id) FROM accounts");
         other.run("UPDATE accounts SET balance = balance + 1");
         let answer = session.query("COMMIT");
         assert_eq!(answer.code(), if attempt < 10 { "40001" } else { "0A000" });
