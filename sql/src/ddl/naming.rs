@@ -57,7 +57,7 @@ impl Schema {
         let (item, stems) = (self.definition(type_name).expect("names are in sync with the SDL"), self.stems());
         first_free(wanted, |name| {
             (is_free_member(item, name) || replaced.iter().any(|each| each == name))
-                && !stems.contains(&format!("{type_name}{}", capitalize(name)))
+                && relation_stems(type_name, name).iter().all(|stem| !stems.contains(stem))
         })
     }
 
@@ -131,7 +131,7 @@ impl Schema {
         Ok(())
     }
 
-    /// The prefixes of generated API type names: each type's name, alone and followed by each of its relations.
+    /// The prefixes of generated API type names: each type's name, alone and with each of its relations and keys.
     fn stems(&self) -> BTreeSet<String> {
         let definitions = &self.outline.definitions;
         let collections = definitions.iter().filter(|item| item.directive("collection").is_some());
@@ -140,10 +140,21 @@ impl Schema {
         for item in definitions {
             stems.extend(texts(item.argument("rename", "from")).into_iter().chain([item.name.clone()]));
             let relations = item.members.iter().filter(|member| collections.contains(named_type(member)));
-            stems.extend(relations.map(|member| format!("{}{}", item.name, capitalize(&member.name))));
+            stems.extend(relations.flat_map(|member| relation_stems(&item.name, &member.name)));
+            for key in item.directives.iter().filter(|directive| directive.name == "unique") {
+                let parts = String::from_iter(texts(key.argument("fields")).iter().map(|field| capitalize(field)));
+                stems.extend(["", "Key"].map(|suffix| format!("{}{parts}{suffix}", item.name)));
+            }
         }
         stems
     }
+}
+
+/// What a type and one of its relations make generated names begin with.
+fn relation_stems(type_name: &str, field: &str) -> [String; 4] {
+    let field = capitalize(field);
+    let stem = format!("{type_name}{field}");
+    [format!("{stem}Create"), format!("{stem}Update"), format!("{type_name}CreateWithout{field}"), stem]
 }
 
 /// `order_lines` to `orderLines`. `fallback` is prepended to a name that does not start with a letter.

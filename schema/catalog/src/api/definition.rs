@@ -57,6 +57,9 @@ impl TypeNames {
     pub(super) fn of(definitions: &[Definition]) -> TypeNames {
         TypeNames(definitions.iter().map(|definition| definition.name.clone()).collect())
     }
+    pub(super) fn extend(&mut self, names: impl IntoIterator<Item = String>) {
+        self.0.extend(names);
+    }
     /// The name, with underscores appended while it is taken.
     pub(super) fn unused(&self, name: &str) -> String {
         let mut name = name.to_owned();

@@ -1,9 +1,13 @@
 //! API types for writes: keys, create and update inputs, and inputs of embedded values.
 
 use super::collection::{target, value_type};
-use super::definition::{Definition, Form, Member, write_text};
+use super::definition::{Definition, Form, Member, TypeNames, write_text};
 use crate::Input;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Index, Scalar};
+use std::collections::BTreeMap;
+
+/// Between the name of a compound key's input and the ID of its index, until all other names are known.
+const UNSETTLED: char = '#';
 
 /// The API types for writing a collection.
 pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
@@ -113,6 +117,32 @@ pub(super) fn embedded(catalog: &Catalog, embedded: &Embedded) -> Definition {
     Definition::new(Form::Input, embedded.input_type(), members).by(&embedded.name)
 }
 
+/// Gives the inputs of compound keys their names. One whose name another type or an older key has gets underscores.
+pub(super) fn settle_key_names(catalog: &Catalog, definitions: &mut [Definition]) {
+    let index = |name: &str| name.split_once(UNSETTLED)?.1.parse::<u32>().ok();
+    let mut keys = Vec::from_iter(definitions.iter().filter_map(|each| Some((index(&each.name)?, each.name.clone()))));
+    if keys.is_empty() {
+        return;
+    }
+    keys.sort();
+    let mut taken = TypeNames::of(definitions);
+    taken.extend(super::shared::reserved(catalog).into_keys());
+    let mut settled = BTreeMap::new();
+    for (_, provisional) in keys {
+        let name = taken.unused(provisional.split(UNSETTLED).next().unwrap_or_default());
+        taken.extend([name.clone()]);
+        settled.insert(provisional, name);
+    }
+    for definition in definitions.iter_mut().filter(|each| matches!(each.form, Form::Input | Form::OneOf)) {
+        let types = definition.members.iter_mut().map(|member| &mut member.of);
+        for name in types.chain([&mut definition.name]) {
+            if let Some(given) = settled.get(name.as_str()) {
+                name.clone_from(given);
+            }
+        }
+    }
+}
+
 fn keys(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     let mut members = vec![Member::new("id", "ID")];
     let mut compound = Vec::new();
@@ -127,7 +157,7 @@ fn keys(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
         }
         let parts = collection.key_parts(catalog, index).into_iter().zip(types);
         let parts = parts.map(|(part, of)| Member::new(part, format!("{of}!"))).collect();
-        let of = collection.compound_key_type(catalog, index);
+        let of = format!("{}{UNSETTLED}{}", collection.compound_key_type(catalog, index), index.id.0);
         members.push(Member::new(name, &of));
         compound.push(Definition::new(Form::Input, of, parts).by(&collection.name));
     }

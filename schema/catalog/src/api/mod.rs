@@ -226,5 +226,6 @@ fn record_types(catalog: &Catalog) -> Vec<Definition> {
     definitions.extend(filter::definitions());
     definitions.extend(spatial::filters(catalog));
     definitions.extend(function::inputs(catalog));
+    input::settle_key_names(catalog, &mut definitions);
     definitions
 }

@@ -27,6 +27,7 @@ mod search;
 mod sessions;
 mod settings;
 mod sign_in;
+mod tool_statements;
 mod transactions;
 mod undrop;
 pub mod values;
