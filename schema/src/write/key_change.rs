@@ -120,7 +120,18 @@ fn holds(ty: &str, value: ValueRef<'_>) -> bool {
         (ValueRef::Int(number), "integer") => i32::try_from(number).is_ok(),
         (ValueRef::String(text), _) => {
             let length = ty.strip_suffix(')').and_then(|ty| ty.split_once('(')?.1.parse::<usize>().ok());
-            !ty.starts_with("char") || length.is_none_or(|most| text.trim_end_matches(' ').chars().count() <= most)
+            let is_short = length.is_none_or(|most| text.trim_end_matches(' ').chars().count() <= most);
+            // The spaces at the end of a `character` are no part of its value.
+            !ty.starts_with("char") || is_short && !(ty.starts_with("character(") && text.ends_with(' '))
+        }
+        (ValueRef::Decimal(number), _) => {
+            let modifiers = ty.strip_prefix("numeric(").and_then(|rest| rest.strip_suffix(')')?.split_once(','));
+            let Some((Ok(digits), Ok(scale))) = modifiers.map(|(digits, scale)| (digits.parse::<u32>(), scale.parse::<u32>()))
+            else {
+                return true;
+            };
+            let whole_digits = number.trunc().mantissa().unsigned_abs().checked_ilog10().map_or(0, |power| power + 1);
+            number.normalize().scale() <= scale && whole_digits <= digits.saturating_sub(scale)
         }
         _ => true,
     }

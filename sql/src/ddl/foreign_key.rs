@@ -96,15 +96,19 @@ impl Schema {
         Ok(())
     }
 
-    /// Spells out the types of the foreign keys to a column, before its own type changes.
-    pub(super) fn pin_reference_types(&mut self, table: &str, column: &str) {
+    /// Spells out the types of the foreign keys to a column, before it gets the type `new`.
+    pub(super) fn pin_reference_types(&mut self, table: &str, column: &str, new: Type) -> Result<()> {
         let keys = self.references_to(table).filter(|(_, key)| key.target_columns.iter().any(|each| each == column));
         for (from, key) in Vec::from_iter(keys.map(|(from, key)| (from.clone(), key.clone()))) {
             // Links and embedded references have no directive, and follow their key.
             if let (Ok(field), Ok(types)) = (self.own_field(&from, &key.columns[0]), self.types(&from, &key.columns)) {
+                for (own, _) in key.columns.iter().zip(&key.target_columns).filter(|(_, there)| *there == column) {
+                    refuse_incompatible((own, self.column(&from, own)?.sql.ty), (column, new))?;
+                }
                 set_foreign_key_argument(self.member(&from, &field), "types", Some(one_or_list(&types)));
             }
         }
+        Ok(())
     }
 
     /// `None` where the reference says it all.
@@ -194,13 +198,7 @@ impl Schema {
         let mut pairs = Vec::new();
         for (column, target_column) in columns.iter().zip(target_columns) {
             let (here, there) = (self.column(table, column)?.sql.ty, self.column(&target, &target_column)?.sql.ty);
-            if !can_refer(here, there) {
-                let detail = format!(
-                    "Key columns \"{column}\" and \"{target_column}\" are of incompatible types: {here} and {there}."
-                );
-                return Err(Error::new(SqlState::DATATYPE_MISMATCH, "foreign key constraint cannot be implemented")
-                    .with_detail(detail));
-            }
+            refuse_incompatible((column, here), (&target_column, there))?;
             let at = self.tables[table].columns.iter().position(|slot| slot.sql.name == *column);
             pairs.push((at.expect("it was found above"), column.clone(), target_column));
         }
@@ -243,7 +241,10 @@ impl Schema {
         let is_whole = |columns: &[String]| columns.windows(key.columns.len()).any(|window| window == key.columns);
         let refuse = |what: &str| Err(Error::unsupported(format_args!("a foreign key over {what}")));
         if entry.foreign_keys.iter().any(|other| overlaps(&other.columns)) {
-            return refuse("a column of another foreign key");
+            return Err(Error::unsupported("a foreign key over a column of another foreign key").with_hint(
+                "A foreign key is one reference, which holds its columns. Let it have columns of its own, or refer to \
+                 a key of one column.",
+            ));
         }
         if entry.checks.iter().any(|check| overlaps(&check.columns)) {
             return refuse("a column that has a check");
@@ -320,13 +321,33 @@ impl Schema {
     }
 }
 
+/// Fails unless a column can refer to a key. Each comes with its type.
+fn refuse_incompatible((column, here): (&str, Type), (key, there): (&str, Type)) -> Result<()> {
+    use Type::*;
+    match (here, there) {
+        _ if can_refer(here, there) => Ok(()),
+        (Int2 | Int4 | Int8 | Numeric | Float4 | Float8, Float4 | Float8)
+        | (Int2 | Int4 | Int8, Numeric)
+        | (Date | Timestamp | TimestampTz, Date | Timestamp | TimestampTz) => {
+            Err(Error::unsupported(format_args!("a foreign key of type {here} to a key of type {there}"))
+                .with_hint(format!("Give \"{column}\" and \"{key}\" the same type.")))
+        }
+        _ => {
+            let detail = format!("Key columns \"{column}\" and \"{key}\" are of incompatible types: {here} and {there}.");
+            Err(Error::new(SqlState::DATATYPE_MISMATCH, "foreign key constraint cannot be implemented").with_detail(detail))
+        }
+    }
+}
+
 /// Whether a type with its modifier holds every value of another.
 fn holds(new: (Type, i32), (ty, modifier): (Type, i32)) -> bool {
     match new.0 {
         Type::Int2 | Type::Int4 | Type::Int8 => ty.is_integer() && ty.length() <= new.0.length(),
         Type::Text | Type::Varchar => {
-            matches!(ty, Type::Text | Type::Varchar) && (new.1 == NO_MODIFIER || (0..=new.1).contains(&modifier))
+            matches!(ty, Type::Text | Type::Varchar | Type::Bpchar)
+                && (new.1 == NO_MODIFIER || (0..=new.1).contains(&modifier))
         }
+        Type::Bpchar => ty == Type::Bpchar && modifier <= new.1,
         _ => new == (ty, modifier),
     }
 }

@@ -31,6 +31,7 @@ mod table;
 
 pub use print::print;
 pub use protection::Protections;
+pub use retype::TextCast;
 pub use sequence::Restart;
 
 use crate::tables::{SearchPath, Tables, names};
@@ -67,6 +68,8 @@ pub struct SchemaChangeStep {
     pub must_be_empty: Vec<Emptiness>,
     /// The error for a value that does not fit a column's new type, where that is not for being malformed or too long.
     pub unconvertible: Option<Error>,
+    /// The columns whose texts get another type.
+    pub casts: Vec<TextCast>,
 }
 
 /// A table whose values an edit would lose.
@@ -154,6 +157,7 @@ impl Draft {
             sdl,
             must_be_empty: self.schema.must_be_empty.clone(),
             unconvertible: self.schema.unconvertible.clone(),
+            casts: self.schema.casts.clone(),
         };
         texts.into_iter().map(step).collect()
     }

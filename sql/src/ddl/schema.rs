@@ -43,6 +43,9 @@ pub(super) struct Schema {
     pub(super) must_be_empty: Vec<Emptiness>,
     /// See [`super::SchemaChangeStep::unconvertible`].
     pub(super) unconvertible: Option<Error>,
+    pub(super) casts: Vec<super::TextCast>,
+    /// The name of its database; `None` for that of a dump.
+    pub(super) database: Option<String>,
     /// The code of its triggers.
     pub(super) module: Option<Module>,
     /// The notices of the current statement.

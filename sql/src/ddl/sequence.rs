@@ -195,6 +195,24 @@ impl Schema {
         Ok(())
     }
 
+    /// Takes its sequence from a column that gets a type other than an integer.
+    pub(super) fn release_sequence(&mut self, table: &str, column: &str) -> Result<()> {
+        let field = self.own_field(table, column)?;
+        let Some(mut numbering) = Numbering::of(self.member(table, &field)) else { return Ok(()) };
+        if numbering.kind != SequenceKind::Serial {
+            return Err(invalid("identity column type must be smallint, integer, or bigint"));
+        }
+        if self.member(table, &field).directive("autoIncrement").is_some() {
+            return Err(Error::unsupported(format_args!("this type for \"{column}\", which a sequence fills,"))
+                .with_hint("Drop its default first."));
+        }
+        let name = numbering.name.get_or_insert_with(|| names::constraint(table, [column], "seq"));
+        self.notices.push(format!("sequence \"{name}\" no longer belongs to column \"{column}\", and starts again"));
+        numbering.ty = numbering.ty.or(Some(self.column(table, column)?.sql.ty));
+        self.member(table, &field).remove_directive("sequence");
+        self.disown_sequence(names::split(table).0, &numbering)
+    }
+
     pub(super) fn has_sequence(&self, key: &str) -> bool {
         self.sequence(key).is_ok()
     }

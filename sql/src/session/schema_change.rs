@@ -8,9 +8,9 @@ use super::online_change::too_large;
 use super::sqlstate::{of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
 use super::{Context, Session, SessionStep};
-use crate::ddl::{DdlResult, Draft, Emptiness, Protections, Restart, SchemaChangeStep, invalid_schema};
+use crate::ddl::{DdlResult, Draft, Emptiness, Protections, Restart, SchemaChangeStep, TextCast, invalid_schema};
 use crate::port::message::Severity;
-use crate::scan::TableSource;
+use crate::scan::{TableScan, TableSource};
 use crate::write::{of_new_constraint, refuse_pending_references};
 use sqlparser::ast;
 use std::rc::Rc;
@@ -18,7 +18,7 @@ use vivarium_schema::ApiError;
 use vivarium_schema::database::Error as SchemaError;
 use vivarium_schema::interactive::{Interactive, Mode, SchemaEdit, SchemaRefusal, Violation};
 use vivarium_schema::sdl::Compiler;
-use vivarium_sql_engine::{Error, Result, SqlState};
+use vivarium_sql_engine::{Error, Result, Scan, SqlState};
 
 /// The most rows of a table that a statement validates, rewrites or indexes in a transaction: about a second of work.
 const ROWS_MAX: usize = 100_000;
@@ -199,11 +199,33 @@ impl Session<'_> {
             SchemaRefusal::Violated(violation, sentence) => {
                 let named = match (violation, step.unconvertible.clone()) {
                     (Violation::Unconvertible | Violation::TooLong, Some(error)) => Some(error.with_detail(&sentence)),
+                    (Violation::Unconvertible, None) if self.can_cast(&step.casts).unwrap_or(false) => Some(
+                        Error::unsupported("a change of type over texts that are not in the new type's usual form")
+                            .with_detail(&sentence)
+                            .with_hint("Rewrite them first: UPDATE ... SET column = column::new_type::text."),
+                    ),
                     _ => of_new_constraint(source, &step.sdl, violation, &sentence),
                 };
                 named.unwrap_or_else(|| of_violation(violation, sentence))
             }
         }
+    }
+
+    /// Whether there are such columns, and SQL's casts read all their committed texts.
+    fn can_cast(&self, casts: &[TextCast]) -> Result<bool> {
+        let context = &self.context;
+        let begun = Interactive::begin(&context.database, &self.credential, Mode::ReadOnly, context.deadline());
+        let source = TableSource::new(context.clone(), context.wait(begun)?);
+        for TextCast { table, column, to } in casts {
+            let table = source.schema.table(table)?;
+            let Some(at) = table.position(column) else { return Ok(false) };
+            for rows in TableScan::new(&source, table, &Scan { columns: vec![at], ..Scan::default() })? {
+                for value in rows?.into_iter().flatten() {
+                    value.cast(table.columns[at].sql.ty, *to, &source)?;
+                }
+            }
+        }
+        Ok(!casts.is_empty())
     }
 }
 

@@ -310,8 +310,10 @@ fn type_references(catalog: &Catalog, tables: &mut [Table], positions: &BTreeMap
         }
     }
     for (at, column, wanted) in &changes {
-        let sql = &mut tables[*at].columns[*column].sql;
-        (sql.ty, sql.modifier) = *wanted;
+        let column = &mut tables[*at].columns[*column];
+        (column.sql.ty, column.sql.modifier) = *wanted;
+        // Its padding is not stored.
+        column.is_ordered &= column.sql.ty != engine::Type::Bpchar;
     }
     !changes.is_empty()
 }

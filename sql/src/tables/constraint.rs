@@ -170,7 +170,8 @@ impl Column {
     pub(crate) fn absent_value(&self, placeholder: &Placeholder, step: usize) -> Result<Value> {
         let rest = self.steps[step..].iter().map(|step| &step.field);
         let part = placeholder.key.iter().find(|(path, _)| path.iter().eq(rest.clone()));
-        part.map_or(Ok(Value::Null), |(_, text)| Value::from_text(text, self.sql.ty, &Utc))
+        let Some((_, text)) = part else { return Ok(Value::Null) };
+        Value::from_text(text, self.sql.ty, &Utc)?.assign(self.sql.ty, &self.sql, &Utc)
     }
 }
 

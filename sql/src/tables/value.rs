@@ -46,6 +46,10 @@ impl Column {
                 match field.column_type() {
                     // These are stored without the spaces and the zeros at their end.
                     Some((ColumnType::Char | ColumnType::Numeric, _)) => value.assign(self.sql.ty, &self.sql, &Utc),
+                    // A foreign key shows its target's value in its own type.
+                    _ if !self.steps.is_empty() && matches!(self.sql.ty, Type::Bpchar | Type::Numeric) => {
+                        value.assign(self.sql.ty, &self.sql, &Utc)
+                    }
                     _ => Ok(value),
                 }
             }

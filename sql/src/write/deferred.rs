@@ -7,10 +7,11 @@ use super::target::Target;
 use super::violation::{dangling, still_referenced};
 use crate::scan::TableSource;
 use crate::session::sqlstate::of_failure;
-use crate::tables::{Column, Deferral, ForeignKey, ReferentialAction, Start, Table};
+use crate::tables::{Column, Content, Deferral, ForeignKey, ReferentialAction, Start, Table};
 use std::collections::BTreeSet;
+use vivarium_schema::catalog::ColumnType;
 use vivarium_schema::interactive::{AbsentKey, Dangling, Placeholder};
-use vivarium_sql_engine::{Error, Result, Row, SqlState, Utc, Value};
+use vivarium_sql_engine::{Error, Result, Row, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// A foreign key to the table that a statement writes.
@@ -243,6 +244,9 @@ fn absent_key(table: &Table, key: &ForeignKey, values: &[Value]) -> Result<Absen
         // 1.50 and 1.5 are one key.
         let is_fraction = matches!(value, Value::Numeric(_)) && text.contains('.');
         let text = if is_fraction { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text };
+        let key_type = if let Content::Value(field) = &column.content { field.column_type() } else { None };
+        let is_padded = column.sql.ty == Type::Bpchar || matches!(key_type, Some((ColumnType::Char, _)));
+        let text = if is_padded { text.trim_end_matches(' ').to_owned() } else { text };
         Ok((Vec::from_iter(column.steps.iter().map(|step| step.field)), text))
     };
     let mut parts = key.columns.iter().zip(values).map(part).collect::<Result<AbsentKey>>()?;

@@ -5,6 +5,7 @@ use super::deferred::undeferred;
 use super::target::Target;
 use super::violation::dangling;
 use crate::scan::{TableScan, document_id};
+use crate::tables::names::literal;
 use crate::tables::{Column, ForeignKey, Index, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,9 @@ use vivarium_schema::catalog::{Field, FieldKind, FileMember, Scalar};
 use vivarium_schema::spelling::{MEMBER, names};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
-use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, SqlState, Value};
+use vivarium_sql_engine::{
+    self as engine, Comparison, Error, Filter, NO_MODIFIER, Result, Row, Scan, SqlState, Type, Utc, Value,
+};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each foreign key of a table, the records that the values of its columns lead to.
@@ -149,7 +152,39 @@ impl Target<'_> {
         let target = self.source.schema.tables.of_collection(foreign_key.target).ok_or_else(denied)?;
         let columns = foreign_key.target_columns.iter().map(|name| target.position(name)).chain([target.id_column]);
         let columns: Vec<usize> = columns.collect::<Option<_>>().ok_or_else(denied)?;
+        let own = foreign_key.columns.iter().map(|at| &self.table.columns[*at].sql);
+        let pairs = Vec::from_iter(own.zip(columns.iter().map(|at| &target.columns[*at].sql)));
+        if pairs.iter().any(|(own, key)| is_spelled_apart(own, key)) {
+            return self.find_respelled((target, &columns), &pairs, keys);
+        }
         self.find(target, &columns, keys)
+    }
+
+    /// As [`Target::find`], for keys whose columns write equal values otherwise than the target's. `pairs` has both.
+    fn find_respelled(
+        &self,
+        (target, columns): (&Table, &[usize]),
+        pairs: &[(&engine::Column, &engine::Column)],
+        keys: BTreeSet<Row>,
+    ) -> Result<BTreeMap<Row, DocumentId>> {
+        let respelled = |key: &Row| -> Option<Row> {
+            key.iter().zip(pairs).map(|(value, (own, there))| respell(value, own, there)).collect()
+        };
+        let found = self.find(target, columns, keys.iter().filter_map(respelled).collect())?;
+        let mut records = BTreeMap::new();
+        for key in keys {
+            let Some((stored, id)) = respelled(&key).and_then(|wanted| found.get_key_value(&wanted)) else { continue };
+            for ((value, stored), (own, there)) in key.iter().zip(stored).zip(pairs) {
+                let shown = stored.clone().assign(there.ty, own, &Utc)?.to_text(own.ty, &Utc)?;
+                if shown != value.to_text(own.ty, &Utc)? {
+                    let what = format_args!("a value of \"{}\" that is written otherwise than its key", own.name);
+                    let hint = format!("A foreign key shows the key that it refers to: write {}.", literal(&shown));
+                    return Err(Error::unsupported(what).with_hint(hint));
+                }
+            }
+            records.insert(key, *id);
+        }
+        Ok(records)
     }
 
     /// The records of a table that have these keys. `columns` are those of the key, and then the id.
@@ -282,6 +317,22 @@ impl Target<'_> {
 
     pub fn fields(&self) -> &[Field] {
         &self.source.schema.catalog.collection(self.table.collection).expect("a table is made of a collection").fields
+    }
+}
+
+/// Whether a column and the key that it refers to differ in the spaces or the zeros at the end of a value.
+fn is_spelled_apart(own: &engine::Column, key: &engine::Column) -> bool {
+    let is_padded = [own.ty, key.ty].contains(&Type::Bpchar) || (own.ty, own.modifier) == (Type::Numeric, NO_MODIFIER);
+    is_padded && (own.ty, own.modifier) != (key.ty, key.modifier)
+}
+
+/// The value of the key that equals one of a column; `None` if the key's type has none.
+fn respell(value: &Value, own: &engine::Column, key: &engine::Column) -> Option<Value> {
+    match value {
+        Value::Text(text) if [own.ty, key.ty].contains(&Type::Bpchar) => {
+            Value::from(text.trim_end_matches(' ')).assign(Type::Text, key, &Utc).ok()
+        }
+        _ => Some(value.clone()),
     }
 }
 

@@ -23,3 +23,75 @@ fn generated_names_of_graphql_refuse_no_table() {
     assert_eq!(server.data(found, json!({}))["commitStatusIndex"]["sha"], "a");
     assert_consistent(&server);
 }
+
+#[test]
+fn a_foreign_key_holds_and_shows_values_of_its_own_type() {
+    let server = SqlServer::start();
+    let mut session = server.session("");
+    for (n, (parent, child, value, shown)) in [
+        ("char(10)", "varchar(10)", "'two'", "two|"),
+        ("varchar(10)", "char(5)", "'two'", "two  |"),
+        ("char(10)", "char(4)", "'two'", "two |"),
+        ("numeric(10,2)", "numeric(10,0)", "1", "1|"),
+        ("numeric(10,0)", "numeric(10,2)", "1", "1.00|"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        session.run(&format!(
+            "CREATE TABLE p{n} (k {parent} PRIMARY KEY); CREATE TABLE c{n} (k {child} REFERENCES p{n} DEFERRABLE);
+             INSERT INTO p{n} VALUES ({value}); INSERT INTO c{n} VALUES ({value})"
+        ));
+        session.fails(&format!("INSERT INTO c{n} VALUES ('7')"), "23503");
+        session.run(&format!("BEGIN; SET CONSTRAINTS ALL DEFERRED; INSERT INTO c{n} VALUES ('7')"));
+        session.run(&format!("INSERT INTO p{n} VALUES ('7'); COMMIT"));
+        assert_eq!(session.rows(&format!("SELECT concat(k, '|') FROM c{n} WHERE k = {value}")), shown, "{child}");
+        assert_eq!(session.rows(&format!("SELECT count(*) FROM c{n} JOIN p{n} USING (k)")), "2", "{child}");
+    }
+    session.fails("INSERT INTO c0 VALUES ('two ')", "0A000");
+    session.fails("CREATE TABLE d (k int REFERENCES p3)", "0A000");
+    session.fails("CREATE TABLE d (k text REFERENCES p3)", "42804");
+    session.run("CREATE TABLE d (k numeric(2,0) REFERENCES p3 ON UPDATE CASCADE); INSERT INTO d VALUES (7); DELETE FROM c3");
+    session.fails("UPDATE p3 SET k = 7.5 WHERE k = 7", "23503");
+    assert_consistent(&server);
+}
+
+#[test]
+fn a_key_gets_a_new_type_and_keeps_its_rows() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE ciphers (uuid char(4) PRIMARY KEY); CREATE TABLE files (cipher char(4) NOT NULL REFERENCES ciphers);
+         CREATE TABLE users (id serial PRIMARY KEY); CREATE TABLE posts (author int REFERENCES users);
+         INSERT INTO ciphers VALUES ('ab'); INSERT INTO files VALUES ('ab');
+         INSERT INTO users DEFAULT VALUES; INSERT INTO posts VALUES (1)",
+    );
+    session.run("ALTER TABLE files ALTER cipher TYPE varchar(9); ALTER TABLE ciphers ALTER uuid TYPE varchar(9)");
+    session.run("INSERT INTO ciphers VALUES ('abcdefghi'); INSERT INTO files VALUES ('abcdefghi')");
+    assert_eq!(session.rows("SELECT concat(cipher, '|') FROM files ORDER BY cipher"), "ab| abcdefghi|");
+    session.fails("ALTER TABLE users ALTER id DROP DEFAULT, ALTER id TYPE text", "42804");
+    session.fails("ALTER TABLE posts DROP CONSTRAINT posts_author_fkey; ALTER TABLE users ALTER id TYPE text", "0A000");
+    session.run(
+        "ALTER TABLE posts DROP CONSTRAINT posts_author_fkey; ALTER TABLE posts ALTER author TYPE text;
+         ALTER TABLE users DROP CONSTRAINT users_pkey, ALTER id DROP DEFAULT, ALTER id SET DATA TYPE text,
+             ADD CONSTRAINT users_pkey PRIMARY KEY (id);
+         DROP SEQUENCE users_id_seq; ALTER TABLE posts ADD FOREIGN KEY (author) REFERENCES users",
+    );
+    assert_eq!(session.rows("SELECT author || '!' FROM posts JOIN users ON id = author"), "1!");
+    assert_consistent(&server);
+}
+
+#[test]
+fn a_new_type_loses_no_validation_and_calls_no_valid_text_malformed() {
+    let server = SqlServer::with("type Member @collection { id: ID! mail: Email }", "");
+    let mut session = server.session("CREATE TABLE t (n text); INSERT INTO t VALUES (' 12 ')");
+    session.run("ALTER TABLE members ALTER mail TYPE text");
+    session.fails("ALTER TABLE members ALTER mail TYPE varchar(99)", "0A000");
+    let created = server.ask(r#"mutation { createMember(data: { mail: "none" }) { member { id } } }"#, json!({}));
+    assert!(created["errors"].is_array(), "{created}");
+    let change = "ALTER TABLE t ALTER n TYPE int USING n::int";
+    session.fails(change, "0A000");
+    session.run("INSERT INTO t VALUES ('twelve')");
+    session.fails(change, "22P02");
+    session.run(&format!("DELETE FROM t WHERE n = 'twelve'; UPDATE t SET n = n::int::text; {change}"));
+    assert_eq!(session.rows("SELECT n + 1 FROM t"), "13");
+}
