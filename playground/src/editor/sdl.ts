@@ -214,6 +214,13 @@ export const DIRECTIVES: Directive[] = [
     args: ['name', 'kind', 'schema', 'bytes', 'start', 'min', 'max', 'cycle', 'cache'],
   },
   {
+    name: 'sqlComment',
+    on: ['type'],
+    given: '(constraint: "", text: "")',
+    info: 'The comment on a constraint in SQL.',
+    args: ['constraint', 'text'],
+  },
+  {
     name: 'sqlSchema',
     on: ['schema'],
     given: '(name: "")',

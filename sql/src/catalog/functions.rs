@@ -175,6 +175,9 @@ impl SystemCatalog {
         match (objects.relations.get(&oid), objects.types.get(&oid).map(|each| &each.shape), class) {
             (Some(relation), _, None | Some("pg_class")) => relation.description.as_deref(),
             (_, Some(Shape::Enum { at, .. }), None | Some("pg_type")) => self.tables.enums[*at].description.as_deref(),
+            (_, _, None | Some("pg_constraint")) if objects.constraints.contains_key(&oid) => {
+                objects.constraints[&oid].description.as_deref()
+            }
             (_, _, None | Some("pg_namespace")) => (oid == PUBLIC_OID).then_some(PUBLIC_DESCRIPTION),
             _ => None,
         }

@@ -88,7 +88,10 @@ impl SystemCatalog {
         let rename = |ty, name: &str| self.object_name(ty, self.resolve(&default, ty, name).ok()?);
         let cast = |name: String| {
             // A built-in type is on every path, and its name may have further words.
-            let oid = self.resolve(&default, Type::RegType, &name).ok().filter(|oid| self.objects().types.contains_key(oid))?;
+            let oid = self
+                .resolve(&default, Type::RegType, &name)
+                .ok()
+                .filter(|oid| self.objects().types.contains_key(oid))?;
             Some(format!("::{}", self.object_name(Type::RegType, oid)?))
         };
         let (mut out, mut rest) = (String::new(), &tokens[..]);

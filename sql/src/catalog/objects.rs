@@ -101,6 +101,7 @@ pub(super) struct Constraint {
     pub(super) table: u32,
     pub(super) columns: Vec<i16>,
     pub(super) rule: Rule,
+    pub(super) description: Option<String>,
 }
 
 pub(super) enum Rule {
@@ -185,7 +186,9 @@ impl Objects {
     }
 
     fn add_constraint(&mut self, table: &Table, name: &str, columns: &[usize], rule: Rule) {
-        let constraint = Constraint { name: name.to_owned(), table: table_oid(table), columns: numbers(columns), rule };
+        let description = table.comment_on(name).cloned();
+        let constraint =
+            Constraint { name: name.to_owned(), table: table_oid(table), columns: numbers(columns), rule, description };
         let oid = self.take_oid();
         self.constraints.insert(oid, constraint);
     }

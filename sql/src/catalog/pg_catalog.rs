@@ -181,6 +181,9 @@ fn descriptions(catalog: &SystemCatalog, rows: &mut Rows) {
             add(PG_TYPE, *oid, 0, &catalog.tables.enums[at].description);
         }
     }
+    for (oid, constraint) in &catalog.objects().constraints {
+        add(PG_CONSTRAINT, *oid, 0, &constraint.description);
+    }
     add(PG_NAMESPACE, PUBLIC_OID, 0, &Some(PUBLIC_DESCRIPTION.to_owned()));
 }
 

@@ -209,6 +209,7 @@ impl Schema {
                 self.member(table, field).directives.push(Directive::new("updatedAt"));
             }
             ColumnOption::Comment(text) => self.member(table, field).describe(Some(text)),
+            ColumnOption::Collation(name) if ["\"C\"", "\"POSIX\""].contains(&name.to_string().as_str()) => {}
             ColumnOption::Collation(_) => {
                 self.notices.push(format!("column \"{column}\" has no collation: texts sort by their bytes"));
             }

@@ -102,7 +102,9 @@ impl Schema {
             return self.rename_own_index(table, old, new);
         }
         self.refuse_constraint(table, new)?;
-        if entry.checks.iter().any(|check| check.name == old) {
+        let is_check = entry.checks.iter().any(|check| check.name == old);
+        self.move_comment(table, old, new);
+        if is_check {
             self.name_check(table, old, new);
             return Ok(());
         }
@@ -227,7 +229,7 @@ pub(super) fn deferral_argument(deferral: Deferral) -> Option<Input> {
     }
 }
 
-fn constraint_names(entry: &Entry) -> impl Iterator<Item = &str> {
+pub(super) fn constraint_names(entry: &Entry) -> impl Iterator<Item = &str> {
     let keys = entry.indexes.iter().filter(|index| index.is_constraint).map(|index| &*index.name);
     keys.chain(entry.foreign_keys.iter().map(|key| &*key.name)).chain(entry.checks.iter().map(|check| &*check.name))
 }

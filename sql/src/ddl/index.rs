@@ -228,6 +228,15 @@ impl Schema {
         self.rename_own_index(&table, &old, &own_name(new)?)
     }
 
+    pub(super) fn rename_index_if_exists(&mut self, old: &ObjectName, new: &ObjectName) -> Result<()> {
+        let key = self.relation_key(old)?;
+        if self.has_relation(&key) || self.find_index(&key).is_ok() {
+            return self.rename_index(old, new);
+        }
+        self.notices.push(format!("relation \"{key}\" does not exist, skipping"));
+        Ok(())
+    }
+
     /// Renames an index that is known to exist, and its constraint.
     pub(super) fn rename_own_index(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
         let index = self.records(table)?.index(old).expect("the index was looked up").clone();
@@ -241,6 +250,9 @@ impl Schema {
         directives[at].set("sql", Some(Input::String(new.to_owned())));
         let renamed = self.entry(table).indexes.iter_mut().filter(|index| index.name == old);
         renamed.for_each(|index| new.clone_into(&mut index.name));
+        if index.is_constraint {
+            self.move_comment(table, old, new);
+        }
         Ok(())
     }
 

@@ -7,6 +7,7 @@ mod check;
 mod column;
 mod column_type;
 mod constraint;
+mod constraint_comment;
 mod default;
 mod enum_type;
 mod foreign_key;
@@ -121,6 +122,11 @@ impl Draft {
         self.schema.search_path = search_path;
     }
 
+    /// Sets the name of the database, with which the names of the statements that follow may begin.
+    pub fn set_database(&mut self, name: &str) {
+        self.schema.database = Some(name.to_owned());
+    }
+
     /// Applies a statement.
     ///
     /// # Errors
@@ -128,6 +134,7 @@ impl Draft {
     pub fn apply(&mut self, statement: &Statement) -> Result<DdlResult> {
         let mut schema = self.schema.clone();
         let tag = apply(&mut schema, statement).map_err(namespace::readable)?;
+        schema.forget_comments_of_dropped();
         schema.check_protections(&self.schema).map_err(namespace::readable)?;
         schema.note_fields_of_triggers(&self.schema);
         let notices = schema.notices.drain(..).map(|notice| names::readable(&notice)).collect();
@@ -181,7 +188,13 @@ pub fn is_ddl(statement: &Statement) -> bool {
     advice(statement).is_some()
         || matches!(
             Command::of(statement),
-            Some(Command::AlterSequence { .. } | Command::AlterIdentity { .. } | Command::AlterTypeOwner { .. })
+            Some(
+                Command::AlterSequence { .. }
+                    | Command::AlterIdentity { .. }
+                    | Command::AlterTypeOwner { .. }
+                    | Command::RenameIndexIfExists { .. }
+                    | Command::CommentOnConstraint { .. }
+            )
         )
         || matches!(
             statement,
@@ -194,6 +207,7 @@ pub fn is_ddl(statement: &Statement) -> bool {
                 | S::AlterType(_)
                 | S::Comment { .. }
                 | S::Drop { .. }
+                | S::CreateExtension(_)
                 | S::CreateSchema { .. }
                 | S::AlterSchema(_)
         )
@@ -233,6 +247,7 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
                 ObjectType::Type => schema.drop_types(names, options).map(|()| "DROP TYPE"),
                 ObjectType::Schema => schema.drop_namespaces(names, options).map(|()| "DROP SCHEMA"),
                 ObjectType::View if *if_exists => Ok(schema.skip_drop("view", "DROP VIEW")),
+                ObjectType::View | ObjectType::MaterializedView => Err(Error::unsupported("a view").with_hint(hint::VIEWS)),
                 ObjectType::Sequence => schema.drop_sequences(names, options).map(|()| "DROP SEQUENCE"),
                 other => Err(Error::unsupported(format_args!("DROP {other}"))),
             }
@@ -241,21 +256,27 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
             schema.create_namespace(schema_name, *if_not_exists).map(|()| "CREATE SCHEMA")
         }
         Statement::AlterSchema(alter) => schema.alter_namespace(alter).map(|()| "ALTER SCHEMA"),
-        // Nothing is stored: the functions of these that make version 4 UUIDs are built in.
-        Statement::CreateExtension(create)
-            if ["pgcrypto", "uuid-ossp"].contains(&vivarium_sql_engine::identifier(&create.name).as_str()) =>
-        {
-            Ok("CREATE EXTENSION")
-        }
-        Statement::CreateExtension(create) if vivarium_sql_engine::identifier(&create.name) == "vector" => {
-            schema.notices.push("the type vector and its distances are built in".to_owned());
-            Ok("CREATE EXTENSION")
-        }
+        Statement::CreateExtension(create) => create_extension(schema, create).map(|()| "CREATE EXTENSION"),
         other => Err(match advice(other) {
             Some((what, hint)) => Error::unsupported(what).with_hint(hint),
             None => Error::unsupported("this statement"),
         }),
     }
+}
+
+/// Nothing is stored: what is accepted is built in.
+fn create_extension(schema: &mut Schema, create: &ast::CreateExtension) -> Result<()> {
+    const EXISTS: &str = "extension \"plpgsql\" already exists";
+    match vivarium_sql_engine::identifier(&create.name).as_str() {
+        // Of their functions, those that make version 4 UUIDs.
+        "pgcrypto" | "uuid-ossp" => {}
+        "vector" => schema.notices.push("the type vector and its distances are built in".to_owned()),
+        "plpgsql" if create.if_not_exists => schema.notices.push(format!("{EXISTS}, skipping")),
+        "plpgsql" => return Err(Error::new(SqlState::DUPLICATE_OBJECT, EXISTS)),
+        "pg_trgm" => return Err(Error::unsupported("the extension pg_trgm").with_hint(hint::TEXT_SEARCH)),
+        _ => return Err(Error::unsupported("CREATE EXTENSION").with_hint(hint::EXTENSIONS)),
+    }
+    Ok(())
 }
 
 fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str> {
@@ -266,6 +287,12 @@ fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str>
         Command::AlterIdentity { table, if_exists, column, changes } => {
             schema.alter_identity((table, *if_exists), column, changes).map(|()| "ALTER TABLE")
         }
+        Command::RenameIndexIfExists { name, new_name } => {
+            schema.rename_index_if_exists(name, new_name).map(|()| "ALTER INDEX")
+        }
+        Command::CommentOnConstraint { name, table, comment } => {
+            schema.comment_on_constraint(table, name, comment.as_deref()).map(|()| "COMMENT")
+        }
         Command::AlterTypeOwner { name, .. } => schema.enum_type(&schema.type_key(name)?).map(|_| "ALTER TYPE"),
         _ => Err(Error::unsupported("this statement")),
     }
@@ -275,18 +302,20 @@ fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str>
 fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     use Statement as S;
     Some(match statement {
-        S::CreateView(_) | S::AlterView { .. } => ("a view", "Put its query into a WITH clause."),
+        S::CreateView(_) | S::AlterView { .. } => ("a view", hint::VIEWS),
         S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
-        S::CreateExtension(create) if vivarium_sql_engine::identifier(&create.name) == "pg_trgm" => {
-            ("the extension pg_trgm", hint::TEXT_SEARCH)
+        S::DropExtension(_) => ("DROP EXTENSION", hint::EXTENSIONS),
+        S::CreateFunction(_)
+        | S::AlterFunction(_)
+        | S::DropFunction(_)
+        | S::CreateProcedure { .. }
+        | S::DropProcedure { .. }
+        | S::CreateTrigger(_)
+        | S::DropTrigger(_) => ("a function or a trigger", hint::FUNCTIONS),
+        S::CreateTextSearch(_) | S::AlterTextSearch(_) => ("PostgreSQL's text search", hint::TEXT_SEARCH),
+        S::CreatePolicy(_) | S::AlterPolicy(_) | S::DropPolicy(_) | S::Grant(_) | S::Revoke(_) => {
+            ("a grant or a policy", hint::RIGHTS)
         }
-        S::CreateExtension(_) => {
-            ("CREATE EXTENSION", "Only vector, and for UUIDs pgcrypto and uuid-ossp, are accepted.")
-        }
-        S::CreateFunction(_) | S::CreateProcedure { .. } | S::CreateTrigger(_) => {
-            ("a function or a trigger", "The SDL has @computed and @updatedAt, and a change stream reports writes.")
-        }
-        S::CreatePolicy(_) | S::Grant(_) | S::Revoke(_) => ("a grant or a policy", hint::RIGHTS),
         S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => ("a role", hint::USERS),
         _ => return None,
     })

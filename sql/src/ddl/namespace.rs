@@ -119,6 +119,13 @@ impl Schema {
                 Ok(keys().find(|key| exists(key)).unwrap_or_else(lacking))
             }
             [schema, name] => Ok(names::key(schema, name)),
+            [database, schema, name] if self.database.as_ref().is_none_or(|own| own == database) => {
+                Ok(names::key(schema, name))
+            }
+            [_, _, _] => Err(Error::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                format!("cross-database references are not implemented: \"{}\"", path.join(".")),
+            )),
             _ => Err(Error::syntax("improper qualified name")),
         }
     }

@@ -27,6 +27,7 @@ impl Schema {
         refuse_second_type(operations)?;
         let of = |pass: Pass| operations.iter().filter(move |operation| Pass::of(operation) == pass);
         of(Pass::Drop).chain(of(Pass::Type)).try_for_each(|operation| self.alter(table, operation))?;
+        self.forget_comments_of_dropped();
         let mut added = Vec::new();
         for operation in of(Pass::Column) {
             let Operation::AddColumn { if_not_exists, column_def, .. } = operation else { continue };

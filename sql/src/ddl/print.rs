@@ -34,6 +34,7 @@ pub fn print(catalog: &Catalog) -> String {
         })
     });
     blocks.push(keys.collect());
+    blocks.push(records.iter().map(|table| constraint_comments(&tables, table)).collect());
     blocks.extend(links.iter().map(|table| create_table(&tables, table)));
     blocks.retain(|block| !block.is_empty());
     blocks.join("\n")
@@ -63,6 +64,15 @@ fn create_table(tables: &Tables, table: &Table) -> String {
     after += &comment(&format!("TABLE {name}"), table.description.as_ref());
     after.extend(shown().map(|it| comment(&format!("COLUMN {name}.{}", quote(&it.sql.name)), it.description.as_ref())));
     format!("CREATE TABLE {name} (\n    {}\n);\n{after}", lines.join(",\n    "))
+}
+
+/// Those of the constraints that are printed.
+fn constraint_comments(tables: &Tables, table: &Table) -> String {
+    let keys = table.indexes.iter().filter(|index| index.is_constraint).map(|index| &index.name);
+    let references = table.foreign_keys.iter().filter(|key| has_printed_target(tables, key)).map(|key| &key.name);
+    let names = keys.chain(references).chain(table.checks.iter().map(|check| &check.name));
+    let owner = qualified(&table.schema, &table.name);
+    names.map(|name| comment(&format!("CONSTRAINT {} ON {owner}", quote(name)), table.comment_on(name))).collect()
 }
 
 fn column_definition(tables: &Tables, table: &Table, column: &Column) -> String {

@@ -11,7 +11,7 @@ use sqlparser::ast::{
 use vivarium_schema::Input;
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::catalog::snake_case;
-use vivarium_sql_engine::{self as engine, Error, Result, SqlState, Type, hint, identifier, object_name};
+use vivarium_sql_engine::{self as engine, Error, Result, SequenceChange, SqlState, Type, hint, identifier, object_name};
 
 /// The SDL's limit on types.
 const TYPES_MAX: usize = 1_000;
@@ -50,6 +50,16 @@ impl Schema {
         // `pg_dump` names the owner of a sequence so.
         if matches!(alter.operations[..], [Operation::OwnerTo { .. }]) && self.has_sequence(&table) {
             return Ok(());
+        }
+        if let [Operation::RenameTable { table_name: ast::RenameTableNameKind::To(new) }] = &alter.operations[..]
+            && !self.tables.contains_key(&table)
+            && self.has_relation(&table)
+        {
+            if !self.has_sequence(&table) {
+                return self.rename_index(&alter.name, new);
+            }
+            let rename = SequenceChange::RenameTo(ast::Ident::with_quote('"', own_name(new)?));
+            return self.alter_sequence(&table, false, &[rename]);
         }
         if alter.if_exists && !self.tables.contains_key(&table) {
             self.notices.push(format!("relation \"{table}\" does not exist, skipping"));
@@ -202,10 +212,13 @@ impl Schema {
                 self.notices.push("tables have no owners: rights are @access rules in the SDL".to_owned());
                 Ok(())
             }
-            Operation::EnableRowLevelSecurity | Operation::ForceRowLevelSecurity => {
+            Operation::EnableRowLevelSecurity
+            | Operation::DisableRowLevelSecurity
+            | Operation::ForceRowLevelSecurity
+            | Operation::NoForceRowLevelSecurity => {
                 Err(Error::unsupported("row level security").with_hint(hint::RIGHTS))
             }
-            Operation::AttachPartition { .. } | Operation::AddPartitions { .. } => {
+            Operation::AttachPartition { .. } | Operation::DetachPartition { .. } | Operation::AddPartitions { .. } => {
                 Err(Error::unsupported("a partition").with_hint(hint::PLACEMENT))
             }
             other => {

@@ -185,6 +185,7 @@ impl Session<'_> {
 
     fn edit(&self, draft: &mut Draft, statement: &ast::Statement) -> Result<DdlResult> {
         draft.set_search_path(self.context.search_path());
+        draft.set_database(&self.context.database_name);
         draft.set_zone(&self.context.settings().zone());
         draft.apply(statement)
     }

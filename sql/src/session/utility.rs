@@ -345,6 +345,7 @@ fn unsupported(syntax: &Syntax) -> Error {
         Syntax::Lock(_) | Syntax::LockTables { .. } => Error::unsupported("LOCK in this mode").with_hint(
             "Transactions are serializable without locks. To make them take turns, use pg_advisory_xact_lock.",
         ),
+        Syntax::Call(_) => Error::unsupported("CALL").with_hint(vivarium_sql_engine::hint::FUNCTIONS),
         Syntax::Merge(_) => Error::unsupported("MERGE").with_hint("Use INSERT ... ON CONFLICT."),
         _ => Error::unsupported("this statement"),
     }

@@ -67,6 +67,7 @@ fn sketch(name: WantedName, collection: &Collection, description: Option<&String
         links: None,
         operations: collection.operations,
         description: description.cloned(),
+        comments: Vec::new(),
         columns: Vec::new(),
         id_column: None,
         indexes: Vec::new(),
@@ -83,6 +84,7 @@ fn table_name(collection: &Collection) -> WantedName {
 
 fn records(catalog: &Catalog, collection: &Collection) -> Sketch {
     let mut sketch = sketch(table_name(collection), collection, collection.description.as_ref());
+    sketch.table.comments = collection.constraint_comments().to_vec();
     let add_id = |sketch: &mut Sketch, name: &str| {
         let mut column = column(Start::Id, id_part(collection.id));
         (column.sql.hidden, column.filled) = (name == HIDDEN_ID, Filled::Id);

@@ -26,7 +26,7 @@ pub use value::input_json;
 pub use vivarium_schema::catalog::{Deferral, ReferentialAction};
 
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Field, Operations, TypeId};
+use vivarium_schema::catalog::{ConstraintComment, Field, Operations, TypeId};
 use vivarium_sql_engine as engine;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
@@ -59,6 +59,8 @@ pub struct Table {
     pub operations: Operations,
     /// The SDL's description.
     pub description: Option<String>,
+    /// The comments on its constraints, by their names.
+    pub comments: Vec<ConstraintComment>,
     /// In the order of the SDL. Hidden ones come last.
     pub columns: Vec<Column>,
     /// The column with the record's id: `id`, or the hidden `_id` where `@table(key:)` is given. `None` for links.
@@ -218,6 +220,11 @@ impl Tables {
 }
 
 impl Table {
+    /// The comment on one of its constraints.
+    pub fn comment_on(&self, constraint: &str) -> Option<&String> {
+        self.comments.iter().find(|comment| comment.constraint == constraint).map(|comment| &comment.text)
+    }
+
     /// Its schema and its name, which identify it whatever the search path.
     pub fn path(&self) -> [String; 2] {
         [self.schema.clone(), self.name.clone()]

@@ -48,7 +48,7 @@ pub(crate) use schedule::time_zone;
 pub use schedule::{Run, Schedule, Times};
 pub use search::{ElementKind, Searchable};
 pub use sign_in::{SignInMethod, SignInMethods};
-pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
+pub use table::{ColumnMapping, ConstraintComment, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;
 use crate::search::vector::VectorSpace;

@@ -17,6 +17,18 @@ pub struct TableMapping {
     pub schema: Option<String>,
     /// The fields of the primary key in place of `id`. Empty for a table without one.
     pub key: Option<Vec<FieldId>>,
+    /// Each `@sqlComment`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub comments: Vec<ConstraintComment>,
+}
+
+/// `@sqlComment`: what `COMMENT ON CONSTRAINT` has said.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConstraintComment {
+    /// The name of the constraint in SQL.
+    pub constraint: String,
+    /// The comment.
+    pub text: String,
 }
 
 /// `@column` on a field, and `@table` on one that links many to many.
@@ -88,6 +100,11 @@ impl SequenceKind {
 }
 
 impl Collection {
+    /// The comments on the constraints of its table.
+    pub fn constraint_comments(&self) -> &[ConstraintComment] {
+        self.table.as_ref().map_or(&[], |table| &table.comments)
+    }
+
     /// The schema of `@table(schema:)`; `None` for `public`.
     pub fn table_schema(&self) -> Option<&str> {
         self.table.as_ref()?.schema.as_deref()

@@ -280,6 +280,11 @@ const RULES: &[Rule] = &[
             ("key", ArgumentType::Texts, false),
         ],
     ),
+    repeatable(
+        "sqlComment",
+        &[Location::Object],
+        &[("constraint", ArgumentType::Text, true), ("text", ArgumentType::Text, true)],
+    ),
     repeatable("sqlSchema", &[Location::Schema], &[("name", ArgumentType::Text, true)]),
     now(
         "column",

@@ -8,7 +8,7 @@ use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, Shapes};
 use super::sql_schema;
-use crate::catalog::{Catalog, Collection, ColumnMapping, Field, FieldKind, TableMapping};
+use crate::catalog::{Catalog, Collection, ColumnMapping, ConstraintComment, Field, FieldKind, TableMapping};
 use crate::did_you_mean;
 use apollo_compiler::parser::SourceSpan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,9 +38,10 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         schemas[at] = sql_schema::named(&catalog.sql_schemas, each, report);
         let scope = tables.entry(schemas[at].clone()).or_insert_with(|| Names::new("table"));
         let name = each.text("name").map(|name| scope.take(name, each.place("name"), report));
-        collection.table =
-            Some(TableMapping { name, schema: schemas[at].clone(), key: key(collection, each, "key", report) });
+        let key = key(collection, each, "key", report);
+        collection.table = Some(TableMapping { name, schema: schemas[at].clone(), key, comments: Vec::new() });
     }
+    comments(catalog, shapes, ids, report);
     for each in shapes.sequences {
         let schema = sql_schema::named(&catalog.sql_schemas, *each, report);
         let scope = tables.entry(schema).or_insert_with(|| Names::new("table"));
@@ -56,6 +57,24 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         shapes.places().for_each(|at| check_columns(catalog, (shapes, ids), at, report));
     }
     enums(catalog, shapes, ids, report);
+}
+
+/// Adds each `@sqlComment` to its table.
+fn comments(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+    for (at, shape) in shapes.objects.iter().enumerate() {
+        let mut names = Names::new("constraint with a comment");
+        for each in shape.object.uses.all("sqlComment") {
+            let is_own = |collection: &&mut Collection| shape.collection.is_some() && collection.id == ids.collection(at);
+            let Some(collection) = catalog.collections.iter_mut().find(is_own) else {
+                let message = format!("{} is an embedded value, which has no table: remove @sqlComment.", shape.name);
+                report.add(each.place(""), "table", message);
+                continue;
+            };
+            let constraint = names.take(each.text("constraint").unwrap_or_default(), each.place("constraint"), report);
+            let text = each.text("text").unwrap_or_default().to_owned();
+            collection.table.get_or_insert_default().comments.push(ConstraintComment { constraint, text });
+        }
+    }
 }
 
 /// Copies the mappings of `declared`, which has the same IDs.

@@ -95,3 +95,64 @@ fn a_new_type_loses_no_validation_and_calls_no_valid_text_malformed() {
     session.run(&format!("DELETE FROM t WHERE n = 'twelve'; UPDATE t SET n = n::int::text; {change}"));
     assert_eq!(session.rows("SELECT n + 1 FROM t"), "13");
 }
+
+#[test]
+fn tables_are_renamed_with_their_sequences_and_named_with_their_database() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        r#"CREATE EXTENSION IF NOT EXISTS "plpgsql"; CREATE TABLE main.public.writers (id serial PRIMARY KEY, path text);
+           INSERT INTO writers DEFAULT VALUES; ALTER TABLE writers RENAME TO authors;
+           ALTER TABLE "public"."writers_id_seq" RENAME TO "authors_id_seq"; ALTER TABLE writers_pkey RENAME TO key;
+           ALTER INDEX IF EXISTS key RENAME TO authors_pkey; ALTER INDEX IF EXISTS key RENAME TO nothing;
+           ALTER TABLE main.public.authors ALTER path TYPE character varying(255) COLLATE "C" USING path::varchar(255)"#,
+    );
+    let relations = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace ORDER BY 1";
+    assert_eq!(session.rows(relations), "authors authors_id_seq authors_pkey");
+    assert_eq!(session.rows("INSERT INTO authors DEFAULT VALUES RETURNING id"), "2");
+    session.fails("CREATE EXTENSION plpgsql", "42710");
+    session.fails("DROP TABLE other.public.authors", "0A000");
+}
+
+#[test]
+fn a_comment_follows_its_constraint() {
+    const COMMENTS: &str = "SELECT conname, description FROM pg_constraint c JOIN pg_description ON objoid = c.oid
+        AND classoid = 'pg_constraint'::regclass AND description = obj_description(c.oid, 'pg_constraint') ORDER BY 1";
+    let server = SqlServer::start();
+    let mut session = server.session(
+        r#"CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE CHECK (n > 0), up int REFERENCES t);
+           COMMENT ON CONSTRAINT t_pkey ON t IS 'it''s"\'; COMMENT ON CONSTRAINT t_n_key ON public.t IS 'u';
+           COMMENT ON CONSTRAINT t_n_check ON t IS 'c'; COMMENT ON CONSTRAINT t_up_fkey ON t IS $$f$$;
+           ALTER TABLE t RENAME TO s; ALTER TABLE s ALTER n TYPE bigint; ALTER TABLE s RENAME CONSTRAINT t_up_fkey TO up"#,
+    );
+    assert_eq!(session.rows(COMMENTS), r#"t_n_check|c t_n_key|u t_pkey|it's"\ up|f"#);
+    session.fails("COMMENT ON CONSTRAINT nothing ON s IS 'a'", "42704");
+    session.run("ALTER TABLE s DROP CONSTRAINT t_n_key, ADD CONSTRAINT t_n_key UNIQUE (n), DROP up");
+    session.run("COMMENT ON CONSTRAINT t_pkey ON s IS NULL; ALTER TABLE s ADD CONSTRAINT up CHECK (n < 9)");
+    assert_eq!(session.rows(COMMENTS), "t_n_check|c");
+}
+
+#[test]
+fn what_stays_out_names_what_there_is_instead() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (a text)");
+    for (text, instead) in [
+        ("CREATE MATERIALIZED VIEW v AS SELECT 1", "WITH clause"),
+        ("REFRESH MATERIALIZED VIEW v", "WITH clause"),
+        ("DROP VIEW v", "WITH clause"),
+        ("CREATE OR REPLACE FUNCTION f() RETURNS trigger AS $$ BEGIN RETURN NEW; END $$ LANGUAGE plpgsql", "@trigger"),
+        ("CREATE PROCEDURE p() LANGUAGE sql AS 'SELECT 1'", "@function"),
+        ("DROP TRIGGER IF EXISTS f ON t", "@trigger"),
+        ("CALL p()", "@function"),
+        ("DO $$ DECLARE n int; BEGIN n := 1; END $$", "@function"),
+        ("CREATE INDEX ON t USING gin (to_tsvector('english', a))", "@search"),
+        ("CREATE INDEX ON t USING gin (a gin_trgm_ops)", "TRIGRAM"),
+        ("CREATE EXTENSION citext", "built in"),
+        ("CREATE TABLE p PARTITION OF t DEFAULT", "the cluster places"),
+        ("ALTER TABLE t DISABLE ROW LEVEL SECURITY", "@access"),
+        ("DROP POLICY p ON t", "@access"),
+    ] {
+        let answer = session.query(text);
+        assert_eq!(answer.code(), "0A000", "{text}");
+        assert!(answer.report(b'E', b'H').contains(instead), "{text}: {}", answer.report(b'E', b'H'));
+    }
+}

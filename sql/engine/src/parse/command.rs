@@ -32,6 +32,10 @@ pub enum Command {
     AlterIdentity { table: ObjectName, if_exists: bool, column: Ident, changes: Vec<SequenceChange> },
     /// `ALTER TYPE ... OWNER TO`.
     AlterTypeOwner { name: ObjectName, owner: Owner },
+    /// `ALTER INDEX IF EXISTS ... RENAME TO`.
+    RenameIndexIfExists { name: ObjectName, new_name: ObjectName },
+    /// `COMMENT ON CONSTRAINT`.
+    CommentOnConstraint { name: Ident, table: ObjectName, comment: Option<String> },
 }
 
 impl Command {
@@ -112,6 +116,12 @@ fn command(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
             return Ok(None);
         }
         Command::AlterTypeOwner { name, owner: parser.parse_owner()? }
+    } else if take(parser, "alter index if exists") {
+        let name = parser.parse_object_name(false)?;
+        expect(parser, "rename to")?;
+        Command::RenameIndexIfExists { name, new_name: parser.parse_object_name(false)? }
+    } else if take(parser, "comment on constraint") {
+        constraint_comment(parser)?
     } else {
         let Some((table, if_exists, column)) = sequence::altered_column(parser)? else { return Ok(None) };
         let changes = sequence::identity_changes(parser)?;
@@ -120,6 +130,19 @@ fn command(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
         }
         Command::AlterIdentity { table, if_exists, column, changes }
     }))
+}
+
+fn constraint_comment(parser: &mut Parser) -> Result<Command, ParserError> {
+    let name = parser.parse_identifier()?;
+    expect(parser, "on")?;
+    let table = parser.parse_object_name(false)?;
+    expect(parser, "is")?;
+    let comment = string(&parser.peek_token_ref().token).map(str::to_owned);
+    match comment {
+        Some(_) => parser.advance_token(),
+        None => expect(parser, "null")?,
+    }
+    Ok(Command::CommentOnConstraint { name, table, comment })
 }
 
 fn database_options(parser: &mut Parser) -> Result<Vec<(String, String)>, ParserError> {

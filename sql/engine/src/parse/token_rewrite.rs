@@ -3,7 +3,7 @@
 use sqlparser::{
     dialect::PostgreSqlDialect,
     keywords::Keyword,
-    tokenizer::{Token, TokenWithSpan, Tokenizer},
+    tokenizer::{Span, Token, TokenWithSpan, Tokenizer},
 };
 
 /// Keywords of other dialects, which are plain names in PostgreSQL.
@@ -60,6 +60,9 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             out.insert(insert + 1, TokenWithSpan::new(word("OVERWRITE"), token.span));
             rest.nth(1);
             Vec::new()
+        } else if is(this, "collate") && is_byte_order(next) && ends_with_text_type(&out) {
+            rest.next();
+            Vec::new()
         } else if let Some(operator) = quantified_operator(&token, rest.as_slice()) {
             rest.nth(4);
             vec![operator]
@@ -104,6 +107,22 @@ fn quantified_operator(token: &TokenWithSpan, rest: &[TokenWithSpan]) -> Option<
         && is(Some(schema), "pg_catalog")
         && is(Some(quantifier), "any some all");
     fits.then(|| operator.token.clone())
+}
+
+/// Whether a token names a collation that sorts texts by their bytes, as all columns do.
+fn is_byte_order(token: Option<&TokenWithSpan>) -> bool {
+    let Some(Token::Word(word)) = token.map(|token| &token.token) else { return false };
+    ["C", "POSIX", "default", "ucs_basic"].contains(&super::identifier(&word.to_ident(Span::empty())).as_str())
+}
+
+/// Whether the tokens end with the `TYPE` of an `ALTER COLUMN`, and a type of texts.
+fn ends_with_text_type(tokens: &[TokenWithSpan]) -> bool {
+    let is_modifier = |token: &&TokenWithSpan| {
+        matches!(token.token, Token::LParen | Token::RParen | Token::LBracket | Token::RBracket | Token::Number(..))
+            || is(Some(token), "varying")
+    };
+    let mut words = tokens.iter().rev().skip_while(is_modifier);
+    is(words.next(), "text varchar char character") && is(words.next(), "type")
 }
 
 /// Whether `TABLE` begins a query after these tokens of its statement.

@@ -87,6 +87,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases cannot read a schema that has the SQL type inet.",
     },
     Feature {
+        is_used: |catalog| catalog.collections.iter().flat_map(|each| &each.table).any(|it| !it.comments.is_empty()),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand a comment on a constraint.",
+    },
+    Feature {
         is_used: measures_bytes,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand the length of Bytes.",

@@ -29,6 +29,9 @@ impl Differ<'_> {
         if known.index_mappings != collection.index_mappings {
             self.add(&collection.name, Safety::Safe, "Changes how SQL lists its keys and indexes.");
         }
+        if known.constraint_comments() != collection.constraint_comments() {
+            self.add(&collection.name, Safety::Safe, "Changes the comments on its constraints.");
+        }
         let key = |each: &Collection| {
             let names = each.table_key()?.iter().filter_map(|id| each.field(*id));
             Some(Vec::from_iter(names.map(|field| field.name.clone())))
