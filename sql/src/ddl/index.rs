@@ -13,6 +13,8 @@ use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 /// The SDL's limits.
 pub(super) const ELEMENTS_MAX: usize = 8;
 const INDEXES_MAX: usize = 64;
+/// An index of this method is only declared: it stores nothing, and changes no answer.
+pub(super) const GIN: &str = "gin";
 
 /// A key or an index, as a statement declares it.
 pub(super) struct NewIndex<'a> {
@@ -93,14 +95,15 @@ impl Schema {
         include.iter().try_for_each(|column| self.column(table, column).map(drop))?;
         let parts = self.index_parts(table, &new)?;
         let name = self.index_name(table, &new, &[&parts.labels[..], &include[..]].concat())?;
-        let paths = self.stored_paths(table, &name, &parts, new.kind)?;
+        let is_stored = new.method != Some(GIN);
+        let paths = if is_stored { self.stored_paths(table, &name, &parts, new.kind)? } else { Vec::new() };
         let is_key = new.kind <= IndexKind::Unique && parts.is_over_columns();
         let kind = if is_key || new.kind == IndexKind::Plain { new.kind } else { IndexKind::UniquePartial };
         let index =
             IndexEntry { name, columns: parts.columns.clone(), kind, is_constraint: new.is_constraint, include };
 
         let mut directive = Directive::new(if kind == IndexKind::Plain { "index" } else { "unique" });
-        let is_spelled = !parts.is_over_columns() || !self.is_stored_whole(table, &index);
+        let is_spelled = !is_stored || !parts.is_over_columns() || !self.is_stored_whole(table, &index);
         let is_of_field = matches!(&paths[..], [only] if !only.contains('.')) && !is_spelled;
         directive.set("fields", (!is_of_field && !paths.is_empty()).then(|| list(&paths)));
         self.name_new_index(table, &index, &paths, is_spelled, &mut directive);
@@ -358,9 +361,9 @@ impl Schema {
     pub(super) fn refit_indexes(&mut self, table: &str, column: &str) -> Result<()> {
         let indexes = self.tables[table].indexes.clone();
         for index in indexes.iter().filter(|index| index.columns.iter().any(|each| each == column)) {
-            let found = self.index_directive(table, index);
-            if found.is_none_or(|(directives, at)| directives[at].argument("expressions").is_none()) {
-                self.index_paths(table, &index.columns, index.kind)?;
+            match self.index_directive(table, index).map(|(directives, at)| directives[at].clone()) {
+                Some(directive) if directive.argument("expressions").is_some() => self.refit_expressions(table, &directive)?,
+                _ => drop(self.index_paths(table, &index.columns, index.kind)?),
             }
             if self.is_float_key(table, index) {
                 self.pin_index(table, index);
@@ -480,19 +483,13 @@ pub(super) fn column_names(columns: &[IndexColumn]) -> Result<Vec<String>> {
     columns.iter().map(name).collect()
 }
 
-/// The access method that the catalogs show. Every stored index is ordered, and serves what these methods do.
+/// The access method that the catalogs show. Every stored index is ordered, and serves what `hash` and `brin` do.
 fn method(create: &ast::CreateIndex) -> Result<Option<&'static str>> {
     let method = match &create.using {
         None | Some(IndexType::BTree) => return Ok(None),
         Some(IndexType::Hash) => "hash",
         Some(IndexType::BRIN) => "brin",
-        Some(IndexType::GIN) => {
-            let hint = format!(
-                "{} For a list or a path into JSON, the SDL has @index.",
-                vivarium_sql_engine::hint::TEXT_SEARCH
-            );
-            return Err(Error::unsupported("an index USING GIN").with_hint(hint));
-        }
+        Some(IndexType::GIN) => GIN,
         Some(other) => {
             return Err(Error::unsupported(format_args!("an index USING {other}"))
                 .with_hint("Every index is ordered: leave USING out."));

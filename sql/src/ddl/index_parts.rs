@@ -4,12 +4,13 @@
 //! predicate does not hold: nulls never collide. Another index stores its leading columns for all rows.
 
 use super::formula::Formula;
-use super::index::{ELEMENTS_MAX, NewIndex, column_names};
-use super::schema::Schema;
+use super::index::{ELEMENTS_MAX, GIN, NewIndex, column_names};
+use super::schema::{Schema, texts};
 use crate::tables::deparse::{self, Deparsed, SqlText};
 use crate::tables::{IndexElement, IndexKind};
 use sqlparser::ast::{Expr, IndexColumn, OrderBySort};
-use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier, object_name};
+use vivarium_schema::sdl::outline::Directive;
+use vivarium_sql_engine::{Error, Result, SqlState, Type, hint, identifier, object_name};
 
 /// An index whose names are resolved.
 pub(super) struct IndexParts {
@@ -48,12 +49,10 @@ impl Schema {
         let mut parts = IndexParts { elements, options: Vec::new(), labels, predicate: None, columns };
         let mut read = Vec::new();
         for element in new.elements {
-            let (expr, shown) = self.index_expression(table, &element.column.expr, "expression")?;
-            if shown.ty() == Type::Json || shown.ty().is_spatial() {
-                let message = format!("data type {} has no default operator class for this access method", shown.ty());
-                return Err(Error::new(SqlState::UNDEFINED_OBJECT, message));
-            }
-            let options = options(element, shown.ty())?;
+            let is_gin = new.method == Some(GIN);
+            let advise = |error: Error| if is_gin { error.with_hint(hint::TEXT_SEARCH) } else { error };
+            let (expr, shown) = self.index_expression(table, &element.column.expr, "expression").map_err(advise)?;
+            let options = if is_gin { gin_options(element, shown.ty()).map_err(advise) } else { options(element, shown.ty()) }?;
             if new.is_constraint && !options.is_empty() {
                 return Err(Error::syntax("a constraint has no operator class and no order"));
             }
@@ -117,6 +116,22 @@ impl Schema {
         Ok(paths)
     }
 
+    /// Checks the SQL of an index's directive after a column has got another type.
+    pub(super) fn refit_expressions(&self, table: &str, directive: &Directive) -> Result<()> {
+        let refusal = || Error::unsupported("this type under an index").with_hint("Drop the index first.");
+        let is_gin = texts(directive.argument("using")) == [GIN];
+        for argument in ["expressions", "predicate"] {
+            for source in texts(directive.argument(argument)) {
+                let shown = deparse::parse_expression(&source).and_then(|expr| self.deparse(table, &expr));
+                let ty = shown.ok_or_else(refusal)?.ty();
+                if is_gin && argument == "expressions" && ty != Type::Jsonb && ty.element().is_none() {
+                    return Err(no_default_class(ty));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// An index is not declared again when a foreign key is dropped, so its formulas read no reference.
     fn index_formula(&self, table: &str, expr: &Expr) -> Result<Formula> {
         let formula = self.formula(table, expr)?;
@@ -167,7 +182,10 @@ fn column_of(expr: &Expr) -> Option<String> {
 
 /// The operator class and the order of an element, without the defaults. Texts sort by their bytes in every class.
 fn options(element: &IndexColumn, ty: Type) -> Result<String> {
-    let class = element.operator_class.as_ref().map(object_name).transpose()?.and_then(|mut path| path.pop());
+    if ty == Type::Json || ty.is_spatial() {
+        return Err(no_default_class(ty));
+    }
+    let class = class_of(element)?;
     let is_text = matches!(ty, Type::Text | Type::Varchar);
     let operator_class = match class.as_deref().map(|class| class.strip_suffix("_ops").unwrap_or_default()) {
         None => None,
@@ -189,4 +207,23 @@ fn options(element: &IndexColumn, ty: Type) -> Result<String> {
     let nulls_first = element.column.options.nulls_first.unwrap_or(descending);
     let shown = IndexElement { column: None, text: SqlText::default(), operator_class, descending, nulls_first };
     Ok(shown.options().trim_start().to_owned())
+}
+
+/// As [`options`], for an index `USING gin`.
+fn gin_options(element: &IndexColumn, ty: Type) -> Result<String> {
+    match (class_of(element)?.as_deref(), ty) {
+        (None | Some("jsonb_ops"), Type::Jsonb) | (None | Some("array_ops"), Type::Array(_)) => Ok(String::new()),
+        (Some(class @ "jsonb_path_ops"), Type::Jsonb) => Ok(class.to_owned()),
+        (Some(class), _) => Err(Error::unsupported(format_args!("operator class \"{class}\" for type {ty}"))),
+        (None, _) => Err(no_default_class(ty)),
+    }
+}
+
+fn class_of(element: &IndexColumn) -> Result<Option<String>> {
+    Ok(element.operator_class.as_ref().map(object_name).transpose()?.and_then(|mut path| path.pop()))
+}
+
+fn no_default_class(ty: Type) -> Error {
+    let message = format!("data type {ty} has no default operator class for this access method");
+    Error::new(SqlState::UNDEFINED_OBJECT, message)
 }

@@ -156,3 +156,24 @@ fn what_stays_out_names_what_there_is_instead() {
         assert!(answer.report(b'E', b'H').contains(instead), "{text}: {}", answer.report(b'E', b'H'));
     }
 }
+
+#[test]
+fn a_gin_index_is_listed_and_dropped() {
+    const INDEXES: &str = "SELECT string_agg(indexdef, ';' ORDER BY indexname) FROM pg_indexes WHERE tablename = 't'";
+    let server = SqlServer::start();
+    let mut session = server.session(
+        r#"CREATE TABLE t (tags text[], doc jsonb, n int); INSERT INTO t VALUES ('{a,b}', '{"a": 1}', 1);
+           CREATE INDEX ON t USING gin (tags); CREATE INDEX docs ON t USING GIN (doc jsonb_path_ops) WHERE n > 0"#,
+    );
+    assert_eq!(
+        session.rows(INDEXES),
+        "CREATE INDEX docs ON public.t USING gin (doc jsonb_path_ops) WHERE (n > 0);\
+         CREATE INDEX t_tags_idx ON public.t USING gin (tags)"
+    );
+    assert_eq!(session.rows(r#"SELECT n FROM t WHERE tags @> '{a}' AND doc @> '{"a": 1}'"#), "1");
+    session.fails("CREATE INDEX ON t USING gin (n)", "42704");
+    session.fails("CREATE UNIQUE INDEX ON t USING gin (doc)", "0A000");
+    session.fails("ALTER TABLE t ALTER doc TYPE json", "42704");
+    session.run("DROP INDEX docs; ALTER TABLE t DROP tags");
+    assert_eq!(session.rows(INDEXES), "NULL");
+}
