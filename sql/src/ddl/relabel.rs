@@ -55,7 +55,8 @@ impl Schema {
 
 impl Relabeling<'_> {
     fn edit(&self, directive: &mut Directive) {
-        for argument in ["condition", "predicate", "expressions"] {
+        let generated = (directive.name == "computed").then_some("sql");
+        for argument in ["condition", "predicate", "expressions"].into_iter().chain(generated) {
             let before = texts(directive.argument(argument));
             let after = Vec::from_iter(before.iter().map(|text| self.text(text)));
             if after != before {

@@ -5,7 +5,7 @@
 use super::check::unnested;
 use super::column_type::FieldType;
 use super::enum_type::label;
-use super::schema::{Schema, Slot, named_type};
+use super::schema::{Schema, Slot, named_type, texts};
 use crate::tables::deparse::{operands_mut, parse_expression};
 use crate::tables::names;
 use crate::tables::value::{MODIFIER_OFFSET, type_check};
@@ -57,6 +57,9 @@ impl Schema {
         }
         self.note_conversion((table, field), &old, &new, using);
         let has_enum = self.enum_of_key(table, column).is_some() || self.definition(&new.name).is_some();
+        if self.enum_of_key(table, column).is_some_and(|name| name != new.name) {
+            self.refuse_computed_index(table, column)?;
+        }
         let category = Some(from.category()).filter(|category| *category == new.ty.category() && !has_enum);
         // A filter takes only constants of its field's type.
         let has_other_constants = match (from, new.ty) {
@@ -109,6 +112,18 @@ impl Schema {
                 .with_hint("Add a CHECK of its length, or change the field in the SDL."));
         }
         Ok(false)
+    }
+
+    /// The formula of such an index names the values of the column's enum.
+    fn refuse_computed_index(&mut self, table: &str, column: &str) -> Result<()> {
+        let test = format!("{}.", self.own_field(table, column)?);
+        let is_word = |letter: char| letter.is_alphanumeric() || matches!(letter, '_' | '.');
+        let mut formulas = self.item(table).members.iter().flat_map(|member| texts(member.argument("computed", "expr")));
+        if formulas.any(|formula| formula.split(|letter| !is_word(letter)).any(|path| path.starts_with(&test))) {
+            return Err(Error::unsupported(format_args!("a new type for \"{column}\", whose labels a constraint tests,"))
+                .with_hint("Drop the unique index or the check, change the type, and add it again."));
+        }
+        Ok(())
     }
 
     fn is_checked_alone(&self, table: &str, column: &str) -> bool {

@@ -43,6 +43,8 @@ pub enum PathTarget {
     Scalar(Scalar),
     /// An embedded value, which can be counted only.
     Embedded,
+    /// Whether an enum has the value with this number: the path ends with the name of that value.
+    EnumValue(i64),
 }
 
 /// Resolves a path, or returns a message fragment that says why it is unusable.
@@ -155,6 +157,10 @@ impl Resolver<'_> {
         let written = path.join(".");
         if found.listed {
             return Err(format!("{written} is a list: aggregate it, for example sum({written}) or count({written})"));
+        }
+        if let PathTarget::EnumValue(number) = found.holds {
+            let test = Expression::Apply(Function::Equal, vec![Expression::Field(found.path), Expression::Whole(number)]);
+            return Ok(TypedExpression { expression: test, of: Type::Boolean, nullable: found.nullable });
         }
         let PathTarget::Scalar(scalar) = found.holds else {
             return Err(format!("{written} is an embedded value: name one of its fields"));
@@ -339,6 +345,7 @@ impl Resolver<'_> {
         let of = match found.holds {
             PathTarget::Scalar(scalar) => type_of(scalar),
             PathTarget::Embedded if function == "count" => Type::Null,
+            PathTarget::EnumValue(_) => return Err(format!("{written} is a test, which cannot be aggregated")),
             PathTarget::Embedded => return Err(format!("{written} has embedded values: name one of their fields")),
         };
         let unfit = || format!("{function}({written}) cannot be applied to {}", name(of));

@@ -30,6 +30,9 @@ pub(super) fn resolve(
                     nullable: !shapes.field(it).required,
                     listed: false,
                 }),
+                None if sees_references && each.is_true("stored") => {
+                    enum_test(shapes, numbers, at.0, path).map_or_else(|| follow(shapes, numbers, at.0, path), Ok)
+                }
                 None => follow(shapes, numbers, at.0, path),
             }
         };
@@ -44,6 +47,21 @@ pub(super) fn resolve(
         }
     }
     found
+}
+
+/// Resolves `state.OPEN`, by which a constraint of SQL tests an enum of the record itself for a value.
+fn enum_test(shapes: &Shapes<'_>, numbers: &Ids, object: ObjectAt, path: &[String]) -> Option<ResolvedPath> {
+    let [name, value] = path else { return None };
+    let at = shapes.field_named(object, name).filter(|_| shapes.objects[object].collection.is_some())?;
+    let field = shapes.field(at);
+    let Shape::Enum(of) = field.kind else { return None };
+    let position = shapes.enums[of].definition.values.iter().position(|each| each.value.as_str() == value)?;
+    Some(ResolvedPath {
+        path: vec![numbers.field(at)],
+        holds: PathTarget::EnumValue(numbers.enums[of].values[position]),
+        nullable: !field.required,
+        listed: field.list.is_some(),
+    })
 }
 
 /// Resolves a path from an object.

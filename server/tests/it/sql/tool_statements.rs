@@ -177,3 +177,29 @@ fn a_gin_index_is_listed_and_dropped() {
     session.run("DROP INDEX docs; ALTER TABLE t DROP tags");
     assert_eq!(session.rows(INDEXES), "NULL");
 }
+
+#[test]
+fn a_unique_index_holds_for_some_labels_of_an_enum() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TYPE state AS ENUM ('open', 'on hold', 'done'); CREATE TABLE jobs (owner int, n int, state state);
+         INSERT INTO jobs VALUES (1, 1, 'done'), (1, 1, 'done'), (1, 1, NULL), (1, 1, 'open');
+         CREATE UNIQUE INDEX one ON jobs (owner) WHERE state = 'open';
+         CREATE UNIQUE INDEX two ON jobs (n) WHERE state = ANY (ARRAY['open'::state, 'on hold'::public.state]);
+         ALTER TYPE state ADD VALUE 'new' BEFORE 'open'; ALTER TYPE state RENAME VALUE 'open' TO 'running'",
+    );
+    session.fails("INSERT INTO jobs VALUES (1, 2, 'running')", "23505");
+    session.fails("INSERT INTO jobs VALUES (2, 1, 'on hold')", "23505");
+    session.run("INSERT INTO jobs VALUES (1, 1, 'new'); UPDATE jobs SET state = 'done' WHERE state = 'running'");
+    session.run("INSERT INTO jobs VALUES (1, 1, 'running')");
+    assert_eq!(
+        session.rows("SELECT pg_get_indexdef('two'::regclass)"),
+        "CREATE UNIQUE INDEX two ON public.jobs USING btree (n) \
+         WHERE (state = ANY (ARRAY['running'::state, 'on hold'::state]))"
+    );
+    session.fails("CREATE UNIQUE INDEX ON jobs (n) WHERE state <> 'new' AND state IS NOT NULL", "23505");
+    session.fails("CREATE UNIQUE INDEX ON jobs (n) WHERE state = 'none'", "22P02");
+    session.fails("CREATE UNIQUE INDEX ON jobs (n) WHERE lower(state::text) = 'open'", "0A000");
+    session.fails("ALTER TABLE jobs ALTER state TYPE text", "0A000");
+    assert_consistent(&server);
+}

@@ -141,7 +141,7 @@ impl Expression {
             }
             let value = |json: &Json| match operand.holds {
                 PathTarget::Scalar(of) => scalar::coerce(of, None, &Input::from_json(&mut json.clone())),
-                PathTarget::Embedded => Ok(Value::Bool(true)),
+                PathTarget::Embedded | PathTarget::EnumValue(_) => Ok(Value::Bool(true)),
             };
             let mut values = found.into_iter().map(value).collect::<Result<Vec<_>, _>>()?;
             let value = if operand.is_list { Value::List(values) } else { values.pop().unwrap_or(Value::Null) };

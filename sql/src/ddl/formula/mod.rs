@@ -4,6 +4,7 @@
 //! Invariant: a formula has the value of its SQL expression for every row, or the expression is refused. Only the last
 //! digits of a float in a generated column may differ.
 
+mod enums;
 mod float;
 
 use super::check::unnested;
@@ -115,6 +116,9 @@ impl Translator<'_> {
         let depth = depth.checked_sub(1).ok_or_else(unsupported)?;
         let negated = |text: String, negated: bool| if negated { format!("(not {text})") } else { text };
         Ok(match unnested(expr) {
+            Expr::Identifier(name) if self.schema.enum_of_key(self.table, &identifier(name)).is_some() => {
+                return Err(unsupported().with_detail("It reads an enum, and does not only test it for a label."));
+            }
             Expr::Identifier(name) => match self.type_of(expr) {
                 Some(ty) if self.would_misread(ty) => {
                     return Err(unsupported().with_detail(format!("It reads a column of type {ty}.")));
@@ -145,13 +149,19 @@ impl Translator<'_> {
                 let above = self.binary(expr, &Operator::GtEq, low, depth)?;
                 negated(format!("({above} and {})", self.binary(expr, &Operator::LtEq, high, depth)?), *not)
             }
-            Expr::InList { expr, list, negated: not } => {
-                let tests = list.iter().map(|item| self.binary(expr, &Operator::Eq, item, depth));
-                negated(format!("({})", tests.collect::<Result<Vec<_>>>()?.join(" or ")), *not)
+            Expr::InList { expr, list, negated: not } => negated(self.among(expr, list, depth)?, *not),
+            Expr::AnyOp { left, compare_op: Operator::Eq, right, .. } => self.among(left, items(right)?, depth)?,
+            Expr::AllOp { left, compare_op: Operator::NotEq, right } => {
+                negated(self.among(left, items(right)?, depth)?, true)
             }
             function @ Expr::Function(_) => self.function(function, depth)?,
             _ => return Err(unsupported()),
         })
+    }
+
+    fn among(&mut self, operand: &Expr, items: &[Expr], depth: usize) -> Result<String> {
+        let tests = items.iter().map(|item| self.binary(operand, &Operator::Eq, item, depth));
+        Ok(format!("({})", tests.collect::<Result<Vec<_>>>()?.join(" or ")))
     }
 
     /// Whether a column is stored in another form than the one that SQL computes with, and that matters here.
@@ -234,6 +244,9 @@ impl Translator<'_> {
     }
 
     fn binary(&mut self, left: &Expr, operator: &Operator, right: &Expr, depth: usize) -> Result<String> {
+        if let Some(test) = self.enum_test(left, operator, right)? {
+            return Ok(test);
+        }
         let (one, other) = (self.type_of(left), self.type_of(right));
         let is_number = |ty: Option<Type>| ty.is_some_and(|ty| ty.category() == 'N');
         let symbol = match operator {
@@ -348,6 +361,17 @@ fn is_text(ty: Type) -> bool {
     matches!(ty, Type::Text | Type::Varchar | Type::Bpchar | Type::Time | Type::Unknown)
 }
 
+/// The elements of `ARRAY[...]`, as which `pg_dump` writes the list of an `IN`.
+fn items(array: &Expr) -> Result<&[Expr]> {
+    match unnested(array) {
+        Expr::Array(array) if !array.elem.is_empty() => Ok(&array.elem),
+        Expr::Cast { expr, data_type, .. } if Type::from_ast(data_type).is_ok_and(|(ty, _)| ty.element() == Some(Type::Text)) => {
+            items(expr)
+        }
+        _ => Err(unsupported()),
+    }
+}
+
 fn bounded(text: String) -> Result<String> {
     if text.len() <= TEXT_BYTES_MAX { Ok(text) } else { Err(unsupported()) }
 }
@@ -366,7 +390,7 @@ fn for_generated_column(error: Error) -> Error {
 fn unsupported() -> Error {
     Error::unsupported("this expression").with_hint(
         "It may use comparisons, AND, OR, NOT, IS NULL, +, -, *, ||, lower, upper, length, abs, coalesce and round, \
-         over columns that are not enums, arrays, JSON or generated. A check can test a foreign key for null, or for being \
-         equal to another.",
+         over columns that are not arrays, JSON or generated. An enum can be tested for its labels. A check can test a \
+         foreign key for null, or for being equal to another.",
     )
 }

@@ -238,7 +238,12 @@ fn operator(left: Node, symbol: &str, right: Node) -> Option<Node> {
     Some(Node::new(Form::Operator(symbol.to_owned()), ty, vec![coerce(left, one), coerce(right, other)]))
 }
 
-fn quantified(left: Node, (symbol, word): (&str, &str), right: Node) -> Option<Node> {
+fn quantified(left: Node, (symbol, word): (&str, &str), mut right: Node) -> Option<Node> {
+    // Labels have lost their casts, and were taken for texts.
+    if matches!(left.ty, Type::Enum(_)) && right.form == Form::Array && !reads_column(&right) {
+        right.operands.iter_mut().for_each(|label| label.ty = left.ty);
+        right.ty = left.ty.array()?;
+    }
     let element = if right.ty == Type::Unknown { right.ty } else { right.ty.element()? };
     let (one, other, _) = operator_types(left.ty, symbol, element)?;
     let operands = vec![coerce(left, one), coerce(right, other.array()?)];

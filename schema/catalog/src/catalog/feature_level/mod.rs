@@ -92,6 +92,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand a comment on a constraint.",
     },
     Feature {
+        is_used: computes_from_enum,
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand a test of an enum in a unique index.",
+    },
+    Feature {
         is_used: measures_bytes,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand the length of Bytes.",
@@ -188,6 +193,14 @@ fn has_declaration(field: &Field) -> bool {
                 || key.is_some_and(|it| !it.types.is_empty() || !column.references.is_empty())
                 || key.is_some_and(|it| it.on_update == ReferentialAction::SetNull)
         })
+}
+
+fn computes_from_enum(catalog: &Catalog) -> bool {
+    catalog.collections.iter().any(|collection| {
+        let mut read = Vec::new();
+        collection.fields.iter().flat_map(|field| &field.computed).for_each(|it| it.expression.fields(&mut read));
+        read.iter().filter_map(|id| collection.field(*id)).any(|field| matches!(field.kind, FieldKind::Enum(_)))
+    })
 }
 
 fn measures_bytes(catalog: &Catalog) -> bool {
