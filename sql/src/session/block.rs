@@ -77,6 +77,10 @@ impl Session<'_> {
             self.context.check()?;
             match step {
                 BlockStep::Sql(syntax, into) => self.run_step(*syntax, into.as_deref(), frame)?,
+                BlockStep::If(branches, otherwise) => {
+                    let chosen = self.choose(branches, frame)?;
+                    self.run_steps(chosen.unwrap_or(otherwise), frame)?;
+                }
                 BlockStep::GetDetail(name) => {
                     let caught = frame
                         .caught
@@ -88,6 +92,21 @@ impl Session<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The statements of the first branch whose condition holds.
+    fn choose(
+        &mut self,
+        branches: Vec<(ast::Statement, Vec<BlockStep>)>,
+        frame: &Frame<'_>,
+    ) -> Result<Option<Vec<BlockStep>>, SessionError> {
+        for (test, steps) in branches {
+            let statement = Rc::new(Statement::simple(test, frame.text.clone()));
+            if self.execute(&statement, Vec::new())?.unwrap_or_default().next()?.is_some() {
+                return Ok(Some(steps));
+            }
+        }
+        Ok(None)
     }
 
     fn run_step(

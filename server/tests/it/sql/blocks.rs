@@ -18,10 +18,34 @@ fn a_handler_catches_the_errors_that_it_names_after_its_block_is_undone() {
     session.run(&block(5, "unique_violation"));
     session.fails(&block(6, "check_violation"), "23505");
     session.fails(&block(7, "others"), "0A000");
-    session.fails("DO $$ BEGIN DELETE FROM accounts; IF true THEN NULL; END IF; END $$", "0A000");
+    session.fails("DO $$ BEGIN DELETE FROM accounts; LOOP EXIT; END LOOP; END $$", "0A000");
     session.fails("DO $$ BEGIN DELETE FROM accounts RETURNING id; END $$", "42601");
     session.fails("TABLE undone", "42P01");
     assert_eq!(session.rows("SELECT * FROM accounts WHERE id > 2 ORDER BY id"), "3|100 4|2 5|2");
+}
+
+#[test]
+fn a_condition_sees_what_its_block_has_done_and_chooses_one_branch() {
+    const MIGRATION: &str = "DO $$ BEGIN
+        IF NOT EXISTS (SELECT 1 FROM information_schema.columns WHERE table_name = 'accounts' AND column_name = 'up') THEN
+            ALTER TABLE accounts ADD up int REFERENCES accounts DEFERRABLE;
+            IF EXISTS (SELECT FROM pg_constraint WHERE conname = 'accounts_up_fkey' AND condeferrable) THEN
+                UPDATE accounts SET up = 1;
+            END IF;
+        ELSIF NULL THEN DROP TABLE accounts;
+        ELSIF (SELECT max(up) FROM accounts) = 1 THEN UPDATE accounts SET up = CASE WHEN true THEN 2 ELSE 0 END;
+        ELSE UPDATE accounts SET up = 3;
+        END IF;
+    END $$";
+    let server = SqlServer::start();
+    let mut session = server.session(ACCOUNTS);
+    for up in ["1", "2", "3"] {
+        session.run(MIGRATION);
+        assert_eq!(session.rows("SELECT DISTINCT up FROM accounts"), up);
+    }
+    session.fails("DO $$ BEGIN DELETE FROM accounts; IF true THEN EXECUTE 'SELECT 1'; END IF; END $$", "0A000");
+    session.run("DO $$ BEGIN ALTER TABLE accounts ADD down int REFERENCES accounts DEFERRABLE; END $$");
+    assert_eq!(session.rows("SELECT count(*), (SELECT count(*) FROM accounts) FROM pg_constraint WHERE condeferrable"), "2|3");
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! The part of PL/pgSQL that is supported: one block of writes and DDL, with handlers for the errors of its statements.
+//! The part of PL/pgSQL that is supported: one block of writes, DDL and `IF`, with handlers for the errors of its statements.
 
 use sqlparser::{
-    ast::Statement,
+    ast::{Expr, SetExpr, Statement},
+    dialect::PostgreSqlDialect,
     parser::{Parser, ParserError},
     tokenizer::Token,
 };
@@ -13,6 +14,10 @@ use super::{
 };
 use crate::{Error, Result, SqlState};
 
+/// The first words of the statements of SQL that a block may have.
+pub(super) const STATEMENT_WORDS: &str = "insert update delete create alter drop comment";
+/// How deep `IF` may nest.
+const DEPTH_MAX: usize = 16;
 /// The conditions that a handler may name. `OTHERS` is not among them: it would hide a statement that is refused.
 const CONDITIONS: [(&str, SqlState); 11] = [
     ("not_null_violation", SqlState::NOT_NULL_VIOLATION),
@@ -44,6 +49,8 @@ pub enum BlockStep {
     Sql(Box<Statement>, Option<String>),
     /// `GET STACKED DIAGNOSTICS variable = PG_EXCEPTION_DETAIL`.
     GetDetail(String),
+    /// `IF`: for each condition, a query that has a row if it holds, and its statements. Then those of `ELSE`.
+    If(Vec<(Statement, Vec<BlockStep>)>, Vec<BlockStep>),
 }
 
 impl Block {
@@ -57,7 +64,8 @@ impl Block {
         }
         super::read(body, block).map_err(|error| match error.code {
             SqlState::SYNTAX_ERROR => Error::unsupported("this PL/pgSQL").with_detail(error.message).with_hint(
-                "A block has only writes and DDL, and handlers for named errors. Put other logic into the client.",
+                "A block has only writes, DDL, IF, and handlers for named errors. Put other logic into the client, or \
+                 into a @function of the SDL.",
             ),
             _ => error,
         })
@@ -66,7 +74,7 @@ impl Block {
 
 fn block(parser: &mut Parser) -> Result<Block, ParserError> {
     expect(parser, "begin")?;
-    let mut block = Block { steps: steps(parser)?, handlers: Vec::new() };
+    let mut block = Block { steps: steps(parser, DEPTH_MAX)?, handlers: Vec::new() };
     if take(parser, "exception") {
         while block.handlers.is_empty() || is(Some(parser.peek_token_ref()), "when") {
             expect(parser, "when")?;
@@ -75,7 +83,7 @@ fn block(parser: &mut Parser) -> Result<Block, ParserError> {
                 codes.push(condition(parser)?);
             }
             expect(parser, "then")?;
-            block.handlers.push((codes, steps(parser)?));
+            block.handlers.push((codes, steps(parser, DEPTH_MAX)?));
         }
     }
     expect(parser, "end")?;
@@ -83,23 +91,48 @@ fn block(parser: &mut Parser) -> Result<Block, ParserError> {
     parser.expect_token(&Token::EOF).map(|_| block)
 }
 
-fn steps(parser: &mut Parser) -> Result<Vec<BlockStep>, ParserError> {
+fn steps(parser: &mut Parser, depth: usize) -> Result<Vec<BlockStep>, ParserError> {
     let mut steps = Vec::new();
-    while !is(Some(parser.peek_token_ref()), "exception when end") {
-        if take(parser, "get stacked diagnostics") {
+    while !is(Some(parser.peek_token_ref()), "exception when elsif elseif else end") {
+        if take(parser, "if") {
+            steps.push(branches(parser, depth.checked_sub(1).ok_or(ParserError::RecursionLimitExceeded)?)?);
+        } else if take(parser, "get stacked diagnostics") {
             steps.push(BlockStep::GetDetail(identifier(&parser.parse_identifier()?)));
             parser.expect_token(&Token::Eq)?;
             expect(parser, "pg_exception_detail")?;
-        } else if is(Some(parser.peek_token_ref()), "insert update delete create alter drop comment") {
+        } else if is(Some(parser.peek_token_ref()), STATEMENT_WORDS) {
             let statement = Box::new(parser.parse_statement()?);
             let into = take(parser, "into").then(|| parser.parse_identifier()).transpose()?;
             steps.push(BlockStep::Sql(statement, into.as_ref().map(identifier)));
         } else if !take(parser, "null") {
-            return parser.expected_ref("a write or DDL", parser.peek_token_ref());
+            return parser.expected_ref("a write, DDL or IF", parser.peek_token_ref());
         }
         parser.expect_token(&Token::SemiColon)?;
     }
     Ok(steps)
+}
+
+/// What follows `IF`.
+fn branches(parser: &mut Parser, depth: usize) -> Result<BlockStep, ParserError> {
+    let mut branches = Vec::new();
+    while branches.is_empty() || take(parser, "elsif") || take(parser, "elseif") {
+        let test = query_where(parser.parse_expr()?)?;
+        expect(parser, "then")?;
+        branches.push((test, steps(parser, depth)?));
+    }
+    let otherwise = if take(parser, "else") { steps(parser, depth)? } else { Vec::new() };
+    expect(parser, "end if").map(|()| BlockStep::If(branches, otherwise))
+}
+
+/// A query that has a row if a condition holds.
+fn query_where(condition: Expr) -> Result<Statement, ParserError> {
+    let mut query = Parser::new(&PostgreSqlDialect {}).try_with_sql("SELECT 1 WHERE NULL::boolean")?.parse_query()?;
+    if let SetExpr::Select(select) = &mut *query.body
+        && let Some(Expr::Cast { expr, .. }) = &mut select.selection
+    {
+        **expr = Expr::Nested(Box::new(condition));
+    }
+    Ok(Statement::Query(query))
 }
 
 fn condition(parser: &mut Parser) -> Result<SqlState, ParserError> {

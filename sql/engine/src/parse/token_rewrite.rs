@@ -6,6 +6,8 @@ use sqlparser::{
     tokenizer::{Span, Token, TokenWithSpan, Tokenizer},
 };
 
+use super::block::STATEMENT_WORDS;
+
 /// Keywords of other dialects, which are plain names in PostgreSQL.
 const FOREIGN: &str =
     "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member overwrite";
@@ -19,6 +21,8 @@ const LIKES: [Token; 4] = [
 ];
 
 pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    // In PL/pgSQL, a statement also begins without a semicolon before it.
+    let is_block = is(tokens.first(), "begin") && (is(tokens.get(1), STATEMENT_WORDS) || is(tokens.get(1), "if null"));
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
     // For each inserted parenthesis, the number of remaining tokens at which it must be closed.
     let (mut closings, mut statement) = (Vec::new(), 0);
@@ -39,6 +43,8 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         }
         if token.token == Token::SemiColon {
             statement = out.len() + 1;
+        } else if is_block && is(out.last(), "begin then else") && is(Some(&token), STATEMENT_WORDS) {
+            statement = out.len();
         }
         if is(Some(&token), "into") && is(out.last(), "insert") {
             insert = Some(out.len() - 1);
