@@ -29,13 +29,15 @@ pub struct Placeholder {
     pub was_removed: bool,
 }
 
-/// What `SET CONSTRAINTS` has said.
+/// What `SET CONSTRAINTS` and `DISABLE TRIGGER` have said.
 #[derive(Clone, Debug, Default)]
 pub struct ConstraintModes {
     /// For those that it has not named since.
     pub all: Option<Deferral>,
     /// By collection and name.
     pub named: BTreeMap<(CollectionId, String), Deferral>,
+    /// The collections whose writes check no foreign key.
+    pub unchecked: BTreeSet<CollectionId>,
 }
 
 /// The deferred references of a transaction.
@@ -45,6 +47,10 @@ pub struct DeferredReferences {
     pub modes: ConstraintModes,
     /// The transaction goes on after the running statement, so a later one could mend a violation.
     pub is_in_block: bool,
+    /// The running statement checks no foreign key.
+    pub is_replica: bool,
+    /// A write has left out the checks of foreign keys.
+    pub has_skipped_checks: bool,
     /// The modes at each savepoint.
     earlier_modes: Vec<ConstraintModes>,
     /// Never shrinks, because a rollback to a savepoint can bring references back.

@@ -126,7 +126,8 @@ fn holds(ty: &str, value: ValueRef<'_>) -> bool {
         }
         (ValueRef::Decimal(number), _) => {
             let modifiers = ty.strip_prefix("numeric(").and_then(|rest| rest.strip_suffix(')')?.split_once(','));
-            let Some((Ok(digits), Ok(scale))) = modifiers.map(|(digits, scale)| (digits.parse::<u32>(), scale.parse::<u32>()))
+            let Some((Ok(digits), Ok(scale))) =
+                modifiers.map(|(digits, scale)| (digits.parse::<u32>(), scale.parse::<u32>()))
             else {
                 return true;
             };

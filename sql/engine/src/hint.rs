@@ -10,8 +10,10 @@ pub const PLACEMENT: &str = "Leave partitions out: the cluster places the rows."
 /// For PostgreSQL's text search and trigrams.
 pub const TEXT_SEARCH: &str = "In the SDL, @search serves column @@ 'words' and FROM search('table', 'words'), and @index(kind: TRIGRAM) serves LIKE.";
 /// For views.
-pub const VIEWS: &str = "Put its query into a WITH clause. For all clients, the SDL has @computed fields and @function.";
+pub const VIEWS: &str =
+    "Put its query into a WITH clause. For all clients, the SDL has @computed fields and @function.";
 /// For stored functions, procedures and triggers.
 pub const FUNCTIONS: &str = "The SDL has @function and @trigger, which run JavaScript, and @computed and @updatedAt.";
 /// For extensions.
-pub const EXTENSIONS: &str = "Vectors, points, random UUIDs and text search are built in. Other logic is a @function in the SDL.";
+pub const EXTENSIONS: &str =
+    "Vectors, points, random UUIDs and text search are built in. Other logic is a @function in the SDL.";

@@ -333,8 +333,10 @@ fn refuse_incompatible((column, here): (&str, Type), (key, there): (&str, Type))
                 .with_hint(format!("Give \"{column}\" and \"{key}\" the same type.")))
         }
         _ => {
-            let detail = format!("Key columns \"{column}\" and \"{key}\" are of incompatible types: {here} and {there}.");
-            Err(Error::new(SqlState::DATATYPE_MISMATCH, "foreign key constraint cannot be implemented").with_detail(detail))
+            let detail =
+                format!("Key columns \"{column}\" and \"{key}\" are of incompatible types: {here} and {there}.");
+            Err(Error::new(SqlState::DATATYPE_MISMATCH, "foreign key constraint cannot be implemented")
+                .with_detail(detail))
         }
     }
 }

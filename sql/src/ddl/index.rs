@@ -362,7 +362,9 @@ impl Schema {
         let indexes = self.tables[table].indexes.clone();
         for index in indexes.iter().filter(|index| index.columns.iter().any(|each| each == column)) {
             match self.index_directive(table, index).map(|(directives, at)| directives[at].clone()) {
-                Some(directive) if directive.argument("expressions").is_some() => self.refit_expressions(table, &directive)?,
+                Some(directive) if directive.argument("expressions").is_some() => {
+                    self.refit_expressions(table, &directive)?
+                }
                 _ => drop(self.index_paths(table, &index.columns, index.kind)?),
             }
             if self.is_float_key(table, index) {

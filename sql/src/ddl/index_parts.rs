@@ -52,7 +52,8 @@ impl Schema {
             let is_gin = new.method == Some(GIN);
             let advise = |error: Error| if is_gin { error.with_hint(hint::TEXT_SEARCH) } else { error };
             let (expr, shown) = self.index_expression(table, &element.column.expr, "expression").map_err(advise)?;
-            let options = if is_gin { gin_options(element, shown.ty()).map_err(advise) } else { options(element, shown.ty()) }?;
+            let options =
+                if is_gin { gin_options(element, shown.ty()).map_err(advise) } else { options(element, shown.ty()) }?;
             if new.is_constraint && !options.is_empty() {
                 return Err(Error::syntax("a constraint has no operator class and no order"));
             }

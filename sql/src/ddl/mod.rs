@@ -247,7 +247,9 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
                 ObjectType::Type => schema.drop_types(names, options).map(|()| "DROP TYPE"),
                 ObjectType::Schema => schema.drop_namespaces(names, options).map(|()| "DROP SCHEMA"),
                 ObjectType::View if *if_exists => Ok(schema.skip_drop("view", "DROP VIEW")),
-                ObjectType::View | ObjectType::MaterializedView => Err(Error::unsupported("a view").with_hint(hint::VIEWS)),
+                ObjectType::View | ObjectType::MaterializedView => {
+                    Err(Error::unsupported("a view").with_hint(hint::VIEWS))
+                }
                 ObjectType::Sequence => schema.drop_sequences(names, options).map(|()| "DROP SEQUENCE"),
                 other => Err(Error::unsupported(format_args!("DROP {other}"))),
             }

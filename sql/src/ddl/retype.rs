@@ -114,14 +114,19 @@ impl Schema {
         Ok(false)
     }
 
-    /// The formula of such an index names the values of the column's enum.
+    /// A formula names the values of the column's enum, which need not be its labels.
     fn refuse_computed_index(&mut self, table: &str, column: &str) -> Result<()> {
-        let test = format!("{}.", self.own_field(table, column)?);
-        let is_word = |letter: char| letter.is_alphanumeric() || matches!(letter, '_' | '.');
-        let mut formulas = self.item(table).members.iter().flat_map(|member| texts(member.argument("computed", "expr")));
-        if formulas.any(|formula| formula.split(|letter| !is_word(letter)).any(|path| path.starts_with(&test))) {
-            return Err(Error::unsupported(format_args!("a new type for \"{column}\", whose labels a constraint tests,"))
-                .with_hint("Drop the unique index or the check, change the type, and add it again."));
+        let field = self.own_field(table, column)?;
+        let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+        let mut formulas =
+            self.item(table).members.iter().flat_map(|member| texts(member.argument("computed", "expr")));
+        if formulas.any(|formula| formula.split(|letter| !is_word(letter)).any(|word| word == field)) {
+            return Err(Error::unsupported(format_args!(
+                "a new type for \"{column}\", whose labels an expression tests,"
+            ))
+            .with_hint(
+                "Drop the unique index, the check or the generated column, change the type, and add it again.",
+            ));
         }
         Ok(())
     }

@@ -11,7 +11,9 @@ use sqlparser::ast::{
 use vivarium_schema::Input;
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::catalog::snake_case;
-use vivarium_sql_engine::{self as engine, Error, Result, SequenceChange, SqlState, Type, hint, identifier, object_name};
+use vivarium_sql_engine::{
+    self as engine, Error, Result, SequenceChange, SqlState, Type, hint, identifier, object_name,
+};
 
 /// The SDL's limit on types.
 const TYPES_MAX: usize = 1_000;

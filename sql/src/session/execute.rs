@@ -49,6 +49,9 @@ impl Session<'_> {
                 write::truncate(truncate, &self.snapshot_to_write()?)?;
                 StatementResult::done("TRUNCATE TABLE")
             }
+            ast::Statement::AlterTable(alter) if write::switches_triggers(alter) => {
+                self.switch_triggers(alter).map(|()| StatementResult::done("ALTER TABLE"))?
+            }
             _ if super::temporary_function::is_concerned(syntax) => self.use_function(statement, syntax)?,
             _ if statement.is_planned() => self.run_plan(statement, syntax, parameters)?,
             _ if ddl::is_ddl(syntax) => {
@@ -120,7 +123,20 @@ impl Session<'_> {
         let source = self.snapshot_to_run(Mode::ReadWrite)?;
         self.portals.hold_all(self.context.held_bytes_max())?;
         self.transaction.has_written = true;
+        let is_replica = self.context.settings().is_replica();
+        source.with(|open| {
+            open.references().is_replica = is_replica;
+            Ok(())
+        })?;
         Ok(source)
+    }
+
+    fn switch_triggers(&mut self, alter: &ast::AlterTable) -> Result<()> {
+        self.refuse_if_read_only()?;
+        let source = self.snapshot_to_run(Mode::ReadWrite)?;
+        source.with(|open| super::schema_change::admin(open))?;
+        self.transaction.has_constraint_modes = true;
+        write::switch_triggers(&source, alter)
     }
 
     pub(super) fn execution(&self, source: &TableSource, parameters: Row) -> Execution {

@@ -34,6 +34,9 @@ const VALUES_MAX: usize = 200;
 /// Bytes of a setting's name and value.
 const BYTES_MAX: usize = 8 << 10;
 
+/// With `replica`, writes check no foreign key.
+const REPLICATION_ROLE: &str = "session_replication_role";
+
 const KNOWN: &[(&str, &str, Kind)] = &[
     ("application_name", "", Kind::Free),
     ("bytea_output", "hex", Kind::OneOf(&["hex", "escape"])),
@@ -69,6 +72,7 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("server_version", SERVER_VERSION, Kind::Fixed),
     ("server_version_num", "150000", Kind::Fixed),
     ("session_authorization", "", Kind::Fixed),
+    (REPLICATION_ROLE, "origin", Kind::OneOf(&["origin", "replica", "local"])),
     ("standard_conforming_strings", "on", Kind::Only(&["on", "true", "1"])),
     ("statement_timeout", "0", Kind::Millis),
     ("synchronize_seqscans", "on", Kind::Boolean),
@@ -109,6 +113,7 @@ struct Parsed {
     encoding: Encoding,
     search_path: Arc<SearchPath>,
     has_row_security: bool,
+    is_replica: bool,
     /// Those that are set.
     timeouts: Vec<(&'static str, Duration)>,
 }
@@ -123,6 +128,7 @@ impl Settings {
             encoding: Encoding::default(),
             search_path: Arc::default(),
             has_row_security: true,
+            is_replica: false,
             timeouts: Vec::new(),
         });
         let mut settings = Settings { initial: empty.clone(), session: empty.clone(), local: empty, parsed };
@@ -169,6 +175,10 @@ impl Settings {
             None if name.contains('.') => (name.to_ascii_lowercase(), "", Kind::Free),
             None => return Err(unrecognized(name)),
         };
+        if name == REPLICATION_ROLE && self.given("is_superuser") == Some("off") {
+            let message = format!("permission denied to set parameter \"{name}\"");
+            return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
         let value = value.or(self.initial.get(&name).map(String::as_str)).unwrap_or(default);
         let value = kind.normalize(&name, value, self.given(&name).unwrap_or(default))?;
         let scope = if name == "transaction_read_only" { Scope::Local } else { scope };
@@ -225,6 +235,10 @@ impl Settings {
         self.parsed.has_row_security
     }
 
+    pub(super) fn is_replica(&self) -> bool {
+        self.parsed.is_replica
+    }
+
     /// A timeout, if it is set.
     pub(super) fn timeout(&self, name: &'static str) -> Option<Duration> {
         self.parsed.timeouts.iter().find(|(each, _)| *each == name).map(|(_, timeout)| *timeout)
@@ -268,6 +282,7 @@ impl Settings {
             encoding: Encoding::named(self.value("client_encoding")),
             search_path: Arc::new(SearchPath::parse(self.value("search_path"), user)),
             has_row_security: self.given("row_security") != Some("off"),
+            is_replica: self.given(REPLICATION_ROLE) == Some("replica"),
             timeouts: timeouts.collect(),
         });
     }

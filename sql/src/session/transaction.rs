@@ -39,7 +39,7 @@ pub(super) struct Transaction {
     pub began: Option<Instant>,
     /// It may have written rows.
     pub has_written: bool,
-    /// `SET CONSTRAINTS` has run in its snapshot.
+    /// `SET CONSTRAINTS` or `DISABLE TRIGGER` has run in its snapshot.
     pub has_constraint_modes: bool,
     /// Its DDL, if it has changed the schema.
     pub schema_change: Option<SchemaChange>,

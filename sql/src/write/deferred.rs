@@ -4,6 +4,7 @@
 
 use super::Cells;
 use super::target::Target;
+use super::unchecked::{refuse_disabled, unless_skipped};
 use super::violation::{dangling, still_referenced};
 use crate::scan::TableSource;
 use crate::session::sqlstate::of_failure;
@@ -61,8 +62,13 @@ pub(crate) fn set_constraints(source: &TableSource, names: Option<&[String]>, mo
     Ok(())
 }
 
-/// Checks every deferred foreign key, as a commit does.
+/// Checks the foreign keys before a commit.
 pub(crate) fn check_references(source: &TableSource) -> Result<()> {
+    refuse_disabled(source)?;
+    check_deferred(source)
+}
+
+fn check_deferred(source: &TableSource) -> Result<()> {
     if source.with(|open| Ok(open.references().is_settled()))? {
         return Ok(());
     }
@@ -74,7 +80,7 @@ pub(crate) fn check_references(source: &TableSource) -> Result<()> {
 
 /// Refuses DDL while a deferred foreign key is violated: a schema change needs every reference to lead to a row.
 pub(crate) fn refuse_pending_references(source: &TableSource) -> Result<()> {
-    check_references(source).map_err(|error| match error.code {
+    check_deferred(source).map_err(|error| match error.code {
         SqlState::FOREIGN_KEY_VIOLATION => Error::unsupported("DDL while a deferred foreign key is violated")
             .with_detail(error.detail.unwrap_or(error.message))
             .with_hint("Write the missing rows first."),
@@ -112,15 +118,17 @@ fn is_deferred(source: &TableSource, table: &Table, name: &str, declared: Deferr
 impl<'a> Target<'a> {
     /// The placeholder for a key that no row has, if the foreign key is deferred.
     pub fn defer(&self, key: &ForeignKey, values: &[Value]) -> Result<Option<DocumentId>> {
-        let is_open =
-            can_dangle(self.source, self.table, key)? && is_deferred(self.source, self.table, &key.name, key.deferral)?;
+        let is_open = self.is_unchecked()?
+            || can_dangle(self.source, self.table, key)?
+                && is_deferred(self.source, self.table, &key.name, key.deferral)?;
         is_open.then(|| self.placeholder(key.target, absent_key(self.table, key, values)?, false)).transpose()
     }
 
     /// Before rows are deleted, points their deferred references to placeholders.
     pub fn detach_deleted(&self, rows: &[&Row]) -> Result<()> {
+        let is_unchecked = self.is_unchecked()?;
         for referrer in self.referrers() {
-            if referrer.key.on_delete == ReferentialAction::NoAction && self.defers(&referrer)? {
+            if is_unchecked || referrer.key.on_delete == ReferentialAction::NoAction && self.defers(&referrer)? {
                 let going = rows.iter().filter(|_| referrer.field.0 == self.table.collection).map(|row| self.id(row));
                 self.detach(&referrer, rows, &going.collect())?;
             }
@@ -130,7 +138,8 @@ impl<'a> Target<'a> {
 
     /// The same before keys change. `NO ACTION` is also satisfied if the statement gives the key to another row.
     pub fn detach_rekeyed(&self, rows: &[Row], changes: &[Cells]) -> Result<()> {
-        for referrer in self.referrers().filter(|it| it.key.on_update == ReferentialAction::NoAction) {
+        let is_unchecked = self.is_unchecked()?;
+        for referrer in self.referrers().filter(|it| is_unchecked || it.key.on_update == ReferentialAction::NoAction) {
             let is_rekeyed = |(_, cells): &(&Row, &Cells)| referrer.shown.iter().any(|at| cells[*at].is_some());
             let rekeyed = Vec::from_iter(rows.iter().zip(changes).filter(is_rekeyed));
             if rekeyed.is_empty() || !can_dangle(self.source, referrer.table, referrer.key)? {
@@ -139,7 +148,8 @@ impl<'a> Target<'a> {
             let new_key = |(row, cells): &(&Row, &Cells)| {
                 Row::from_iter(referrer.shown.iter().map(|at| cells[*at].as_ref().unwrap_or(&row[*at]).clone()))
             };
-            let (taken, defers) = (BTreeSet::from_iter(rekeyed.iter().map(new_key)), self.defers(&referrer)?);
+            let (taken, defers) =
+                (BTreeSet::from_iter(rekeyed.iter().map(new_key)), is_unchecked || self.defers(&referrer)?);
             let detached =
                 rekeyed.iter().map(|(row, _)| *row).filter(|row| defers || taken.contains(&referrer.key_of(row)));
             self.detach(&referrer, &Vec::from_iter(detached), &BTreeSet::new())?;
@@ -224,7 +234,7 @@ impl Referrer<'_> {
 }
 
 /// A reference that shows ids could not show the id of a row that it does not lead to.
-fn can_dangle(source: &TableSource, table: &Table, key: &ForeignKey) -> Result<bool> {
+pub(super) fn can_dangle(source: &TableSource, table: &Table, key: &ForeignKey) -> Result<bool> {
     let shows_key = field_of(table, key).is_some() && !table.columns[key.columns[0]].steps.is_empty();
     source.with(|open| Ok(shows_key && open.can_defer()))
 }
@@ -267,9 +277,10 @@ fn violation(source: &TableSource, found: Dangling) -> Result<Error> {
     let placeholder = placeholder.expect("a dangling reference has its placeholder");
     let values = key.columns.iter().map(|at| table.columns[*at].absent_value(&placeholder, 0));
     let values = values.collect::<Result<Row>>()?;
-    Ok(if placeholder.was_removed {
+    let violation = if placeholder.was_removed {
         still_referenced(table, key, Some(&values))
     } else {
         dangling(table, key, &values)
-    })
+    };
+    Ok(unless_skipped(source, violation))
 }

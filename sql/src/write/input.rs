@@ -41,6 +41,8 @@ pub(super) fn key_of(foreign_key: &ForeignKey, cells: &Cells) -> Option<Row> {
 impl Target<'_> {
     /// Looks up what these rows refer to.
     pub fn referenced(&self, rows: &[Cells]) -> Result<Referenced> {
+        // Refuses a write that would run a trigger or check a key although they are disabled.
+        self.is_unchecked()?;
         let look_up = |foreign_key| {
             let keys = rows.iter().filter_map(|cells| key_of(foreign_key, cells));
             self.look_up(foreign_key, keys.filter(|key| !key.iter().any(Value::is_null)).collect())

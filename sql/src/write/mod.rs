@@ -13,6 +13,7 @@ mod links;
 mod statement;
 mod target;
 mod truncate;
+mod unchecked;
 mod violation;
 
 pub(crate) use bind::positions;
@@ -21,6 +22,7 @@ pub(crate) use insert::Insert;
 pub(crate) use invalid_row::of_new_constraint;
 pub(crate) use statement::{WriteStatement, is_write};
 pub(crate) use truncate::truncate;
+pub(crate) use unchecked::{switch_triggers, switches_triggers};
 
 use crate::scan::{Schema, TableSource};
 use crate::tables::{Start, Table};

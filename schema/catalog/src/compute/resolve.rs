@@ -159,7 +159,8 @@ impl Resolver<'_> {
             return Err(format!("{written} is a list: aggregate it, for example sum({written}) or count({written})"));
         }
         if let PathTarget::EnumValue(number) = found.holds {
-            let test = Expression::Apply(Function::Equal, vec![Expression::Field(found.path), Expression::Whole(number)]);
+            let test =
+                Expression::Apply(Function::Equal, vec![Expression::Field(found.path), Expression::Whole(number)]);
             return Ok(TypedExpression { expression: test, of: Type::Boolean, nullable: found.nullable });
         }
         let PathTarget::Scalar(scalar) = found.holds else {

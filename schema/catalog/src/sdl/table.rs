@@ -64,7 +64,8 @@ fn comments(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut 
     for (at, shape) in shapes.objects.iter().enumerate() {
         let mut names = Names::new("constraint with a comment");
         for each in shape.object.uses.all("sqlComment") {
-            let is_own = |collection: &&mut Collection| shape.collection.is_some() && collection.id == ids.collection(at);
+            let is_own =
+                |collection: &&mut Collection| shape.collection.is_some() && collection.id == ids.collection(at);
             let Some(collection) = catalog.collections.iter_mut().find(is_own) else {
                 let message = format!("{} is an embedded value, which has no table: remove @sqlComment.", shape.name);
                 report.add(each.place(""), "table", message);

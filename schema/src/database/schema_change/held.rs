@@ -84,7 +84,8 @@ impl HeldWrites {
         };
         let mut stored = transaction.at(transaction.version())?;
         refuse_created(transaction, &mut stored, change).await?;
-        let indexes = held.edited.catalog.collections.iter().flat_map(|it| it.indexes.iter().map(|each| (each.id, it.id)));
+        let indexes =
+            held.edited.catalog.collections.iter().flat_map(|it| it.indexes.iter().map(|each| (each.id, it.id)));
         let owners = BTreeMap::from_iter(indexes);
         for space in [Space::Document, Space::Index, Space::Meta] {
             for key in transaction.written(space) {
@@ -133,7 +134,8 @@ impl HeldWrites {
                 });
             }
             let token = database.node().runtime().random();
-            let commit = HeldCommit { held, collections: last.collections, token, is_committed: AtomicBool::new(false) };
+            let commit =
+                HeldCommit { held, collections: last.collections, token, is_committed: AtomicBool::new(false) };
             let guard = database.inner.active_changes.begin().await;
             apply::apply_with((database.node(), database.id(), guard.report()), sdl, &options, &commit).await?;
             // Another session may have applied the same schema.
@@ -150,7 +152,8 @@ impl HeldWrites {
         for (space, first_new) in [(Space::Document, new_documents), (Space::Index, new_entries)] {
             let (keys, ranges) = reads.in_space(space);
             // A read of a record's existence has a key that begins with the record's.
-            let length = |key: &Key| if space == Space::Document { key.len().min(DOCUMENT_KEY_BYTES) } else { key.len() };
+            let length =
+                |key: &Key| if space == Space::Document { key.len().min(DOCUMENT_KEY_BYTES) } else { key.len() };
             let points = keys.iter().map(|key| &key[..length(key)]).map(|key| (Key::from(key), key::successor(key)));
             let ranges = ranges.iter().map(|range| (range.start.clone(), range.end.clone()));
             for (start, end) in BTreeSet::from_iter(points.chain(ranges)) {
@@ -176,13 +179,18 @@ impl HeldWrites {
         for own in self.collections.iter().filter_map(|id| edited.collection(*id)) {
             let is_unread = |next: &&Collection| match base.collection(own.id) {
                 Some(known) if first.version != last.version => known == *next,
-                Some(known) => !tightened.contains(&own.id) && next.indexes.iter().all(|it| known.index(it.id).is_some()),
+                Some(known) => {
+                    !tightened.contains(&own.id) && next.indexes.iter().all(|it| known.index(it.id).is_some())
+                }
                 // A later backfill takes the new collections for empty.
                 None => first.version == last.version,
             };
             let next = last.collection(own.id).filter(is_unread).filter(|_| !empty.contains(&own.id));
             numbers.extend(next.and_then(|next| index_numbers((edited, own), (last, next))).ok_or_else(|| {
-                SchemaRefusal::TooLarge(format!("The transaction writes to {}, and changes it in several steps.", own.name))
+                SchemaRefusal::TooLarge(format!(
+                    "The transaction writes to {}, and changes it in several steps.",
+                    own.name
+                ))
             })?);
         }
         for (_, key, _) in self.writes.iter_mut().filter(|(space, ..)| *space == Space::Index) {
@@ -211,7 +219,9 @@ impl HeldWrites {
     /// Whether all that was read is unchanged. It joins the read set of `transaction`.
     async fn is_current(&self, transaction: &mut Transaction) -> Result<bool, NodeError> {
         for Read { space, range, rows } in &self.reads {
-            if versions(transaction, *space, range, rows.len()).await? != *rows && !mutant("held-writes-are-not-validated") {
+            if versions(transaction, *space, range, rows.len()).await? != *rows
+                && !mutant("held-writes-are-not-validated")
+            {
                 return Ok(false);
             }
         }

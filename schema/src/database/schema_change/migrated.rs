@@ -50,7 +50,8 @@ impl Migrated {
     pub(super) fn among(&self, database: DatabaseId, reads: &ReadSet) -> Option<&str> {
         let is_read = |space: Space, part: KeyRange| {
             let (keys, ranges) = reads.in_space(space);
-            keys.iter().any(|key| part.covers(key)) || ranges.iter().any(|it| it.start < part.end && part.start < it.end)
+            keys.iter().any(|key| part.covers(key))
+                || ranges.iter().any(|it| it.start < part.end && part.start < it.end)
         };
         let entries = |index: &IndexId| KeyRange::prefix(&key::index(database, *index));
         let found = self.0.iter().find(|(id, migrated)| {

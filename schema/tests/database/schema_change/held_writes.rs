@@ -33,13 +33,15 @@ fn a_change_whose_transaction_is_gone_is_rolled_back() {
         mutate(&host.main, "createNote(data: { n: 1 })").await;
         let options = || ApplyOptions { ddl_steps: Some(Vec::new()), ..ApplyOptions::default() };
         let state = async || {
-            let count = ask(&host.main, "{ migrations { totalCount } }").await["data"]["migrations"]["totalCount"].clone();
+            let count =
+                ask(&host.main, "{ migrations { totalCount } }").await["data"]["migrations"]["totalCount"].clone();
             (host.main.schema().await.unwrap().0, count)
         };
         let newest = || host.node().store().unwrap().position().version;
         let mut call = held(&host).await.commit_with(AFTER, options());
         let before = newest();
-        poll_fn(|context| if newest() == before { call.as_mut().poll(context).map(drop) } else { Poll::Ready(()) }).await;
+        poll_fn(|context| if newest() == before { call.as_mut().poll(context).map(drop) } else { Poll::Ready(()) })
+            .await;
         drop(call);
         resume(host.node(), host.main.id(), &ProgressReport::default()).await.unwrap();
         assert_eq!(state().await, (BEFORE.to_owned(), json!(0)));

@@ -45,7 +45,10 @@ fn a_condition_sees_what_its_block_has_done_and_chooses_one_branch() {
     }
     session.fails("DO $$ BEGIN DELETE FROM accounts; IF true THEN EXECUTE 'SELECT 1'; END IF; END $$", "0A000");
     session.run("DO $$ BEGIN ALTER TABLE accounts ADD down int REFERENCES accounts DEFERRABLE; END $$");
-    assert_eq!(session.rows("SELECT count(*), (SELECT count(*) FROM accounts) FROM pg_constraint WHERE condeferrable"), "2|3");
+    assert_eq!(
+        session.rows("SELECT count(*), (SELECT count(*) FROM accounts) FROM pg_constraint WHERE condeferrable"),
+        "2|3"
+    );
 }
 
 #[test]

@@ -53,7 +53,10 @@ fn planted_bugs_are_detected() {
             "held-entries-keep-their-index-ids",
             "sql::online_migrations::a_migration_beside_a_writer_commits_with_the_rows_of_its_other_tables",
         ),
-        ("held-writes-are-not-validated", "sql::online_migrations::a_migration_that_fails_online_leaves_no_row_of_the_tool"),
+        (
+            "held-writes-are-not-validated",
+            "sql::online_migrations::a_migration_that_fails_online_leaves_no_row_of_the_tool",
+        ),
         (
             "unmigrated-records-are-read",
             "sql::online_migrations::a_table_that_is_too_large_for_one_commit_is_changed_with_the_row_of_the_tool",

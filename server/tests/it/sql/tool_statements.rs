@@ -51,7 +51,9 @@ fn a_foreign_key_holds_and_shows_values_of_its_own_type() {
     session.fails("INSERT INTO c0 VALUES ('two ')", "0A000");
     session.fails("CREATE TABLE d (k int REFERENCES p3)", "0A000");
     session.fails("CREATE TABLE d (k text REFERENCES p3)", "42804");
-    session.run("CREATE TABLE d (k numeric(2,0) REFERENCES p3 ON UPDATE CASCADE); INSERT INTO d VALUES (7); DELETE FROM c3");
+    session.run(
+        "CREATE TABLE d (k numeric(2,0) REFERENCES p3 ON UPDATE CASCADE); INSERT INTO d VALUES (7); DELETE FROM c3",
+    );
     session.fails("UPDATE p3 SET k = 7.5 WHERE k = 7", "23503");
     assert_consistent(&server);
 }
@@ -201,5 +203,34 @@ fn a_unique_index_holds_for_some_labels_of_an_enum() {
     session.fails("CREATE UNIQUE INDEX ON jobs (n) WHERE state = 'none'", "22P02");
     session.fails("CREATE UNIQUE INDEX ON jobs (n) WHERE lower(state::text) = 'open'", "0A000");
     session.fails("ALTER TABLE jobs ALTER state TYPE text", "0A000");
+    assert_consistent(&server);
+}
+
+#[test]
+fn fixtures_load_in_any_order_while_foreign_keys_are_disabled() {
+    const BOOKS: &str = "SELECT id, author FROM books ORDER BY id";
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE authors (id int PRIMARY KEY); CREATE TABLE plain (n int);
+         CREATE TABLE books (id int PRIMARY KEY, author int NOT NULL REFERENCES authors ON DELETE CASCADE);
+         INSERT INTO authors VALUES (1); INSERT INTO books VALUES (1, 1)",
+    );
+    let both = |verb: &str| format!("ALTER TABLE authors {verb} TRIGGER ALL; ALTER TABLE books {verb} TRIGGER ALL");
+    let role = |name: &str| format!("SET session_replication_role = '{name}'");
+    for (off, on) in [(both("DISABLE"), both("ENABLE")), (role("replica"), role("origin"))] {
+        session.run(&format!(
+            "BEGIN; SAVEPOINT s; {off}; RELEASE s; DELETE FROM authors; INSERT INTO books VALUES (2, 2)"
+        ));
+        assert_eq!(session.rows(BOOKS), "1|1 2|2");
+        session.run(&format!("INSERT INTO authors VALUES (1), (2); {on}; COMMIT"));
+        assert_eq!(session.rows(BOOKS), "1|1 2|2");
+        session.fails(&format!("{off}; DELETE FROM authors; {on}"), "0A000");
+        session.fails(&format!("{off}; {on}; INSERT INTO books VALUES (3, 3)"), "23503");
+        session.run("DELETE FROM authors WHERE id = 2");
+        assert_eq!(session.rows(BOOKS), "1|1");
+    }
+    session.fails("ALTER TABLE books DISABLE TRIGGER ALL", "0A000");
+    session.fails("ALTER TABLE books DISABLE TRIGGER nothing", "42704");
+    session.run("ALTER TABLE plain DISABLE TRIGGER ALL; ALTER TABLE books DISABLE TRIGGER USER");
     assert_consistent(&server);
 }

@@ -17,7 +17,10 @@ impl<'a> Translator<'a> {
         let test = match constant(other) {
             Some(Constant::Text(text)) => {
                 let value = values.iter().find(|value| label(value) == text).ok_or_else(|| {
-                    Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("invalid input value for enum: \"{text}\""))
+                    Error::new(
+                        SqlState::INVALID_TEXT_REPRESENTATION,
+                        format!("invalid input value for enum: \"{text}\""),
+                    )
                 })?;
                 format!("{field}.{}", value.name)
             }

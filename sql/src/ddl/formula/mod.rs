@@ -365,7 +365,9 @@ fn is_text(ty: Type) -> bool {
 fn items(array: &Expr) -> Result<&[Expr]> {
     match unnested(array) {
         Expr::Array(array) if !array.elem.is_empty() => Ok(&array.elem),
-        Expr::Cast { expr, data_type, .. } if Type::from_ast(data_type).is_ok_and(|(ty, _)| ty.element() == Some(Type::Text)) => {
+        Expr::Cast { expr, data_type, .. }
+            if Type::from_ast(data_type).is_ok_and(|(ty, _)| ty.element() == Some(Type::Text)) =>
+        {
             items(expr)
         }
         _ => Err(unsupported()),

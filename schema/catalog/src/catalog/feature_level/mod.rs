@@ -174,7 +174,8 @@ pub fn is_extended(catalog: &Catalog) -> bool {
         || catalog.abstract_types.iter().flat_map(|each| &each.fields).any(|field| field.deprecated.is_some())
         || !catalog.sql_schemas.is_empty()
         || !catalog.unowned_sequences.is_empty()
-        || catalog.sdl.contains("extend") && document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))
+        || catalog.sdl.contains("extend")
+            && document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))
 }
 
 fn has_formula(mapping: &IndexMapping) -> bool {

@@ -80,7 +80,10 @@ const BY_VALUE: &[(&str, &str)] = &[
         "the `length` of `Bytes`",
         r#"{ a: Bytes up: T b: Int @access(to: READ, role: "a", where: { up: { a: { length: { gt: 1 } } } }) }"#,
     ),
-    ("a partial unique index on an enum", r#"{ a: E b: Boolean @hidden @computed(expr: "a.A", stored: true) } enum E { A }"#),
+    (
+        "a partial unique index on an enum",
+        r#"{ a: E b: Boolean @hidden @computed(expr: "a.A", stored: true) } enum E { A }"#,
+    ),
     (NONE, "{ a: [Bytes!] @check(expr: { length: { gt: 1 } }) }"),
     ("a check of a reference", "{ up: T } extend type T @check(expr: { up: { isNull: true } })"),
     ("a check of a reference", "{ a: P } type P @check(expr: { not: { up: { isNull: true } } }) { up: T }"),
