@@ -9,7 +9,7 @@ const INTERNAL = `
   isRepeatable isTransient leave limit listeners mayBeAwaited mayResume mayRetry onEnd onSend onStall onUserChange
   open options owners path pause pending places receivers reconnected release reset response restart results save
   sendTo setStatus snapshot sockets socketsBlockedUntil source spare start state stateOf staysUntil stop storage
-  stored take target timed timer update wake wasRedirected watch windowMs write writes`;
+  stored surveyIfDue surveysAt take target timed timer update wake wasRedirected watch windowMs write writes`;
 
 await build({
   entryPoints: ['dist/*.js'],

@@ -175,6 +175,8 @@ def test_the_leader_is_spared_unless_the_other_node_has_just_failed() -> None:
     hosts: list[str] = []
 
     def respond(request: httpx.Request) -> httpx.Response:
+        if request.url.path == "/health/live":
+            raise httpx.ConnectError("no node is known to be nearer")
         hosts.append(request.url.host.removesuffix(".test"))
         if len(hosts) == 3:
             raise httpx.ConnectError("down")

@@ -12,6 +12,16 @@ export const STAY_MS = 60_000;
 /** `setTimeout` fires immediately for longer delays. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
+// The choice of a node
+export const SURVEY_INTERVAL_MS = 300_000;
+/** Of each node. The first may include a DNS lookup. */
+export const PROBES = 3;
+/** For all probes of a node. */
+export const PROBE_MS_MAX = 3_000;
+/** Nodes are equally near if their times differ by no more than this factor and these milliseconds. */
+export const NEAR_FACTOR = 1.25;
+export const NEAR_MS = 10;
+
 // Ordered writes
 export const WAITING_MAX = 1000;
 /** The server keeps a key for at least a day. A later retry could commit a second time. */

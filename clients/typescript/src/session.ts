@@ -8,6 +8,7 @@ import {
   RETRIES,
   RETRY_WINDOW_MS,
   STAY_MS,
+  SURVEY_INTERVAL_MS,
   TIMEOUT_MS,
   TIMER_MS_MAX,
 } from './limits.js';
@@ -16,7 +17,7 @@ import { Cell } from './store.js';
 import { WriteQueue } from './write-queue.js';
 
 export interface Options {
-  /** The server, as in `https://db.example.com`, or several nodes of one cluster. In a page it may be relative. */
+  /** The server, as in `https://db.example.com`, or several nodes, of which the nearest is used. It may be relative. */
   url: string | readonly string[];
   /** The database, unless it is `main` or `url` ends in `/db/NAME`. */
   database?: string | undefined;
@@ -36,6 +37,8 @@ export interface Options {
   timeoutMs?: number | undefined;
   /** Whether requests carry the newest version seen as `Prefer-Version`. Default: true. */
   readYourWrites?: boolean | undefined;
+  /** How old the data of a query without `@consistency` may be, as in `PT5S`. The nearest node then answers alone. */
+  maxStaleness?: string | undefined;
   /** Called before each wait for a retry or a reconnect. */
   onRetry?: ((error: Error, delayMs: number) => void) | undefined;
   /** Replaces the global `fetch`. Subscriptions then use it too, unless `WebSocket` is given. */
@@ -66,6 +69,8 @@ export class Session {
   readonly timeoutMs: number;
   /** The node that gets the next attempt. */
   node: string;
+  /** The nodes in groups of equally near ones, the nearest first. */
+  groups: readonly (readonly string[])[];
   version: bigint | undefined;
   /** Absent if subscriptions use HTTP. */
   readonly WebSocket: Options['WebSocket'];
@@ -79,6 +84,7 @@ export class Session {
   /** Until then no socket is tried. */
   socketsBlockedUntil = 0;
   private staysUntil = 0;
+  private surveysAt = 0;
 
   constructor(readonly options: Options) {
     const { forward, session, token } = options;
@@ -91,6 +97,7 @@ export class Session {
     if (first === undefined) throw new TypeError('`url` is missing.');
     this.nodes = [first, ...others];
     this.node = first;
+    this.groups = [this.nodes];
     this.timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX);
     // A socket would bypass the app's `fetch`, and has no header for `forward`.
     const { WebSocket = options.fetch ? null : globalThis.WebSocket } = options;
@@ -113,15 +120,27 @@ export class Session {
   }
 
   async token(): Promise<Token> {
+    this.surveyIfDue();
     const { token } = this.options;
     return typeof token === 'function' ? this.writes.call(token) : (token ?? this.account.read());
+  }
+
+  /** No request waits for it, and an idle client sends nothing. If it cannot be loaded, the order of `url` holds. */
+  private surveyIfDue(): void {
+    if (this.nodes.length < 2 || performance.now() < this.surveysAt) return;
+    this.surveysAt = performance.now() + SURVEY_INTERVAL_MS;
+    import('./nearest.js').then(
+      ({ survey }) => survey(this),
+      () => {},
+    );
   }
 
   /** The caller's headers, with the session's as defaults. */
   headers(given: HeadersInit | undefined, token: Token): Headers {
     const headers = new Headers(given);
     if (token && !headers.has('authorization')) headers.set('authorization', `Bearer ${token}`);
-    const { forward } = this.options;
+    const { forward, maxStaleness } = this.options;
+    if (maxStaleness && !headers.has('prefer-staleness')) headers.set('prefer-staleness', maxStaleness);
     if (forward) headers.set('vivarium-forwarded', `key=${forward.key}; for=${forward.address}`);
     if (this.version !== undefined && this.options.readYourWrites !== false && !headers.has('prefer-version')) {
       headers.set('prefer-version', String(this.version));
@@ -140,19 +159,20 @@ export class Session {
     if (versionOf(version) > (this.version ?? 0n)) this.version = versionOf(version);
   }
 
-  /** Switches to the next node after a failure, unless a concurrent request has already done so. */
+  /** Switches to the next nearest node after a failure, unless a concurrent request has already done so. */
   avoid(node: string): void {
-    if (this.node === node) this.advance(1);
+    if (this.node === node) this.advance(this.groups.flat(), 1);
   }
 
-  /** Follows a node's hint to use another one. A random choice spreads its clients. */
+  /** Follows a node's hint to use another one that is as near. A random choice spreads its clients. */
   spare(node: string): void {
     if (this.node !== node || performance.now() < this.staysUntil) return;
-    this.advance(1 + Math.floor(Math.random() * (this.nodes.length - 1)));
+    const group = this.groups.find(group => group.includes(node)) ?? [];
+    this.advance(group, 1 + Math.floor(Math.random() * (group.length - 1)));
   }
 
-  private advance(steps: number): void {
-    this.node = this.nodes[(this.nodes.indexOf(this.node) + steps) % this.nodes.length] ?? this.nodes[0];
+  private advance(nodes: readonly string[], steps: number): void {
+    this.node = nodes[(nodes.indexOf(this.node) + steps) % nodes.length] ?? this.node;
     this.staysUntil = performance.now() + STAY_MS;
   }
 

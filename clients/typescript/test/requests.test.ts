@@ -329,6 +329,8 @@ test('the leader is spared, unless the other node has just failed', async () => 
   const db = connect({
     url: ['http://leader.test', 'http://other.test'],
     fetch: async url => {
+      // No node is known to be nearer.
+      if (String(url).endsWith('/health/live')) throw new TypeError('down');
       const [host = ''] = new URL(String(url)).host.split('.');
       if (hosts.push(host) === 3) throw new TypeError('down');
       return Response.json({ data: {} }, { headers: host === 'leader' ? { 'vivarium-avoid': 'leader' } : {} });
@@ -336,4 +338,11 @@ test('the leader is spared, unless the other node has just failed', async () => 
   });
   for (let nth = 0; nth < 4; nth++) await db.request('{ __typename }');
   assert.deepEqual(hosts, ['leader', 'other', 'other', 'leader', 'leader']);
+});
+
+test('maxStaleness reaches the server, which checks it', async () => {
+  const db = connect({ url: server.origin, maxStaleness: 'PT5S' });
+  await db.request(Create, { text: 'bounded' });
+  assert.equal((await db.request(Count, { text: 'bounded' })).notes.totalCount, 1);
+  await assert.rejects(connect({ url: server.origin, maxStaleness: '5s' }).request('{ __typename }'), /PT5S/);
 });

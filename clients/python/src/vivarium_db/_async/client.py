@@ -4,6 +4,7 @@ import copy
 import os
 import re
 from collections.abc import AsyncGenerator, Mapping, Sequence
+from datetime import timedelta
 from typing import Any, Self, TypeVar, overload
 
 import httpx
@@ -12,7 +13,7 @@ from .._call import Call, graphql_call, json_body, segment
 from .._codec import Codec
 from .._files import File, download_path
 from .._results import CollectionInfo, Message
-from .._session import Key, Session, locate
+from .._session import Key, Session, locate, staleness
 from ..errors import SchemaError
 from .bucket import AsyncBucket
 from .collection import AsyncCollection
@@ -49,11 +50,13 @@ class AsyncVivarium:
         retry_window: float = 60,
         timeout: float = 35,
         read_your_writes: bool = True,
+        max_staleness: str | timedelta | None = None,
         http: httpx.AsyncClient | None = None,
     ) -> None:
         """
         Args:
-            url: The server, or several nodes of one cluster. Default: `VIVARIUM_URL`, else `http://127.0.0.1:4000`.
+            url: The server, or several nodes of one cluster, of which the nearest is used. Default: `VIVARIUM_URL`,
+                else `http://127.0.0.1:4000`.
             key: An API key, a session or a JWT, or a function that is called before every attempt. Default:
                 `VIVARIUM_KEY`; an empty string means no key.
             database: Default: the `/db/NAME` in `url`, else `VIVARIUM_DATABASE`, else `main`.
@@ -61,11 +64,13 @@ class AsyncVivarium:
             retry_window: The seconds after the first attempt within which a retry may begin.
             timeout: The seconds of silence after which an attempt or a subscription's connection times out.
             read_your_writes: Whether requests carry the newest version seen as `Prefer-Version`.
+            max_staleness: How old the data of a query without `@consistency` may be, as in `"PT5S"`. The nearest node
+                then answers alone.
             http: A client of your own, for certificates, proxies or HTTP/2. You close it yourself.
         """
         nodes, self.name = locate(url, database)
         key = os.environ.get("VIVARIUM_KEY", "") if key is None else key
-        session = Session(nodes, key, retries, retry_window, timeout, read_your_writes)
+        session = Session(nodes, key, retries, retry_window, timeout, read_your_writes, staleness(max_staleness))
         self._owns_http = http is None
         # Each subscription holds a connection, so a limit would let them starve requests.
         limits = httpx.Limits(max_connections=None, max_keepalive_connections=20)
@@ -78,6 +83,7 @@ class AsyncVivarium:
         await self.aclose()
 
     async def aclose(self) -> None:
+        self._transport.background.cancel()
         if self._owns_http:
             await self._transport.http.aclose()
 

@@ -2,12 +2,15 @@
 
 import asyncio
 import json
+import math
 from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from contextlib import aclosing, suppress
+from time import perf_counter
 
 import httpx
 
 from .._api import INTROSPECTION, Api
+from .._background import AsyncBackground
 from .._call import Call, error_in, graphql_call, parse_error
 from .._results import Message
 from .._retry import Failure, Position, Retry, broken
@@ -18,11 +21,14 @@ APIS_MAX = 32
 """Bounds the memory of a client that serves many databases."""
 PLAIN_WRITE_SECONDS_MAX = 3600
 """A schema change responds only after it has converted all records, and cannot be retried after a timeout."""
+PROBES = 2
+"""Of each node. The first may include a DNS lookup."""
+PROBE_SECONDS_MAX = 2
 
 
 class AsyncTransport:
     def __init__(self, session: Session, http: httpx.AsyncClient) -> None:
-        self.session, self.http = session, http
+        self.session, self.http, self.background = session, http, AsyncBackground()
         self._apis: dict[str, tuple[str, Api]] = {}
         """The API of each recently used database, with the `ETag` of its schema."""
 
@@ -38,11 +44,32 @@ class AsyncTransport:
         self._apis[prefix] = tag, api
         return api
 
+    def _node(self) -> str:
+        """The node for an attempt. No call waits for the timing of the nodes, and an idle client sends nothing."""
+        node = self.session.node
+        if self.session.begins_survey():
+            self.background.start(self._survey)
+        return node
+
+    async def _survey(self) -> None:
+        self.session.rank({node: await self._least_seconds(node) for node in self.session.nodes})
+
+    async def _least_seconds(self, node: str) -> float:
+        """Infinite for a node that does not respond."""
+        least = math.inf
+        # A client that was closed meanwhile raises `RuntimeError`.
+        with suppress(httpx.HTTPError, RuntimeError):
+            for _ in range(PROBES):
+                began = perf_counter()
+                (await self.http.get(f"{node}/health/live", timeout=PROBE_SECONDS_MAX)).raise_for_status()
+                least = min(least, perf_counter() - began)
+        return least
+
     async def send(self, call: Call) -> httpx.Response:
         """Returns a successful response, or raises."""
         retry = Retry(self.session, call)
         while True:
-            node, headers, response = self.session.node, retry.headers(), None
+            node, headers, response = self._node(), retry.headers(), None
             error: Failure | None
             try:
                 response = await self._exchange(call, self._request(node, call, headers), retry)
@@ -76,7 +103,7 @@ class AsyncTransport:
         retry = Retry(self.session, call)
         delivered: Position | None = None
         while True:
-            node, credential = self.session.node, self.session.authorization()
+            node, credential = self._node(), self.session.authorization()
             headers = credential | {"accept": "application/x-ndjson"} | ({"last-event-id": after} if after else {})
             try:
                 async with aclosing(self._messages(call, self._request(node, call, headers))) as messages:
