@@ -38,9 +38,27 @@ export interface Shards {
   nodes: ShardNode[];
 }
 
+export interface Region {
+  /** Null for the nodes that name none. */
+  name: string | null;
+  nodes: string[];
+  voters: string[];
+  /** What its loss would cost; null if the others go on. */
+  loss: string | null;
+  /** To each region, in the order of their list. */
+  roundTripsSeconds: (number | null)[];
+}
+
+export interface Geography {
+  regions: Region[];
+  /** Where the leader is to be, the best first. */
+  preferredRegions: string[];
+  regionWarnings: string[];
+}
+
 export interface ClusterReport {
   caller: { clusterAdmin: boolean };
-  cluster: { node: string; leader: string | null; term: string; members: Member[] };
+  cluster: { node: string; leader: string | null; term: string; members: Member[] } & Geography;
   shards: Shards;
 }
 
@@ -48,7 +66,8 @@ export interface ClusterReport {
 export const loadCluster = (signal: AbortSignal) =>
   admin<ClusterReport>(
     `{ caller { clusterAdmin }
-      cluster { node leader term members { node address part role unreachableSince } }
+      cluster { node leader term members { node address part role unreachableSince }
+        preferredRegions regionWarnings regions { name nodes voters loss roundTripsSeconds } }
       shards { replicas paused settled underReplicated unavailable nodes { node zone leaving reachable
         holds target copying deleting storeBytes copiedBytes appliedIndex } } }`,
     undefined,
@@ -78,6 +97,9 @@ export const removeMember = (node: string, signal: AbortSignal) =>
   change('($node: BigInt!)', 'removeMember(node: $node)', { node }, signal);
 
 export const transferLeadership = (to: string) => change('($to: BigInt)', 'transferLeadership(to: $to)', { to });
+
+export const preferRegions = (regions: string[]) =>
+  change('($regions: [String!]!)', 'preferRegions(regions: $regions)', { regions });
 
 export interface Leadership {
   /** The node that answers. */

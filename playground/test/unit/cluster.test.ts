@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import type { Member, ShardNode, Shards } from '../../src/api/cluster';
-import { type Consequence, ofPause, ofRemoval, ofReplicas } from '../../src/pages/cluster/consequences';
+import type { Geography, Member, ShardNode, Shards } from '../../src/api/cluster';
+import {
+  type Consequence,
+  ofPause,
+  ofPreference,
+  ofRemoval,
+  ofReplicas,
+  ofTransfer,
+} from '../../src/pages/cluster/consequences';
 import { findingsOf } from '../../src/pages/cluster/findings';
 import { pageOn } from '../../src/pages/cluster/node-page';
 import { describeRow, describeShard, nameShards, ranges } from '../../src/pages/cluster/phrases';
@@ -10,8 +17,15 @@ import { size } from '../../src/words';
 
 type Given = Partial<ShardNode & Member>;
 
+const NO_REGIONS: Geography = { regions: [], preferredRegions: [], regionWarnings: [] };
+
 /** Nodes 1 and up: voters that hold everything, of which the first leads and serves the page. */
-function cluster(given: Given[], shards: Partial<Shards> = {}, leader: string | null = '1'): Topology {
+function cluster(
+  given: Given[],
+  shards: Partial<Shards> = {},
+  leader: string | null = '1',
+  geography = NO_REGIONS,
+): Topology {
   const nodes = given.map((own, at): ShardNode & Member => ({
     node: String(at + 1),
     address: null,
@@ -31,7 +45,7 @@ function cluster(given: Given[], shards: Partial<Shards> = {}, leader: string | 
     ...own,
   }));
   return topologyOf({
-    cluster: { node: '1', leader, term: '1', members: nodes },
+    cluster: { node: '1', leader, term: '1', members: nodes, ...geography },
     shards: { replicas: null, paused: false, settled: true, underReplicated: [], unavailable: [], nodes, ...shards },
   });
 }
@@ -186,4 +200,36 @@ test("another node's page is linked only where its address follows from this one
   expect(pageOn('db2:7001', 'db1:7000', 'http://db1:4000/')).toBeUndefined();
   expect(pageOn('127.0.0.1:7001', '127.0.0.1:7000', 'http://127.0.0.1:4000/')).toBeUndefined();
   expect(pageOn(null, 'db1:7000', 'http://db1:4000/')).toBeUndefined();
+});
+
+describe('regions', () => {
+  const region = (name: string, nodes: string[], voters = nodes) => ({
+    name,
+    nodes,
+    voters,
+    loss: null,
+    roundTripsSeconds: [],
+  });
+  const geography = {
+    regions: [region('east', ['1']), region('south', ['3'], []), region('west', ['2'])],
+    preferredRegions: ['south', 'east'],
+    regionWarnings: ['The preferred region south has no voter, so it cannot lead. Add one.'],
+  };
+  const topology = cluster([{}, {}, { part: 'LEARNER' }], {}, '1', geography);
+
+  test('a weak layout is a warning beside the state of the nodes', () => {
+    expect(findingsOf(topology).slice(1)).toEqual([
+      { level: 'warn', title: 'The preferred region south has no voter, so it cannot lead.', advice: 'Add one.' },
+    ]);
+  });
+
+  test('a transfer out of the best region that can lead is said to be undone', () => {
+    expect(text(ofTransfer(topology, nodeOf(topology, 2)))).toContain('! Leadership will return to east');
+    expect(text(ofTransfer(topology, nodeOf(topology, 1)))).not.toContain('!');
+  });
+
+  test('a preference for a region without a voter is grave', () => {
+    expect(text(ofPreference(topology, ['south']))).toContain('! south has no voter');
+    expect(text(ofPreference(topology, ['west', 'east']))).not.toContain('!');
+  });
 });

@@ -2,7 +2,14 @@
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { pauseMoves, removeMember, resumeMoves, setReplicas, transferLeadership } from '../../api/cluster';
+import {
+  pauseMoves,
+  preferRegions,
+  removeMember,
+  resumeMoves,
+  setReplicas,
+  transferLeadership,
+} from '../../api/cluster';
 import { isCancelled, messageOf, NoAnswer } from '../../api/errors';
 import { Dialog } from '../../ui/Dialog';
 import { FormDialog } from '../../ui/FormDialog';
@@ -11,6 +18,7 @@ import {
   type Consequence,
   obstaclesToRemoval,
   ofPause,
+  ofPreference,
   ofRemoval,
   ofReplicas,
   ofResume,
@@ -21,7 +29,8 @@ import type { Node, Topology } from './topology';
 
 export type Change =
   | { kind: 'replicas' | 'pause' | 'resume' }
-  | { kind: 'remove' | 'obstacles' | 'transfer'; node: Node };
+  | { kind: 'remove' | 'obstacles' | 'transfer'; node: Node }
+  | { kind: 'prefer'; regions: string[] };
 
 interface Props {
   topology: Topology;
@@ -37,6 +46,8 @@ export function ChangeDialog({ change, topology, onClose }: Props & { change: Ch
       return <RemoveDialog node={current(change.node)} topology={topology} onClose={onClose} />;
     case 'obstacles':
       return <ObstaclesDialog node={current(change.node)} topology={topology} onClose={onClose} />;
+    case 'prefer':
+      return <PreferDialog regions={change.regions} topology={topology} onClose={onClose} />;
     case 'pause':
       return (
         <Confirm
@@ -100,6 +111,20 @@ function ReplicasDialog({ topology, onClose }: Props) {
         ))}
       </div>
     </Confirm>
+  );
+}
+
+function PreferDialog({ regions, topology, onClose }: Props & { regions: string[] }) {
+  const [first] = regions;
+  return (
+    <Confirm
+      title={first ? `Keep the leader in ${first}?` : 'Let the leader be in any region?'}
+      action={first ? `Prefer ${first}` : 'Prefer no region'}
+      consequences={ofPreference(topology, regions)}
+      run={() => preferRegions(regions)}
+      done={`${first ?? 'No region'} is preferred.`}
+      onClose={onClose}
+    />
   );
 }
 

@@ -10,7 +10,9 @@ import { type Change, ChangeDialog } from './ChangeDialog';
 import { type Finding, findingsOf } from './findings';
 import { Moves } from './Moves';
 import { Nodes } from './Nodes';
+import { Regions } from './Regions';
 import { ShardMap } from './ShardMap';
+import { hasRegions } from './topology';
 import { useSamples } from './useSamples';
 import './cluster.css';
 
@@ -62,6 +64,9 @@ export default function Cluster() {
           </div>
           <div class="cards">
             <Nodes topology={topology} onChange={isAdmin && !isAlone ? setChange : undefined} isStale={!!error} />
+            {hasRegions(topology) && (
+              <Regions topology={topology} onChange={isAdmin && !isAlone ? setChange : undefined} isStale={!!error} />
+            )}
             <ShardMap topology={topology} />
             {!isAlone && !error && <Moves topology={topology} samples={samples} />}
             <Pulse />
@@ -114,6 +119,9 @@ function Alone({ hasAddress }: { hasAddress: boolean }) {
         <p>The demo starts three nodes with the example shop, and prints the command that kills the leader.</p>
         <p>Open this page on another node to watch the election, and the writes that go on.</p>
         <pre>vivarium demo --nodes 3</pre>
+        <p>
+          With <code>--regions 3</code>, its nodes are as far apart as continents.
+        </p>
       </Card>
     </div>
   );

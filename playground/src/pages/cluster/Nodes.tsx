@@ -5,7 +5,7 @@ import { count, size } from '../../words';
 import type { Change } from './ChangeDialog';
 import { obstaclesToRemoval } from './consequences';
 import { pageOn } from './node-page';
-import type { Node, Topology } from './topology';
+import { hasRegions, type Node, type Topology } from './topology';
 
 /** Nodes report at slightly different moments, so a smaller lag means nothing under load. */
 const LAG_WARNING_ENTRIES = 1_000;
@@ -28,6 +28,7 @@ export function Nodes({ topology, onChange, isStale }: Props) {
               <th scope="col">node</th>
               <th scope="col">role</th>
               <th scope="col">state</th>
+              {hasRegions(topology) && <th scope="col">region</th>}
               <th scope="col">zone</th>
               <th scope="col" class="number">
                 lag (entries)
@@ -51,6 +52,7 @@ export function Nodes({ topology, onChange, isStale }: Props) {
                 </th>
                 <td>{node.role === 'leader' ? <b>leader</b> : node.role}</td>
                 <td class="state">{isStale ? <span class="muted">unknown</span> : <State node={node} />}</td>
+                {hasRegions(topology) && <td data-label="region">{node.region ?? '–'}</td>}
                 <td data-label="zone" title={node.zone ?? undefined}>
                   {node.zone || '–'}
                 </td>

@@ -86,11 +86,27 @@ export const ofResume = ({ settled }: Topology): Consequence[] => [
   ),
 ];
 
-export function ofTransfer({ leader }: Topology, to: Node): Consequence[] {
-  return [
+export function ofTransfer({ leader, nodes, preferredRegions }: Topology, to: Node): Consequence[] {
+  const best = preferredRegions.find(name => nodes.some(node => node.region === name && node.votes && node.reachable));
+  const told = [
     plain(`Node ${to.node} takes over${leader === null ? '' : ` from node ${leader}`}. No shard moves.`),
     plain('Writes wait during the handover, usually for less than a second.'),
   ];
+  if (best !== undefined && best !== to.region)
+    told.push(grave(`Leadership will return to ${best} within about a minute, because that region is preferred.`));
+  return told;
+}
+
+export function ofPreference({ regions }: Topology, [first, ...others]: string[]): Consequence[] {
+  if (first === undefined) return [plain('The leader stays where it is, and any voter may win the next election.')];
+  const told = [
+    plain(`A voter in ${first} takes over once it has kept up for 30 seconds.`),
+    plain('Each write and each strong read of another region then takes a round trip to it.'),
+  ];
+  if (others.length > 0) told.push(plain(`While it is lost, the leader moves to ${others.join(', else ')}.`));
+  if (!regions.some(region => region.name === first && region.voters.length > 0))
+    told.push(grave(`${first} has no voter, so it cannot lead yet.`));
+  return told;
 }
 
 export function ofRemoval(topology: Topology, node: Node): Consequence[] {

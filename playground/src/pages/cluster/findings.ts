@@ -13,7 +13,13 @@ export interface Finding {
 export function findingsOf(topology: Topology): Finding[] {
   const checks = [leaderless, unavailable, withoutMajority, unreachable, underReplicated, paused, moving];
   const found = checks.flatMap(check => check(topology) ?? []);
-  return found.length > 0 ? found : [healthy(topology)];
+  return [...(found.length > 0 ? found : [healthy(topology)]), ...topology.regionWarnings.map(ofLayout)];
+}
+
+/** The server's first sentence names the risk, and the rest the way out. */
+function ofLayout(warning: string): Finding {
+  const [title = warning, ...advice] = warning.split(/(?<=\.) /);
+  return { level: 'warn', title, advice: advice.join(' ') };
 }
 
 function leaderless({ leader, nodes, self }: Topology): Finding | undefined {

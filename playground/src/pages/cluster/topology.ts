@@ -1,6 +1,6 @@
 //! Members and shards as one list of nodes, and what each node has of each shard.
 
-import type { ClusterReport, Member, ShardNode, Shards } from '../../api/cluster';
+import type { ClusterReport, Geography, Member, ShardNode, Shards } from '../../api/cluster';
 
 export const SHARDS: readonly number[] = Array.from({ length: 64 }, (_, shard) => shard);
 
@@ -8,12 +8,13 @@ export interface Node extends ShardNode {
   address: string | null;
   role: 'leader' | 'candidate' | 'follower' | 'voter' | 'learner' | 'joining' | 'leaving';
   votes: boolean;
+  region: string | null;
   /** Log entries that it has yet to apply. */
   lag?: number;
   unreachableSince?: Date;
 }
 
-export interface Topology extends Omit<Shards, 'nodes'> {
+export interface Topology extends Omit<Shards, 'nodes'>, Geography {
   /** The node that serves the page. */
   self: string;
   leader: string | null;
@@ -22,6 +23,7 @@ export interface Topology extends Omit<Shards, 'nodes'> {
 }
 
 export function topologyOf({ cluster, shards }: Omit<ClusterReport, 'caller'>): Topology {
+  const { node: self, leader, term, regions, preferredRegions, regionWarnings } = cluster;
   const newest = Math.max(...shards.nodes.map(node => Number(node.appliedIndex)));
   const nodes = shards.nodes.map((node): Node => {
     const member = cluster.members.find(one => one.node === node.node);
@@ -32,13 +34,16 @@ export function topologyOf({ cluster, shards }: Omit<ClusterReport, 'caller'>): 
       address: member?.address ?? null,
       role: roleOf(member),
       votes: member?.part === 'VOTER',
+      region: regions.find(region => region.nodes.includes(node.node))?.name ?? null,
       // Every node learns what the others have applied, while only the leader knows their replication lag.
       lag: node.appliedIndex === null ? undefined : newest - Number(node.appliedIndex),
       unreachableSince: since ? new Date(Number(since) / 1000) : undefined,
     };
   });
-  return { ...shards, self: cluster.node, leader: cluster.leader, term: cluster.term, nodes };
+  return { ...shards, self, leader, term, nodes, regions, preferredRegions, regionWarnings };
 }
+
+export const hasRegions = ({ regions }: Topology): boolean => regions.some(region => region.name !== null);
 
 function roleOf(member: Member | undefined): Node['role'] {
   if (member?.role === 'LEADER') return 'leader';
