@@ -353,10 +353,10 @@ impl Filter {
             }
             Filter::IsNull(at) => column(*at).is_null(),
             Filter::IsNotNull(at) | Filter::Near(at, ..) | Filter::Words(at, _) => !column(*at).is_null(),
-            Filter::Prefix(at, prefix) => matches!(column(*at), Value::Text(text) if text.starts_with(prefix)),
-            Filter::Contains(at, part) => matches!(column(*at), Value::Text(text) if text.contains(part)),
+            Filter::Prefix(at, prefix) => column(*at).as_text().is_ok_and(|text| text.starts_with(prefix)),
+            Filter::Contains(at, part) => column(*at).as_text().is_ok_and(|text| text.contains(part)),
             Filter::LowerContains(at, part) => {
-                matches!(column(*at), Value::Text(text) if text.to_lowercase().contains(part))
+                column(*at).as_text().is_ok_and(|text| text.to_lowercase().contains(part))
             }
             Filter::And(filters) => filters.iter().all(|filter| filter.matches(column)),
             Filter::Or(filters) => filters.iter().any(|filter| filter.matches(column)),

@@ -261,7 +261,9 @@ impl Output {
     /// The text form of a value. Texts and integers, which most values are, need no string of their own.
     fn value_text(&mut self, value: &Value, ty: Type, session: &dyn Session) -> Result<()> {
         match (value, ty) {
-            (Value::Text(text), _) => self.bytes.extend_from_slice(&self.encoding.encode(text.as_bytes())?),
+            (Value::Text(text) | Value::Padded(text), _) => {
+                self.bytes.extend_from_slice(&self.encoding.encode(text.as_bytes())?)
+            }
             (Value::Int(int), Type::Int2 | Type::Int4 | Type::Int8) => {
                 self.bytes.extend_from_slice(itoa::Buffer::new().format(*int).as_bytes());
             }

@@ -290,7 +290,9 @@ impl Translator<'_> {
 pub(super) fn stored(catalog: &Catalog, column: &Column, value: &Value) -> Option<Stored> {
     let Content::Value(field) = &column.content else { return None };
     let scalar = match (field.kind, value) {
-        (FieldKind::Scalar(scalar), Value::Text(text)) if scalar.representation() == Representation::String => {
+        (FieldKind::Scalar(scalar), Value::Text(text) | Value::Padded(text))
+            if scalar.representation() == Representation::String =>
+        {
             let text = if column.sql.ty == Type::Bpchar { text.trim_end_matches(' ') } else { text };
             return Some(Stored::String(text.to_owned()));
         }

@@ -214,7 +214,7 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
                 Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("invalid input for type json: {error}"))
             })?)
         }
-        Value::Text(text) if ty == Type::Bpchar => Input::String(text.trim_end_matches(' ').to_owned()),
+        Value::Padded(text) => Input::String(text.trim_end_matches(' ').to_owned()),
         Value::Text(text) | Value::Enum(_, text) => Input::String(text.to_string()),
         Value::Bytes(bytes) => text(Scalar::Bytes, ValueRef::Bytes(bytes)),
         Value::Uuid(bytes) => text(Scalar::Uuid, ValueRef::Uuid(DocumentId(*bytes))),

@@ -331,7 +331,7 @@ fn is_spelled_apart(own: &engine::Column, key: &engine::Column) -> bool {
 /// The value of the key that equals one of a column; `None` if the key's type has none.
 fn respell(value: &Value, own: &engine::Column, key: &engine::Column) -> Option<Value> {
     match value {
-        Value::Text(text) if [own.ty, key.ty].contains(&Type::Bpchar) => {
+        Value::Text(text) | Value::Padded(text) if [own.ty, key.ty].contains(&Type::Bpchar) => {
             Value::from(text.trim_end_matches(' ')).assign(Type::Text, key, &Utc).ok()
         }
         _ => Some(value.clone()),

@@ -57,7 +57,7 @@ impl Binder<'_> {
                 match typed.data_type {
                     // Before a literal, `char` has no length of 1.
                     ast::DataType::Char(None) | ast::DataType::Character(None) => {
-                        Ok(Typed { ty: Type::Bpchar, ..text })
+                        self.cast(text, (Type::Bpchar, NO_MODIFIER), Coercion::Explicit)
                     }
                     _ => self.cast_to(text, &typed.data_type),
                 }

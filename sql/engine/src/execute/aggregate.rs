@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::{Context, Env, Pushdown, Reservation, Stream, optional, partial::Partial, sort::compare_rows};
 use crate::{
-    Order, Result, Row, Type, Value,
+    Order, Result, Row, Value,
     function::{Accumulator, Body, Fold},
     plan::{Aggregate, Aggregation, Expr, Node, Plan, equated},
 };
@@ -157,8 +157,6 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
     };
     let request = |aggregate: &Aggregate| {
         let descending = match aggregate.call.callee.body {
-            // A sort counts the padding.
-            _ if aggregate.call.callee.result == Type::Bpchar => return None,
             Body::Aggregate(Fold::Least) => false,
             Body::Aggregate(Fold::Greatest) => true,
             _ => return None,

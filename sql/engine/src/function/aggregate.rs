@@ -95,10 +95,8 @@ impl Accumulator {
             }
             (Fold::Sum | Fold::Average, Some(value)) => self.value = sum(&self.value, value, callee.result)?,
             (Fold::Bits, Some(value)) => self.value = bits(&self.value, value, callee)?,
-            (Fold::Least, Some(value)) if replaces(value, &self.value, Less, callee) => self.keep(value, memory)?,
-            (Fold::Greatest, Some(value)) if replaces(value, &self.value, Greater, callee) => {
-                self.keep(value, memory)?
-            }
+            (Fold::Least, Some(value)) if replaces(value, &self.value, Less) => self.keep(value, memory)?,
+            (Fold::Greatest, Some(value)) if replaces(value, &self.value, Greater) => self.keep(value, memory)?,
             _ => {}
         }
         self.count += 1;
@@ -159,8 +157,8 @@ impl Accumulator {
             (_, value, Value::Null) | (_, Value::Null, value) => value.clone(),
             (Fold::Sum | Fold::Average, first, second) => sum(first, second, callee.result)?,
             (Fold::Bits, first, second) => bits(first, second, callee)?,
-            (Fold::Least, first, second) if !replaces(second, first, Less, callee) => first.clone(),
-            (Fold::Greatest, first, second) if !replaces(second, first, Greater, callee) => first.clone(),
+            (Fold::Least, first, second) if !replaces(second, first, Less) => first.clone(),
+            (Fold::Greatest, first, second) if !replaces(second, first, Greater) => first.clone(),
             (.., second) => second.clone(),
         };
         let spread = match (&self.spread, &later.spread) {
@@ -204,13 +202,11 @@ fn fold(callee: &Callee) -> Result<Fold> {
     if let Body::Aggregate(fold) = callee.body { Ok(fold) } else { Err(Error::mistyped("aggregate")) }
 }
 
-/// Whether a later value replaces an extreme. Of equal values it does, except that padding does not count.
-fn replaces(later: &Value, extreme: &Value, direction: Ordering, callee: &Callee) -> bool {
-    match (later, extreme) {
-        (Value::Text(later), Value::Text(extreme)) if callee.result == Type::Bpchar => {
-            later.trim_end_matches(' ').cmp(extreme.trim_end_matches(' ')) == direction
-        }
-        _ => later.cmp(extreme) != direction.reverse(),
+/// Whether a later value replaces an extreme. Of equal values, PostgreSQL keeps the first `char(n)`, and the last of others.
+fn replaces(later: &Value, extreme: &Value, direction: Ordering) -> bool {
+    match later.cmp(extreme) {
+        Ordering::Equal => !matches!(later, Value::Padded(_)),
+        order => order == direction,
     }
 }
 

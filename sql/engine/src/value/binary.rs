@@ -47,7 +47,7 @@ impl Value {
                 out.extend(header.iter().chain(&groups).flat_map(|word| word.to_be_bytes()));
             }
             Value::Text(text) if ty == Type::Char && text.is_empty() => out.push(0),
-            Value::Text(text) | Value::Enum(_, text) => out.extend(text.as_bytes()),
+            Value::Text(text) | Value::Padded(text) | Value::Enum(_, text) => out.extend(text.as_bytes()),
             Value::Bytes(bytes) => out.extend(bytes.iter()),
             Value::Uuid(bytes) => out.extend(bytes),
             Value::Inet(inet) => {

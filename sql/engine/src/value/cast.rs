@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{
     Array, bounded,
     datetime::{self, DAY},
-    json, spatial,
+    json, spatial, unpadded,
 };
 use crate::{Column, Error, Interval, Numeric, Result, Session, SqlState, Type, Value};
 
@@ -69,12 +69,13 @@ pub(crate) fn coercion(from: Type, to: Type) -> Option<Coercion> {
         }
         _ if from.is_integer() && to.is_oid() => Implicit,
         _ if from.is_oid() && to.is_oid() && (from == Oid || to == Oid) => Implicit,
+        (RegProc, RegProcedure) | (RegProcedure, RegProc) => Implicit,
         (_, Int4 | Int8) if from.is_oid() => Assignment,
         (Name, Varchar | Bpchar) => Assignment,
         _ if from.is_string() && to.is_string() => Implicit,
         (TimestampTz, Timestamp) | (Timestamp | TimestampTz, Date | Time) | (Interval, Time) => Assignment,
         (Json, Jsonb) | (Jsonb, Json) | (Text | Varchar | Bpchar, Char) => Assignment,
-        (Bool, Int4) | (Int4, Bool) | (Jsonb, Bool) => Explicit,
+        (Bool | Char, Int4) | (Int4, Bool | Char) | (Jsonb, Bool) => Explicit,
         (Array(Int4 | Float4 | Float8 | Numeric), Vector) => Assignment,
         (Vector, Array(Float4)) => Implicit,
         (Jsonb, _) if to.is_number() => Explicit,
@@ -112,15 +113,23 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
         return Ok(value);
     }
     Ok(match (value, to) {
-        (Value::Text(text) | Value::Enum(_, text), _) => Value::from_text(
-            if from == Type::Bpchar && to != Type::Bytea { text.trim_end_matches(' ') } else { &text },
-            to,
-            session,
-        )?,
+        (Value::Text(text), Type::Int4) if from == Type::Char => match *text.as_bytes() {
+            [] => Value::Int(0),
+            [byte] => Value::Int(byte.into()),
+            _ => return Err(Error::unsupported("the number of a \"char\" beyond ASCII")),
+        },
+        (Value::Int(int), Type::Char) => match int {
+            0 => "".into(),
+            1..=127 => char::from(int as u8).to_string().into(),
+            -128..=-1 => return Err(Error::unsupported("a \"char\" beyond ASCII")),
+            _ => return Err(Error::out_of_range(to)),
+        },
+        (Value::Padded(text), _) if to != Type::Bytea => Value::from_text(unpadded(&text), to, session)?,
+        (Value::Text(text) | Value::Padded(text) | Value::Enum(_, text), _) => Value::from_text(&text, to, session)?,
         (Value::Bool(bool), _) if to.without_enum().is_string() => Value::from_text(&bool.to_string(), to, session)?,
         // Unlike its text form, the cast always shows the prefix.
         (Value::Inet(inet), Type::Text | Type::Varchar | Type::Bpchar) => {
-            format!("{}/{}", inet.host(), inet.prefix()).into()
+            Value::from_text(&format!("{}/{}", inet.host(), inet.prefix()), to, session)?
         }
         (value, _) if to.without_enum().is_string() || to == Type::Json => {
             Value::from_text(&value.to_text(from, session)?, to, session)?
@@ -195,24 +204,9 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
         (Value::Numeric(number), _) if modifier >= 4 => {
             number.fit((modifier - 4) as u32 >> 16, (modifier - 4) as u32 & 0xffff)?.into()
         }
-        (Value::Text(text), Type::Varchar | Type::Bpchar) if modifier >= 4 => {
-            let length = (modifier - 4) as usize;
-            match text.char_indices().nth(length) {
-                Some((end, _)) if coercion == Coercion::Explicit || text[end..].bytes().all(|byte| byte == b' ') => {
-                    text[..end].into()
-                }
-                Some(_) => {
-                    return Err(Error::new(
-                        SqlState::STRING_DATA_RIGHT_TRUNCATION,
-                        format!("value too long for type {}", ty.with_modifier(modifier)),
-                    ));
-                }
-                None if ty == Type::Bpchar => match length - text.chars().count() {
-                    0 => Value::Text(text),
-                    spaces => [&*text, &" ".repeat(spaces)].concat().into(),
-                },
-                None => Value::Text(text),
-            }
+        (Value::Text(text) | Value::Padded(text), Type::Varchar | Type::Bpchar) if modifier >= 4 => {
+            let fitted = fit_text(text, ty, modifier, coercion)?;
+            if ty == Type::Bpchar { Value::Padded(fitted) } else { Value::Text(fitted) }
         }
         (Value::Time(micros), _) => Value::Time(rounded(micros)),
         (Value::Interval(interval), _) => {
@@ -223,6 +217,26 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
             Value::Timestamp(datetime::checked(rounded(micros).into())?)
         }
         (value, _) => value,
+    })
+}
+
+fn fit_text(text: Arc<str>, ty: Type, modifier: i32, coercion: Coercion) -> Result<Arc<str>> {
+    let length = (modifier - 4) as usize;
+    Ok(match text.char_indices().nth(length) {
+        Some((end, _)) if coercion == Coercion::Explicit || text[end..].bytes().all(|byte| byte == b' ') => {
+            text[..end].into()
+        }
+        Some(_) => {
+            return Err(Error::new(
+                SqlState::STRING_DATA_RIGHT_TRUNCATION,
+                format!("value too long for type {}", ty.with_modifier(modifier)),
+            ));
+        }
+        None if ty == Type::Bpchar => match length - text.chars().count() {
+            0 => text,
+            spaces => [&*text, &" ".repeat(spaces)].concat().into(),
+        },
+        None => text,
     })
 }
 

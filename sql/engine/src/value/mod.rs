@@ -1,5 +1,6 @@
 //! Values. A value does not carry its type: its column or expression does.
-//! `Ord`, `Eq` and `Hash` are those of sorting and grouping: null equals null and comes last, 1.0 equals 1.00.
+//! `Ord`, `Eq` and `Hash` are those of sorting and grouping: null equals null and comes last, 1.0 equals 1.00,
+//! and padding does not count.
 
 mod binary;
 pub(crate) mod cast;
@@ -47,8 +48,10 @@ pub enum Value {
     Float(f64),
     /// `numeric`.
     Numeric(Numeric),
-    /// `text`, `varchar`, `bpchar`, `name`, `"char"`, `json`, `unknown` and `void`.
+    /// `text`, `varchar`, `name`, `"char"`, `json`, `unknown` and `void`.
     Text(Arc<str>),
+    /// `bpchar`, with its padding.
+    Padded(Arc<str>),
     /// A value of an enum: its position in the declaration, and its label.
     Enum(u32, Arc<str>),
     /// `bytea`.
@@ -126,7 +129,7 @@ impl Value {
         size_of::<Value>()
             + match self {
                 Value::Numeric(number) => number.size(),
-                Value::Text(text) | Value::Enum(_, text) => 16 + text.len(),
+                Value::Text(text) | Value::Padded(text) | Value::Enum(_, text) => 16 + text.len(),
                 Value::Bytes(bytes) => 16 + bytes.len(),
                 Value::Jsonb(json) => json::size(json),
                 Value::Array(array) => 24 + row_size(&array.items),
@@ -153,7 +156,7 @@ impl Value {
     }
 
     pub(crate) fn as_text(&self) -> Result<&str> {
-        if let Value::Text(text) = self { Ok(text) } else { Err(Error::mistyped("text")) }
+        if let Value::Text(text) | Value::Padded(text) = self { Ok(text) } else { Err(Error::mistyped("text")) }
     }
 
     pub(crate) fn as_array(&self) -> Result<&Array> {
@@ -164,6 +167,8 @@ impl Value {
     pub(crate) fn is_identical(&self, other: &Value) -> bool {
         match (self, other) {
             (Value::Numeric(left), Value::Numeric(right)) => left.scale() == right.scale() && left == right,
+            (Value::Padded(left), Value::Padded(right)) => left == right,
+            (Value::Padded(_), _) | (_, Value::Padded(_)) => false,
             (Value::Float(left), Value::Float(right)) => left.to_bits() == right.to_bits(),
             (Value::Interval(left), Value::Interval(right)) => {
                 (left.months, left.days, left.micros) == (right.months, right.days, right.micros)
@@ -193,7 +198,7 @@ impl Value {
             Value::Int(_) => 1,
             Value::Float(_) => 2,
             Value::Numeric(_) => 3,
-            Value::Text(_) => 4,
+            Value::Text(_) | Value::Padded(_) => 4,
             Value::Bytes(_) => 5,
             Value::Uuid(_) => 6,
             Value::Date(_) => 7,
@@ -222,6 +227,9 @@ impl Ord for Value {
             }
             (Value::Numeric(left), Value::Numeric(right)) => left.cmp(right),
             (Value::Text(left), Value::Text(right)) => left.cmp(right),
+            (Value::Padded(left), Value::Padded(right)) => unpadded(left).cmp(unpadded(right)),
+            (Value::Padded(left), Value::Text(right)) => unpadded(left).cmp(&**right),
+            (Value::Text(left), Value::Padded(right)) => (**left).cmp(unpadded(right)),
             (Value::Enum(left, one), Value::Enum(right, other)) => left.cmp(right).then_with(|| one.cmp(other)),
             (Value::Bytes(left), Value::Bytes(right)) => left.cmp(right),
             (Value::Uuid(left), Value::Uuid(right)) => left.cmp(right),
@@ -261,6 +269,7 @@ impl Hash for Value {
             Value::Float(float) => (float + 0.0).to_bits().hash(state),
             Value::Numeric(number) => number.hash(state),
             Value::Text(text) | Value::Enum(_, text) => text.hash(state),
+            Value::Padded(text) => unpadded(text).hash(state),
             Value::Bytes(bytes) => bytes.hash(state),
             Value::Uuid(bytes) => bytes.hash(state),
             Value::Inet(inet) => inet.hash(state),
@@ -300,6 +309,10 @@ impl<T: Into<Value>> From<Option<T>> for Value {
     fn from(value: Option<T>) -> Self {
         value.map_or(Value::Null, Into::into)
     }
+}
+
+fn unpadded(text: &str) -> &str {
+    text.trim_end_matches(' ')
 }
 
 pub(crate) fn row_size(row: &[Value]) -> usize {

@@ -36,7 +36,7 @@ enum Step<E> {
 struct Output {
     /// The column of the table that it is.
     column: Option<usize>,
-    /// Set if its equal values are identical: to the scale of a `numeric`, and to 0 for other types.
+    /// Set if its equal values are identical: to the scale of a `numeric`, the modifier of a `char(n)`, or else 0.
     scale: Option<u32>,
 }
 
@@ -194,6 +194,7 @@ fn scale_of_operation(expr: &Expr) -> Option<u32> {
 fn scale_of_type(ty: Type, modifier: i32) -> Option<u32> {
     match ty {
         Type::Numeric => (modifier >= 4).then(|| (modifier - 4).cast_unsigned() & 0xffff),
+        Type::Bpchar => u32::try_from(modifier).ok(),
         Type::Bool | Type::Uuid | Type::Inet | Type::Bytea | Type::Enum(_) => Some(0),
         Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => Some(0),
         _ => (ty.is_integer() || ty.is_string()).then_some(0),
