@@ -13,6 +13,7 @@ pub mod control;
 pub mod database;
 mod databases;
 mod erasure;
+mod exact_sum;
 pub mod execute;
 mod feature_level;
 pub mod file;

@@ -5,6 +5,7 @@ use crate::TransactionError;
 use crate::plan::bound::BoundAbstractType;
 use crate::plan::tree::AbstractTypePlan;
 use crate::query::Page;
+use crate::query::read::merge::{Combination, Merged};
 use crate::query::read::sort::SortKeys;
 use crate::view::Record;
 
@@ -13,11 +14,12 @@ use crate::view::Record;
 pub(crate) struct AbstractTypeLevel {
     /// The records of the page, by member.
     pub(crate) records: Vec<Vec<Record>>,
-    /// The page: the member of each record, and its index among the member's records.
+    /// The pages: the member of each record, and its index among the member's records.
     pub(crate) order: Vec<(usize, usize)>,
     /// Their sort keys.
     pub(crate) keys: SortKeys,
-    pub(crate) page: Page,
+    /// The part of `order` that each parent has, or a single one.
+    pub(crate) pages: Vec<Page>,
     /// The nested results, for each view and each member.
     pub(crate) views: Vec<Vec<Vec<Child>>>,
 }
@@ -31,13 +33,43 @@ impl Resolver<'_> {
     ) -> Result<AbstractTypeLevel, TransactionError> {
         let began = self.reader.start_step();
         let merged = self.reader.read_merged(&bound.lists, &bound.window).await?;
-        let page = merged.page;
+        let level = self.below_merged(plan, vec![merged]).await?;
+        self.reader.record_step(plan, level.order.len(), began);
+        Ok(level)
+    }
+
+    /// The same for a computed relation of each of the parents.
+    pub(super) async fn merged_related(
+        &mut self,
+        plan: &AbstractTypePlan,
+        combination: Combination,
+        parents: &[Record],
+    ) -> Result<AbstractTypeLevel, TransactionError> {
+        let (bound, began) = (self.bound.abstract_type(plan.slot), self.reader.start_step());
+        let mut distinct = Vec::from_iter(parents.iter().map(|record| record.id));
+        distinct.sort_unstable();
+        distinct.dedup();
+        let merged = self.reader.read_merged_related(&bound.lists, &bound.window, &distinct, combination).await?;
+        let mut level = self.below_merged(plan, merged).await?;
+        level.pages = parents.iter().map(|it| level.pages[distinct.partition_point(|id| *id < it.id)]).collect();
+        self.reader.record_step(plan, level.order.len(), began);
+        Ok(level)
+    }
+
+    async fn below_merged(
+        &mut self,
+        plan: &AbstractTypePlan,
+        pages: Vec<Merged>,
+    ) -> Result<AbstractTypeLevel, TransactionError> {
         let mut level =
-            AbstractTypeLevel { records: vec![Vec::new(); bound.lists.len()], page, ..AbstractTypeLevel::default() };
-        for (key, member, record) in merged.rows {
-            level.order.push((member, level.records[member].len()));
-            level.keys.push(key);
-            level.records[member].push(record);
+            AbstractTypeLevel { records: vec![Vec::new(); plan.members.len()], ..AbstractTypeLevel::default() };
+        for merged in pages {
+            level.pages.push(Page { start: level.order.len(), ..merged.page });
+            for (key, member, record) in merged.rows {
+                level.order.push((member, level.records[member].len()));
+                level.keys.push(key);
+                level.records[member].push(record);
+            }
         }
         for records in &level.records {
             self.reader.memory.keep(records, &[])?;
@@ -49,7 +81,6 @@ impl Resolver<'_> {
             }
             level.views.push(below);
         }
-        self.reader.record_step(plan, level.page.count, began);
         Ok(level)
     }
 }

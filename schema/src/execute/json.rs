@@ -149,7 +149,7 @@ impl JsonWriter<'_> {
                 let found = introspection.iter().find(|(key, _)| **key == *root.key);
                 self.raw(found.map_or(b"null", |(_, json)| json.as_slice()))
             }
-            (Root::AbstractType(plan), RootLevel::AbstractType(level)) => self.abstract_type(plan, level),
+            (Root::AbstractType(plan), RootLevel::AbstractType(level)) => self.abstract_type(plan, level, 0),
             (Root::Get { record, .. }, RootLevel::Get(level)) => match level.records.first() {
                 Some(found) => self.nullable(|out| out.record(record, found, &level.children, 0)),
                 None => self.null(),
@@ -305,6 +305,10 @@ impl JsonWriter<'_> {
             RecordField::ToOne { .. } | RecordField::OneToOne { .. } | RecordField::Connection { .. } => {
                 self.related(selected, scope)
             }
+            RecordField::First { child, .. } | RecordField::Derived { child, .. } => {
+                let Source::Record { at, .. } = scope.source else { unreachable!("only records have derived fields") };
+                self.derived(selected, (&scope.plans[*child], &scope.children[*child]), at)
+            }
             RecordField::Meta(fields) => {
                 let Source::Record { record, .. } = scope.source else { unreachable!("only records have a version") };
                 self.meta(fields, record)
@@ -334,14 +338,15 @@ impl JsonWriter<'_> {
                 };
                 self.one_related(selected, required, record, level, of[at])
             }
-            RecordField::Connection { child } => {
-                let (ChildPlan::Connection(plan), Child::Connection(level), Source::Record { at, .. }) =
-                    (&scope.plans[child], &scope.children[child], scope.source)
-                else {
-                    unreachable!("each child was read as it was planned")
-                };
-                self.connection(plan, level, at)
-            }
+            RecordField::Connection { child } => match (&scope.plans[child], &scope.children[child], scope.source) {
+                (ChildPlan::Connection(plan), Child::Connection(level), Source::Record { at, .. }) => {
+                    self.connection(plan, level, at)
+                }
+                (ChildPlan::Merged(plan, _), Child::Merged(level), Source::Record { at, .. }) => {
+                    self.abstract_type(plan, level, at)
+                }
+                _ => unreachable!("each child was read as it was planned"),
+            },
             _ => unreachable!("these are all relations"),
         }
     }
@@ -373,6 +378,7 @@ impl JsonWriter<'_> {
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
                     EdgeField::Distance => out.distance(&out.bound.list(plan.slot).order, &level.keys[at]),
                     EdgeField::Score => out.score(level, at),
+                    EdgeField::Depth => out.depth(level, at),
                     EdgeField::Highlights { slot, fields } => out.highlights((plan, level, at), *slot, fields),
                     EdgeField::Node { view } => {
                         out.record(&plan.views[*view], &level.records[at], &level.views[*view], at)
@@ -394,9 +400,10 @@ impl JsonWriter<'_> {
     }
 
     /// Writes a page of records of several collections.
-    fn abstract_type(&mut self, plan: &AbstractTypePlan, level: &AbstractTypeLevel) -> Written {
+    fn abstract_type(&mut self, plan: &AbstractTypePlan, level: &AbstractTypeLevel, parent: usize) -> Written {
         let order = &self.bound.abstract_type(plan.slot).lists[0].order;
-        let all = 0..level.order.len();
+        let page = level.pages[parent];
+        let all = page.start..page.start + page.count;
         let node = |out: &mut Self, view: usize, at: usize| {
             let (member, place) = level.order[at];
             let record = &level.records[member][place];
@@ -410,13 +417,13 @@ impl JsonWriter<'_> {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(order, &level.keys[at]),
                     EdgeField::Distance => out.distance(order, &level.keys[at]),
-                    EdgeField::Score => out.null(),
+                    EdgeField::Score | EdgeField::Depth => out.null(),
                     EdgeField::Highlights { .. } => unreachable!("a family is not searched"),
                     EdgeField::Node { view } => node(out, *view, at),
                 })
             }),
-            ConnectionField::PageInfo(fields) => out.page_info(fields, order, &level.keys, level.page),
-            ConnectionField::TotalCount => out.raw(level.page.total.to_string().as_bytes()),
+            ConnectionField::PageInfo(fields) => out.page_info(fields, order, &level.keys, page),
+            ConnectionField::TotalCount => out.raw(page.total.to_string().as_bytes()),
             ConnectionField::Aggregate { .. } | ConnectionField::Groups { .. } | ConnectionField::GroupCount { .. } => {
                 unreachable!("a family's records are not folded")
             }
@@ -479,7 +486,7 @@ impl JsonWriter<'_> {
     }
 
     /// Writes a null, or reports an error if the type is non-null.
-    fn absent(&mut self, required: bool, selected: &Selected<RecordField>) -> Written {
+    pub(super) fn absent(&mut self, required: bool, selected: &Selected<RecordField>) -> Written {
         if !required {
             return self.null();
         }
@@ -504,7 +511,7 @@ impl JsonWriter<'_> {
         }
     }
 
-    fn nullable_unless(&mut self, required: bool, write: impl FnOnce(&mut Self) -> Written) -> Written {
+    pub(super) fn nullable_unless(&mut self, required: bool, write: impl FnOnce(&mut Self) -> Written) -> Written {
         if required { write(self) } else { self.nullable(write) }
     }
 

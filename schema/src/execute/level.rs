@@ -1,16 +1,18 @@
 //! The results for one plan node: records, and below them the levels of its children.
 
+use super::abstract_type::AbstractTypeLevel;
 use super::aggregate::AggregateLevel;
 use crate::TransactionError;
+use crate::filter::Derivation;
 use crate::plan::bound::Bound;
 use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordField, RecordPlan};
 use crate::query::read::page::Pages;
 use crate::query::read::ranked::Rank;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Page, Reader, Selection};
-use crate::view::{IndexRef, Record};
+use crate::view::{Derived, IndexRef, Record};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{DocumentId, FieldId, ValueRef};
+use vivarium_storage::{DocumentId, FieldId, Value, ValueRef};
 
 /// The records of one selection, with their nested results.
 #[derive(Debug, Default)]
@@ -30,6 +32,9 @@ pub(crate) enum Child {
         of: Vec<Option<usize>>,
     },
     Connection(ConnectionLevel),
+    Merged(Box<AbstractTypeLevel>),
+    /// The value of each parent record.
+    Derived(Vec<Derived>),
 }
 
 /// What was read for a connection.
@@ -39,6 +44,8 @@ pub(crate) struct ConnectionLevel {
     pub(crate) keys: SortKeys,
     /// One for each record of a search, and otherwise none.
     pub(crate) ranks: Vec<Rank>,
+    /// One for each record of a `reach`, and otherwise none.
+    pub(crate) depths: Vec<u32>,
     /// One for each parent record.
     pub(crate) pages: Vec<Page>,
     /// The nested results, for each view.
@@ -135,8 +142,24 @@ impl<'a> Resolver<'a> {
                     self.reader.record_step(connection, level.records.len(), began);
                     Child::Connection(level)
                 }
+                ChildPlan::Merged(merged, combination) => {
+                    Child::Merged(Box::new(Box::pin(self.merged_related(merged, *combination, records)).await?))
+                }
+                ChildPlan::Derived(derivation) => Child::Derived(Box::pin(self.derived(derivation, records)).await?),
             })
         })
+    }
+
+    async fn derived(&mut self, derivation: &Derivation, records: &[Record]) -> Result<Vec<Derived>, TransactionError> {
+        let began = self.reader.start_step();
+        let values =
+            self.reader.view.unless_mutant(mutant("response-has-value-of-rule")).derive(derivation, records).await?;
+        let size = |value: &Value| value.scalar().map_or(0, |value| value.size());
+        self.reader
+            .memory
+            .keep_bytes(size_of_val(values.as_slice()) + values.iter().flatten().map(size).sum::<usize>())?;
+        self.reader.record_step(derivation, values.len(), began);
+        Ok(values)
     }
 
     /// Reads the selections nested below a connection's records, once for each selection of them.
@@ -155,7 +178,15 @@ impl<'a> Resolver<'a> {
             aggregates.push(self.aggregate_level(node, rows).await?);
         }
         let Pages { records, keys, pages } = pages;
-        Ok(ConnectionLevel { records, keys, ranks: selection.ranks, pages, views, aggregates })
+        Ok(ConnectionLevel {
+            records,
+            keys,
+            ranks: selection.ranks,
+            depths: selection.depths,
+            pages,
+            views,
+            aggregates,
+        })
     }
 }
 

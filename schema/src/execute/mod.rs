@@ -11,6 +11,7 @@ mod change_links;
 mod json;
 mod json_aggregate;
 mod json_commit;
+mod json_derived;
 mod json_search;
 mod kv;
 mod level;

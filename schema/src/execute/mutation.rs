@@ -347,7 +347,7 @@ impl MutationAttempt<'_> {
                         EdgeField::Typename(name) => out.raw(name),
                         EdgeField::Cursor => out.cursor(bound.order(*order), &keys[0]),
                         EdgeField::Distance => out.distance(bound.order(*order), &keys[0]),
-                        EdgeField::Score => out.null(),
+                        EdgeField::Score | EdgeField::Depth => out.null(),
                         EdgeField::Highlights { .. } => out.raw(b"[]"),
                         EdgeField::Node { view } => out.record(&views[*view], record, &below[*view], 0),
                     })

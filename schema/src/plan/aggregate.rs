@@ -138,7 +138,7 @@ impl<'d> Builder<'d> {
                 "__typename" => AggregateField::Typename(json_string(&collection.aggregate_type())),
                 "count" => AggregateField::Count,
                 name => {
-                    let plan = match collection.field_named(name) {
+                    let plan = match collection.any_field_named(name) {
                         None if name == "id" => Some(FieldAggregate::ids()),
                         known => known.and_then(FieldAggregate::of),
                     };
@@ -252,7 +252,7 @@ impl<'d> Builder<'d> {
         let collected = self.collect(&collection.group_values_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
-            let kind = match (field.name(), collection.field_named(field.name())) {
+            let kind = match (field.name(), collection.any_field_named(field.name())) {
                 ("__typename", _) => KeyField::Typename(json_string(&collection.group_values_type())),
                 (_, Some(known)) => match known.kind {
                     FieldKind::ToOne { target, .. } => {

@@ -145,7 +145,7 @@ impl Binder<'_> {
 
     /// A connection is one select, its `aggregate` and `groups` fields included.
     fn list(&self, plan: &Plan, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
-        let predicate = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
+        let predicate = self.predicate(slot)?;
         let mut select = match self.value(slot.search.as_ref()) {
             Some(search) => self.search(slot, &search, predicate)?,
             None => self.select(slot, self.order(slot)?, predicate)?,
@@ -157,6 +157,13 @@ impl Binder<'_> {
         };
         select.aggregates = slot.aggregates.iter().map_while(aggregate).collect();
         self.plan(select, &slot.name, warnings)
+    }
+
+    /// The `where` of a list, and that of its definition.
+    fn predicate(&self, slot: &ListSlot) -> Result<Option<Filter>, ApiError> {
+        let given = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
+        let Some(declared) = slot.declared.as_ref().and_then(|it| it.filter.clone()) else { return Ok(given) };
+        Ok(Some(given.into_iter().fold(declared, Filter::and)))
     }
 
     fn select(&self, slot: &ListSlot, order: Order, predicate: Option<Filter>) -> Result<Select, ApiError> {
@@ -205,7 +212,13 @@ impl Binder<'_> {
 
     fn order(&self, slot: &ListSlot) -> Result<Order, ApiError> {
         let order = slot.order.as_ref().and_then(|order| order.bind(self.variables));
-        order_by::compile(self.catalog, self.collection(slot.collection), order.as_deref())
+        let collection = self.collection(slot.collection);
+        let is_given = |order: &Input| !matches!(order, Input::Null) && *order != Input::List(Vec::new());
+        match slot.declared.as_ref().filter(|_| !order.as_deref().is_some_and(is_given)) {
+            Some(declared) if declared.has_depths && declared.order.is_none() => Ok(Order::by_depth(collection)),
+            Some(declared) => order_by::compile(self.catalog, collection, declared.order.as_ref()),
+            None => order_by::compile(self.catalog, collection, order.as_deref()),
+        }
     }
 
     /// The lists of all members, with cursors that are valid for each of them.
@@ -214,8 +227,7 @@ impl Binder<'_> {
         let hash = Order::merged_hash(orders.iter());
         let mut lists = Vec::with_capacity(slots.len());
         for (slot, order) in slots.iter().zip(orders) {
-            let filter = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
-            let select = self.select(slot, order.with_hash(hash), filter)?;
+            let select = self.select(slot, order.with_hash(hash), self.predicate(slot)?)?;
             lists.push(self.plan(select, &slot.name, warnings)?);
         }
         let window = lists.first().expect("a family has members").window.clone();

@@ -57,6 +57,7 @@ impl ListSlot {
         let is_literal = |argument: &Template| argument.constant().is_some() || mutant("cached-select-keeps-variables");
         self.via.is_some()
             && self.filter.is_none()
+            && self.declared.is_none()
             && self.search.is_none()
             && self.aggregates.is_empty()
             && arguments.into_iter().flatten().all(is_literal)

@@ -63,6 +63,10 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
                 let all = parents.saturating_mul(groups);
                 Cardinality { all, times: all }
             }
+            (Slot::AbstractType(lists), BoundSlot::AbstractType(merged)) if lists[0].via.is_some() => {
+                let parents = within(lists[0].within).all;
+                Cardinality { all: parents.saturating_mul(merged.window.count as u64), times: parents }
+            }
             (_, BoundSlot::AbstractType(abstract_type)) => one_by_one(abstract_type.window.count),
             // A bulk write reads one record more than it may change.
             (_, BoundSlot::List(list)) => one_by_one(list.window.count + 1),
@@ -91,6 +95,7 @@ fn listed(list: &ListSlot, parents: Cardinality, page: u64, sizes: Option<&Sizes
         None => Cardinality { all, times: 1 },
         // Each record is in the list of one parent only.
         Some(RelationPath::Reference { .. }) => Cardinality { all: all.min(there.saturating_mul(times)), times },
+        Some(RelationPath::Computed { .. }) => Cardinality { all, times: parents.all },
         Some(RelationPath::Links { index }) => {
             Cardinality { all: all.min(sizes.links[&index].saturating_mul(times)), times: parents.all }
         }

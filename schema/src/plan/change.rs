@@ -144,7 +144,7 @@ impl<'d> Builder<'d> {
         let lists_links = |child: &ChildPlan| {
             let ChildPlan::Connection(connection) = child else { return false };
             let Slot::List(list) = &self.slots[connection.slot] else { return false };
-            matches!(list.via, Some(RelationPath::Links { index }) if index == links)
+            list.declared.is_none() && matches!(list.via, Some(RelationPath::Links { index }) if index == links)
         };
         match field {
             ChangeField::ChangedFields(_) | ChangeField::ChangedLinks => !relation.hidden,

@@ -154,6 +154,8 @@ impl Explainer<'_> {
             let child = match &field.kind {
                 RecordField::ToOne { child, .. }
                 | RecordField::OneToOne { child, .. }
+                | RecordField::First { child, .. }
+                | RecordField::Derived { child, .. }
                 | RecordField::Connection { child } => &children[*child],
                 RecordField::Embedded { fields, .. } | RecordField::Elements { fields, .. } => {
                     self.fields(fields, children, nodes);
@@ -171,6 +173,17 @@ impl Explainer<'_> {
                     self.record("References", format!("{key}: {} by unique index", name(record)), record)
                 }
                 ChildPlan::Connection(connection) => self.connection(key, connection),
+                ChildPlan::Merged(merged, _) => self.abstract_type(key, merged),
+                ChildPlan::Derived(derivation) => {
+                    let targets = Vec::from_iter(
+                        derivation.folds.iter().map(|it| self.collection(it.route.target).name.as_str()),
+                    );
+                    let actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(&**derivation));
+                    PlanNode {
+                        actual,
+                        ..PlanNode::new("Computed", format!("{key}: computed from {}", targets.join(" and ")))
+                    }
+                }
             });
         }
     }
@@ -193,7 +206,7 @@ impl Explainer<'_> {
     fn aggregate(&self, aggregate: &AggregateNode) -> PlanNode {
         let bound = self.bound.aggregate(aggregate.slot);
         let collection = self.collection(bound.access_path.collection);
-        let name = |id| collection.field(id).map_or("", |field| field.name.as_str());
+        let name = |id| collection.any_field(id).map_or("", |field| field.name.as_str());
         let (op, mut text) = match &bound.groups {
             None => ("Aggregate", "aggregate".to_owned()),
             Some(groups) => {
@@ -360,6 +373,10 @@ impl SelectExplainer<'_> {
             Access::Ids(ids) => ("Get", format!("{name} by {}", counted(ids.len(), "id"))),
             Access::Documents { .. } => ("Scan", format!("scan of all {name}")),
             Access::Links { .. } => ("Links", "links of each parent".to_owned()),
+            Access::Route(_) => ("Route", format!("{name} by the computed relation of each parent")),
+            Access::SemiJoin { relation: SemiJoinRelation::Route(_), .. } => {
+                ("SemiJoin", format!("{name} whose computed relation leads to selected records"))
+            }
             Access::SemiJoin { relation: SemiJoinRelation::Reference(_), .. } => {
                 ("SemiJoin", format!("{name} that selected records refer to"))
             }
@@ -389,7 +406,9 @@ impl SelectExplainer<'_> {
             let mut names: Vec<&str> = Vec::new();
             for step in &key.steps {
                 let (OrderStep::Embedded(id) | OrderStep::Reference { field: id, .. }) = step else {
-                    let OrderStep::OneToOne { target, .. } = step else { unreachable!("the others have a field") };
+                    let (OrderStep::OneToOne { target, .. } | OrderStep::Computed { target, .. }) = step else {
+                        unreachable!("the others have a field")
+                    };
                     names.push(&self.collection(*target).singular);
                     fields = &self.collection(*target).fields;
                     continue;
@@ -412,6 +431,8 @@ impl SelectExplainer<'_> {
                 OrderLeaf::Id => "id",
                 OrderLeaf::Count(_) => "count",
                 OrderLeaf::Score => "score",
+                OrderLeaf::Derived(ref derived) => &derived.name,
+                OrderLeaf::Depth => "depth",
             });
             let measure = if let OrderLeaf::Distance(..) = key.leaf { "distance of " } else { "" };
             keys.push(format!("{measure}{} {}", names.join("."), direction(key.direction)));

@@ -1,11 +1,12 @@
 //! Binds the arguments of `groups`: keys, `having`, order and page.
 
+use super::Limits;
 use super::aggregate::{AggregateSlot, GroupTemplates};
 use super::template::Template;
 use super::variables::Variables;
-use super::{Limits, having};
-use crate::catalog::{Catalog, Collection, KeyForm};
+use crate::catalog::{Catalog, Collection, Field, KeyForm, Statistic};
 use crate::error::bad_input;
+use crate::filter::Having;
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
 use crate::query::order::ReorderedEnum;
@@ -39,7 +40,9 @@ impl GroupBinder<'_> {
         let keys = self.keys(&templates.by)?;
         let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)).as_deref() {
             None | Some(Input::Null) => None,
-            Some(input) => having::compile(self.catalog, self.collection, input, aggregations)?,
+            Some(input) => Having::of_query(self.catalog, self.collection, input, &mut |field, it| {
+                require(aggregations, field, it)
+            })?,
         };
         let order = match self.given("orderBy", templates.order.as_ref())? {
             None => Vec::new(),
@@ -63,7 +66,7 @@ impl GroupBinder<'_> {
             return Err(bad_input(&format!("An offset is at most {OFFSET_MAX}."), &[name("offset")]));
         }
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-        let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.field(key.field)?.kind);
+        let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.any_field(key.field)?.kind);
         let reordered = keys.iter().map(reordered).collect();
         Ok((keys, Grouping { having, order, reordered, first, has_default_size, offset, is_paged: true }))
     }
@@ -116,7 +119,7 @@ impl GroupBinder<'_> {
     }
 
     fn key(&self, field_name: &str, value: &Input) -> Result<GroupKey, String> {
-        let field = self.collection.field_named(field_name);
+        let field = self.collection.any_field_named(field_name);
         let found = field.and_then(|field| Some((field, field.key_form()?)));
         let (field, form) = found.ok_or_else(|| format!("There is no field \"{field_name}\" to group by."))?;
         let bucket = match (form, value) {
@@ -172,18 +175,24 @@ impl GroupBinder<'_> {
         if word == "count" {
             return Ok(GroupSortKey::Count);
         }
-        if let Some(field) = self.collection.field_named(word).filter(|field| field.orders_groups()) {
+        if let Some(field) = self.collection.any_field_named(word).filter(|field| field.orders_groups()) {
             let at = keys.iter().position(|key| key.field == field.id);
             return at.map(GroupSortKey::Key).ok_or_else(|| {
                 format!("Records are not grouped by {word}: order by what is in by, by count or by a sum.")
             });
         }
-        let summed = |field: &&crate::catalog::Field| field.sum_order().is_some_and(|order| order == word);
-        let plan = self.collection.fields.iter().find(summed).and_then(FieldAggregate::of);
-        let plan = plan.ok_or_else(|| format!("Groups are not ordered by \"{word}\"."))?;
-        let wants = RequiredStatistics { sum: true, ..RequiredStatistics::default() };
-        Ok(GroupSortKey::Sum(add_field_aggregate(aggregations, FieldAggregate { wants, ..plan })))
+        let found = self.collection.statistic_named(word);
+        let (field, statistic) = found.ok_or_else(|| format!("Groups are not ordered by \"{word}\"."))?;
+        Ok(GroupSortKey::Statistic(require(aggregations, field, statistic), statistic))
     }
+}
+
+/// Adds what a statistic of a field needs, and returns the position of the field's aggregation.
+fn require(aggregations: &mut Vec<FieldAggregate>, field: &Field, statistic: Statistic) -> usize {
+    let plan = FieldAggregate::of(field).expect("the field has the statistic");
+    let sum = statistic.needs_sum();
+    let wants = RequiredStatistics { sum, extremes: !sum, ..RequiredStatistics::default() };
+    add_field_aggregate(aggregations, FieldAggregate { wants, ..plan })
 }
 
 impl AggregateSlot {

@@ -1,13 +1,16 @@
 //! The `orderBy` argument, compiled to an [`Order`].
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::filter::{Derivation, Filter, Fold, Measure, Route};
 use crate::query::Order;
-use crate::query::order::{OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
+use crate::query::order::{DerivedKey, DerivedValue, OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
 use crate::search::distance::Origin;
 use crate::view::IndexRef;
 use crate::{ApiError, Code, Input, PathItem};
+use std::sync::Arc;
 use vivarium_storage::CollectionId;
 use vivarium_storage::key::Direction;
+use vivarium_storage::runtime::mutant;
 
 /// The most keys of one order.
 const KEYS_MAX: usize = 16;
@@ -68,6 +71,16 @@ impl<'a> Compiler<'a> {
             Owner::Fields(fields) => *fields,
         };
         let Some(field) = fields.iter().find(|field| field.name == *name) else {
+            if let Owner::Collection(collection) = owner {
+                if let Some(field) = collection.any_field_named(name) {
+                    return self.derived(collection, field, value);
+                }
+                if let Some(field) =
+                    collection.all_fields().find(|it| it.aggregate_key().is_some_and(|key| key == *name))
+                {
+                    return self.statistic(collection, field, value);
+                }
+            }
             if *name == Field::distance_key(fields) {
                 return self.distance(fields, value);
             }
@@ -100,6 +113,55 @@ impl<'a> Compiler<'a> {
         }
     }
 
+    fn derived(&mut self, collection: &Collection, field: &Field, input: &Input) -> Result<OrderKey, ApiError> {
+        match field.relation() {
+            Some(_) if field.is_to_many() => self.statistic(collection, field, input),
+            Some((target, _)) => {
+                let step = OrderStep::Computed { collection: collection.id, field: field.id, target };
+                self.step(step, field.is_non_null(), Owner::Collection(self.target(target)), input)
+            }
+            None => {
+                let value = DerivedValue::Field(Box::new(Derivation::of(self.catalog, collection, field)?));
+                let key = DerivedKey { value, name: field.name.clone(), identity: field.id.0.to_be_bytes().to_vec() };
+                let key = self.leaf(OrderLeaf::Derived(Arc::new(key)), field.is_non_null(), input)?;
+                Ok(OrderKey { reordered: ReorderedEnum::of(self.catalog, field.kind), ..key })
+            }
+        }
+    }
+
+    /// One statistic of those records of a list that pass the `where` beside it.
+    fn statistic(&mut self, collection: &Collection, list: &Field, input: &Input) -> Result<OrderKey, ApiError> {
+        let members = if let Input::Object(members) = input { members.as_slice() } else { &[] };
+        let keys = Vec::from_iter(members.iter().filter(|(name, value)| name != "where" && *value != Input::Null));
+        let [(name, direction)] = keys[..] else {
+            let message = format!("Give one statistic to sort by, such as count: DESC, not {}.", keys.len());
+            return Err(failure(&self.path, message));
+        };
+        let route = Route::of_field(self.catalog, collection, list)?;
+        let target = self.target(route.target);
+        let mut identity = list.id.0.to_be_bytes().to_vec();
+        let (measures, statistic) = match target.statistic_named(name) {
+            _ if name == "count" => (Vec::new(), None),
+            Some((field, statistic)) => {
+                identity.extend(field.id.0.to_be_bytes().into_iter().chain(name[field.name.len()..].bytes()));
+                (vec![Measure::of_statistic(self.catalog, target, field, statistic)?], Some(statistic))
+            }
+            None => return Err(failure(&self.path, format!("There is no statistic \"{name}\" to sort by."))),
+        };
+        let mut filter = None;
+        if let Some(given) = input.field("where").filter(|given| **given != Input::Null) {
+            let [outer, inner] = ["orderBy", "where"].map(|name| [PathItem::Name(name.to_owned())]);
+            filter = Filter::of_query(self.catalog, target, given, &[&outer[..], &self.path[..], &inner[..]].concat())?;
+            if filter.is_some() && !mutant("cursor-ignores-inner-where") {
+                identify(given, &mut identity);
+            }
+        }
+        let value = DerivedValue::Statistic(Fold { route: route.keeping(filter), measures }, statistic);
+        let key = DerivedKey { value, name: format!("{}.{name}", list.name), identity };
+        self.path.push(PathItem::Name(name.clone()));
+        self.leaf(OrderLeaf::Derived(Arc::new(key)), statistic.is_none(), direction)
+    }
+
     fn distance(&mut self, fields: &[Field], input: &Input) -> Result<OrderKey, ApiError> {
         let path = [&[PathItem::Name("orderBy".to_owned())], &self.path[..]].concat();
         let (field, origin) = Origin::with_field(fields, input, &path)?;
@@ -130,6 +192,35 @@ impl<'a> Compiler<'a> {
 
     fn target(&self, id: CollectionId) -> &'a Collection {
         self.catalog.collection(id).expect("a catalog resolves its own relations")
+    }
+}
+
+/// Appends the bytes of an input, which are the same for a literal and for a variable.
+fn identify(input: &Input, out: &mut Vec<u8>) {
+    let mut text = |kind: u8, text: &str| {
+        out.push(kind);
+        out.extend((text.len() as u64).to_be_bytes());
+        out.extend(text.bytes());
+    };
+    match input.source() {
+        Input::Null | Input::Coerced(_) => text(b'0', ""),
+        Input::Bool(value) => text(b'b', &value.to_string()),
+        Input::Int(number) => text(b'n', &number.to_string()),
+        Input::Number(digits) => text(b'n', digits),
+        Input::String(value) | Input::Enum(value) => text(b's', value),
+        Input::List(elements) => {
+            text(b'[', &elements.len().to_string());
+            elements.iter().for_each(|element| identify(element, out));
+        }
+        Input::Object(members) => {
+            text(b'{', &members.len().to_string());
+            let mut members = Vec::from_iter(members);
+            members.sort_by(|(one, _), (other, _)| one.cmp(other));
+            for (name, member) in members {
+                out.extend(name.bytes().chain([b':']));
+                identify(member, out);
+            }
+        }
     }
 }
 

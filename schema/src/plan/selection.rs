@@ -39,11 +39,11 @@ impl<'d> Builder<'d> {
                 ("__typename", _) => RecordField::Typename(json_string(place.type_name)),
                 ("id", Some(_)) => RecordField::Id,
                 ("_meta", Some(_)) => RecordField::Meta(self.meta(field)?),
-                (name, _) => {
-                    let known = known.iter().find(|field| field.name == name);
-                    let known = known.ok_or_else(|| unplanned(field.field()))?;
-                    self.record_field(place, known, field, children)?
-                }
+                (name, _) => match (known.iter().find(|field| field.name == name), place.collection) {
+                    (Some(known), _) => self.record_field(place, known, field, children)?,
+                    (None, Some(holder)) => self.derived_field(holder, field, children)?,
+                    (None, None) => return Err(unplanned(field.field())),
+                },
             };
             fields.push(selected(self.lines, field, at, kind));
         }
@@ -199,6 +199,16 @@ impl<'d> Builder<'d> {
         via: Option<RelationPath>,
     ) -> Result<ConnectionPlan, ApiError> {
         let slot = self.list_slot(field, collection, via);
+        self.connection_of(field, collection, slot)
+    }
+
+    /// A connection whose arguments are in `slot`.
+    pub(super) fn connection_of(
+        &mut self,
+        field: &CollectedField<'d>,
+        collection: &'d Collection,
+        slot: ListSlot,
+    ) -> Result<ConnectionPlan, ApiError> {
         let slot = self.slot(Slot::List(Box::new(slot)));
         self.within.push(slot);
         let shared = std::mem::replace(&mut self.shared, false);
@@ -224,6 +234,7 @@ impl<'d> Builder<'d> {
         ListSlot {
             collection: collection.id,
             via,
+            declared: None,
             within: self.within.last().copied(),
             shared: self.shared,
             name: field.key.into(),
@@ -323,6 +334,7 @@ impl<'d> Builder<'d> {
                 "__typename" => EdgeField::Typename(json_string(&collection.edge_type())),
                 "cursor" => EdgeField::Cursor,
                 "distance" => EdgeField::Distance,
+                "depth" => EdgeField::Depth,
                 "score" => EdgeField::Score,
                 "highlights" => self.highlights(field)?,
                 "node" => {
@@ -413,7 +425,7 @@ pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) 
     field.field().location().map_or((0, 0), |place| lines.place(place.offset()))
 }
 
-fn push<T>(list: &mut Vec<T>, item: T) -> usize {
+pub(super) fn push<T>(list: &mut Vec<T>, item: T) -> usize {
     list.push(item);
     list.len() - 1
 }

@@ -6,7 +6,10 @@ use super::call::{CallPlan, CallSlot};
 use super::change::{ChangePlan, ChangesSlot, HistorySlot};
 use super::kv::{KvPlan, KvSlot};
 use super::template::Template;
+use crate::Input;
 use crate::catalog::Scalar;
+use crate::filter::{Derivation, Filter};
+use crate::query::read::merge::Combination;
 use crate::query::{Outputs, RelationPath};
 use std::ops::Range;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
@@ -125,6 +128,8 @@ pub(crate) struct ListSlot {
     pub(crate) collection: CollectionId,
     /// `None` at the root.
     pub(crate) via: Option<RelationPath>,
+    /// Set for a computed relation.
+    pub(crate) declared: Option<Box<Declared>>,
     /// The slot of the connection that this one is nested in, for the cost of an operation.
     pub(crate) within: Option<usize>,
     /// A reference leads from the records of that connection to those that have this one.
@@ -143,6 +148,17 @@ pub(crate) struct ListSlot {
     pub(crate) aggregates: Vec<usize>,
     pub(crate) outputs: Outputs,
     pub(crate) cached: CachedSelect,
+}
+
+/// What the definition of a computed relation adds to the arguments of its list.
+#[derive(Debug)]
+pub(crate) struct Declared {
+    /// Its `where`, unless a route applies that.
+    pub(crate) filter: Option<Filter>,
+    /// The default order.
+    pub(crate) order: Option<Input>,
+    /// Without that, the default order is by depth.
+    pub(crate) has_depths: bool,
 }
 
 /// The targets of a bulk write.
@@ -243,6 +259,17 @@ pub(crate) enum RecordField {
     Connection {
         child: usize,
     },
+    /// A computed relation to one record.
+    First {
+        child: usize,
+        required: bool,
+    },
+    /// A value that is computed from other records.
+    Derived {
+        child: usize,
+        leaf: Leaf,
+        required: bool,
+    },
     Meta(Vec<Selected<MetaField>>),
 }
 
@@ -280,6 +307,9 @@ pub(crate) enum ChildPlan {
         record: RecordPlan,
     },
     Connection(ConnectionPlan),
+    /// A computed relation to one record, or to several collections.
+    Merged(AbstractTypePlan, Combination),
+    Derived(Box<Derivation>),
 }
 
 /// A page of records, or one for each parent.
@@ -328,6 +358,8 @@ pub(crate) enum EdgeField {
     Node {
         view: usize,
     },
+    /// Null outside a `reach`.
+    Depth,
     /// Null without a search.
     Score,
     /// Empty without a search.

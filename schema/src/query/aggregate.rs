@@ -1,7 +1,7 @@
 //! The aggregates of a select: statistics of fields, over all matching records or by group.
 
-use super::having::Having;
-use crate::catalog::{Aggregation, Field, FieldKind, Scalar};
+use crate::catalog::{Aggregation, Field, FieldKind, Scalar, Statistic};
+use crate::filter::Having;
 use crate::scalar::Bucket;
 use vivarium_storage::FieldId;
 use vivarium_storage::key::Direction;
@@ -153,8 +153,8 @@ pub(crate) enum GroupSortKey {
     Count,
     /// An index into [`Aggregate::keys`].
     Key(usize),
-    /// An index into [`Aggregate::aggregations`].
-    Sum(usize),
+    /// A statistic of one of [`Aggregate::aggregations`].
+    Statistic(usize, Statistic),
 }
 
 impl GroupKey {

@@ -5,7 +5,6 @@
 
 pub(crate) mod aggregate;
 mod cursor;
-pub(crate) mod having;
 pub(crate) mod order;
 pub(crate) mod planner;
 pub(crate) mod read;

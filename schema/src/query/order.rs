@@ -2,7 +2,8 @@
 //!
 //! A record's sort key is the encoding of all its values and then its id, so that no two are equal.
 
-use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::catalog::{Catalog, Collection, FieldKind, Statistic};
+use crate::filter::{Derivation, Fold};
 use crate::search::Search;
 use crate::search::distance::Origin;
 use crate::view::IndexRef;
@@ -70,6 +71,7 @@ pub(crate) enum OrderStep {
     Embedded(FieldId),
     Reference { field: FieldId, target: CollectionId },
     OneToOne { index: IndexId, target: CollectionId },
+    Computed { collection: CollectionId, field: FieldId, target: CollectionId },
 }
 
 /// The value to sort by.
@@ -83,6 +85,33 @@ pub(crate) enum OrderLeaf {
     Distance(FieldId, Arc<Origin>),
     /// The score of a search. It is the only key of its order, and only the reader of searches knows it.
     Score,
+    /// A value that is computed from related records.
+    Derived(Arc<DerivedKey>),
+    /// The distance in a `reach`. It is the only key of its order, and only the reader of routes knows it.
+    Depth,
+}
+
+/// A sort key that is computed from related records.
+#[derive(Debug)]
+pub(crate) struct DerivedKey {
+    pub(crate) value: DerivedValue,
+    /// As EXPLAIN shows it.
+    pub(crate) name: String,
+    /// Differs between keys that sort differently.
+    pub(crate) identity: Vec<u8>,
+}
+
+#[derive(Debug)]
+pub(crate) enum DerivedValue {
+    Field(Box<Derivation>),
+    /// A statistic of the fold's measure, or else the count of its records.
+    Statistic(Fold, Option<Statistic>),
+}
+
+impl PartialEq for DerivedKey {
+    fn eq(&self, other: &DerivedKey) -> bool {
+        self.identity == other.identity
+    }
 }
 
 impl Order {
@@ -152,6 +181,33 @@ impl Order {
     /// Ascending by id: the default order.
     pub fn by_ids(collection: &Collection) -> Order {
         Order::new(collection, Vec::new())
+    }
+
+    /// The default order of a `reach`: nearest first, and then by id.
+    pub(crate) fn by_depth(collection: &Collection) -> Order {
+        let (leaf, direction) = (OrderLeaf::Depth, Direction::Ascending);
+        Order::new(
+            collection,
+            vec![OrderKey { steps: Vec::new(), leaf, direction, natural_nulls: true, reordered: None }],
+        )
+    }
+
+    /// Whether an id and its depth tell a sort key.
+    pub(crate) fn needs_no_record(&self) -> bool {
+        self.keys.iter().all(|key| key.leaf == OrderLeaf::Depth)
+    }
+
+    /// The sort key in an order that [needs no record](Order::needs_no_record).
+    pub(crate) fn depth_key(&self, id: DocumentId, depth: u32) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(2 * size_of::<DocumentId>());
+        self.keys.iter().for_each(|key| key.encode(ValueRef::Int(depth.into()), &mut bytes));
+        self.push_id(id, &mut bytes);
+        bytes
+    }
+
+    /// As [`crate::filter::Filter::aggregates`].
+    pub(crate) fn aggregates(&self) -> bool {
+        self.keys.iter().any(|key| matches!(key.leaf, OrderLeaf::Derived(_)))
     }
 
     /// The order of a search: `given`, or else by descending score and then by id. Its cursors fit no other search.
@@ -299,6 +355,7 @@ fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: Enum
             match step {
                 OrderStep::Embedded(field) => hasher.update([1, (field.0 >> 8) as u8, field.0 as u8]),
                 OrderStep::Reference { field, .. } => hasher.update([2, (field.0 >> 8) as u8, field.0 as u8]),
+                OrderStep::Computed { field, .. } => hasher.update([9, (field.0 >> 8) as u8, field.0 as u8]),
                 OrderStep::OneToOne { index, .. } => {
                     hasher.update([3]);
                     hasher.update(index.0.to_be_bytes());
@@ -313,6 +370,11 @@ fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: Enum
             }
             OrderLeaf::Id => hasher.update([5]),
             OrderLeaf::Score => hasher.update([7]),
+            OrderLeaf::Derived(key) => {
+                hasher.update([10]);
+                hasher.update(Sha256::digest(&key.identity));
+            }
+            OrderLeaf::Depth => hasher.update([11]),
             OrderLeaf::Count(index) => {
                 hasher.update([6]);
                 hasher.update(index.id.0.to_be_bytes());

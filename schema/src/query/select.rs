@@ -77,4 +77,13 @@ pub enum RelationPath {
         /// The links that are keyed by the parent.
         index: IndexId,
     },
+    /// A computed relation.
+    Computed {
+        /// The collection of the parents.
+        collection: CollectionId,
+        /// Its derived field.
+        field: FieldId,
+        /// The position among the field's branches.
+        branch: usize,
+    },
 }

@@ -121,6 +121,14 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
                 reader.view.repeat(records.len(), add_references).await?;
                 reader.targets(relation, field, ids).await?
             }
+            RelationKind::Route(ref route) => {
+                // A residual filter keeps the relations of the conditions that its access path has served.
+                let mut is_used = false;
+                filter.root.visit_related(number, &scope(records[0]), &mut |_| is_used = true);
+                let asked = if is_used { records } else { &[] };
+                let truths = Box::pin(reader.view.test_route(route, &relation.condition, asked)).await?;
+                RelationTruth::Records(truths.into_iter().collect())
+            }
             _ => reader.by_record(filter.collection, relation, records).await?,
         };
         bytes += truth.bytes();
@@ -132,7 +140,7 @@ async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> R
     Ok(Resolved { relations })
 }
 
-async fn hold_relations(bytes: usize) -> Result<(), TransactionError> {
+pub(super) async fn hold_relations(bytes: usize) -> Result<(), TransactionError> {
     if meter::exceeds_limit(bytes) {
         let message = "The relations of the filter need more memory than limits.memory_bytes_max allows: give it fewer \
                        conditions on relations.";
@@ -166,7 +174,7 @@ impl RelationReader<'_> {
                 let matching = self.view.matching_among(relation.target, filter, ids).await?;
                 RelationTruth::Targets { field, matching, wanted: true }
             }
-            Condition::Quantified(..) | Condition::Count(_) => unreachable!("a reference leads to one record"),
+            _ => unreachable!("a reference leads to one record"),
         })
     }
 
@@ -192,7 +200,7 @@ impl RelationReader<'_> {
                     if let Condition::Count(test) = &relation.condition { deciding_count(test) } else { usize::MAX };
                 self.view.relatives(IndexRef::new(index, relation.target), &parents, limit).await?
             }
-            RelationKind::Reference { .. } => unreachable!("references are read from the record"),
+            RelationKind::Reference { .. } | RelationKind::Route(_) => unreachable!("these have no single index"),
         };
         let truths = match &relation.condition {
             Condition::Count(test) => relatives
@@ -206,6 +214,7 @@ impl RelationReader<'_> {
             Condition::Quantified(quantifier, filter) => {
                 self.quantified(relation.target, *quantifier, filter, &relatives).await?
             }
+            Condition::Aggregate(..) | Condition::Value(..) => unreachable!("these have a route"),
         };
         Ok(RelationTruth::Records(parents.into_iter().zip(truths).collect()))
     }
@@ -242,7 +251,7 @@ fn deciding_count(test: &Test) -> usize {
     test.operators.iter().map(of_operator).max().unwrap_or(1)
 }
 
-fn ascending(mut ids: Vec<DocumentId>) -> Vec<DocumentId> {
+pub(super) fn ascending(mut ids: Vec<DocumentId>) -> Vec<DocumentId> {
     ids.sort_unstable();
     ids.dedup();
     ids

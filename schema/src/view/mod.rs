@@ -7,10 +7,13 @@
 
 mod any_relative;
 mod columns;
+mod derive;
 mod erasure;
 mod expiry;
 mod file;
 mod filter_match;
+mod fold;
+mod follow;
 mod gate;
 mod horizon;
 mod index;
@@ -19,10 +22,12 @@ mod metered;
 mod pairs;
 mod past;
 mod policy;
+mod reach;
 mod record;
 mod scan;
 mod sequence;
 mod statistics;
+mod tally;
 mod vector_bounds;
 mod vector_cache;
 mod visibility;
@@ -39,6 +44,7 @@ use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Version, key};
 
 pub(crate) use columns::{ColumnBatch, ColumnScan};
+pub(crate) use derive::{Derived, overflow};
 pub(crate) use erasure::ErasedRecords;
 pub(crate) use horizon::{CLOCK, Expiring, Horizons};
 pub(crate) use index::{IndexRef, relation_prefix};
@@ -46,6 +52,7 @@ pub(crate) use link_changes::{FOLLOWED_LINKS_MAX, LinkPage, LinkWrites, tombston
 pub(crate) use past::Fork;
 pub use policy::Policy;
 pub(crate) use policy::{BoundCondition, BoundRule};
+pub(crate) use reach::Reached;
 pub use record::Record;
 pub(crate) use scan::{RangeScan, ScanSource};
 pub use statistics::Statistics;

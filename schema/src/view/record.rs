@@ -66,6 +66,15 @@ impl Record {
         Ok(())
     }
 
+    /// Gives a field a value that its document does not have.
+    pub(super) fn set_field(&mut self, field: FieldId, value: Value) -> vivarium_storage::Result<()> {
+        let document = self.document();
+        let mut builder = DocumentBuilder::from_document(document);
+        builder.set(field, value);
+        self.cell.value = Bytes::from(builder.finish(document.schema(), document.created())?.as_slice());
+        Ok(())
+    }
+
     pub(crate) fn into_cell(self) -> Cell {
         self.cell
     }

@@ -4,6 +4,7 @@
 use super::roles::{Coverage, Roles};
 use crate::catalog::AccessOperation::{Create, Delete, History, Read, Subscribe, Update};
 use crate::catalog::{AbstractType, Catalog, Collection, Field, FieldKind, IndexElement, Restrictions};
+use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::mutant;
 
 /// Derives the catalog of `roles`. All IDs stay as they are.
@@ -54,6 +55,9 @@ impl Restrictor<'_> {
             self.restrict_reads(field, if reads { Coverage::All } else { Coverage::None });
             field.restrictions = Restrictions { no_create: !is_created, no_update: !is_updated, ..field.restrictions };
         }
+        for field in &mut collection.derived {
+            self.restrict_derived(declared, field, if reads { Coverage::All } else { Coverage::None });
+        }
         // An index that is not ready is not offered as a key.
         for index in &mut collection.indexes {
             index.ready &= reads && index.elements.iter().all(|element| self.reads_element(declared, element));
@@ -76,6 +80,37 @@ impl Restrictor<'_> {
         field.hidden |= coverage == Coverage::None;
         field.restrictions.opaque = coverage != Coverage::All && !mutant("masked-field-is-filterable");
         field.restrictions.nullable = coverage != Coverage::All || self.target(field).is_some_and(may_be_hidden);
+    }
+
+    /// The roles have a derived field only if they can query all that it reads. It is null where a record is hidden.
+    fn restrict_derived(&self, collection: &Collection, field: &mut Field, at_most: Coverage) {
+        let read = match field.computed_relation().filter(|relation| relation.abstract_type.is_some()) {
+            // The other members are not in their API.
+            Some(relation) => {
+                let open = relation.branches.iter().filter(|branch| self.coverage(branch.target) != Coverage::None);
+                open.flat_map(|branch| self.whole.fields_read_in(collection.id, relation, branch)).collect()
+            }
+            None => self.whole.fields_read_by(collection.id, field),
+        };
+        let can_query = read.iter().all(|(_, source)| self.roles.reads(self.whole, source) == Coverage::All);
+        let is_open = !read.is_empty() && (can_query || mutant("role-has-sum-of-closed-field"));
+        let own = self.roles.field_coverage(field, Read).min(at_most);
+        let is_closed = !is_open || own != Coverage::All;
+        let may_be_hidden =
+            |source: &Field| source.relation().is_some_and(|(it, _)| self.coverage(it) != Coverage::All);
+        let has_closed_branch = field.computed_relation().is_some_and(|relation| {
+            relation.branches.iter().any(|branch| self.coverage(branch.target) != Coverage::All)
+        });
+        let may_lose_record = has_closed_branch || read.iter().any(|(_, source)| may_be_hidden(source));
+        field.restrictions.nullable = may_lose_record && !collection.survives_hidden_records(field);
+        field.restrictions.opaque = is_closed;
+        field.hidden |= is_closed;
+    }
+
+    /// Which records of a collection the roles can read.
+    fn coverage(&self, collection: CollectionId) -> Coverage {
+        let collection = self.whole.collection(collection).expect("a catalog resolves its own relations");
+        self.roles.coverage(&collection.rules, Read)
     }
 
     /// As [`Roles::reads`]. An embedded value that only refers to inaccessible collections has no readable fields.
@@ -102,7 +137,7 @@ impl Restrictor<'_> {
             members.filter(|member| self.roles.coverage(&member.rules, Read) != Coverage::None).collect();
         abstract_type.members = members.iter().map(|member| member.id).collect();
         abstract_type.fields.retain(|shared| {
-            members.iter().all(|member| member.field_named(&shared.name).is_some_and(Field::is_queryable))
+            members.iter().all(|member| member.any_field_named(&shared.name).is_some_and(Field::is_queryable))
         });
         !members.is_empty()
     }

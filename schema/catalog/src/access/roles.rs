@@ -110,7 +110,7 @@ impl Roles {
         conditions.flat_map(parameters).chain(buckets.filter_map(|each| each.owner.clone()))
     }
 
-    fn field_coverage(&self, field: &Field, operation: AccessOperation) -> Coverage {
+    pub(super) fn field_coverage(&self, field: &Field, operation: AccessOperation) -> Coverage {
         if field.rules.is_empty() { Coverage::All } else { self.coverage(&field.rules, operation) }
     }
 }

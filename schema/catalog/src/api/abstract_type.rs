@@ -63,7 +63,7 @@ fn itself(catalog: &Catalog, abstract_type: &AbstractType) -> Definition {
 fn shared(catalog: &Catalog, abstract_type: &AbstractType, member: impl Fn(&Field) -> Option<Member>) -> Vec<Member> {
     let first = catalog.members(abstract_type).next().expect("a family has members");
     let members = abstract_type.fields.iter().filter_map(|declared| {
-        let field = first.field_named(&declared.name).expect("all members have the family's fields");
+        let field = first.any_field_named(&declared.name).expect("all members have the family's fields");
         Some(Member { deprecated: declared.deprecated.clone(), ..member(field)? })
     });
     members.collect()

@@ -110,33 +110,33 @@ fn filter_of(aggregation: Aggregation) -> Option<Definition> {
 fn aggregated(collection: &Collection) -> Vec<Member> {
     let field = |field: &Field| Some(Member::of_field(field, format!("{}!", field.aggregation()?.type_name())));
     let mut members = vec![Member::new("count", "Int!"), Member::new("id", "CountAggregate!")];
-    members.extend(collection.fields.iter().filter_map(field));
+    members.extend(collection.all_fields().filter_map(field));
     members
 }
 
 fn keys(collection: &Collection) -> impl Iterator<Item = &Field> {
-    collection.fields.iter().filter(|field| field.key_form().is_some())
+    collection.all_fields().filter(|field| field.key_form().is_some())
 }
 
 fn having(collection: &Collection) -> Vec<Member> {
     let mut members = super::collection::logic(&collection.having_type());
     members.push(Member::new("count", "IntFilter"));
     let taken: Vec<String> = members.iter().map(|member| member.name.clone()).collect();
-    let free = collection.fields.iter().filter(|field| !taken.contains(&field.name));
+    let free = collection.all_fields().filter(|field| !taken.contains(&field.name));
     members.extend(free.filter_map(|field| Some(Member::of_field(field, field.aggregation()?.filter_type()?))));
     members
 }
 
 fn order(collection: &Collection) -> Vec<Member> {
     let mut names = vec!["count".to_owned()];
-    names.extend(collection.fields.iter().filter(|field| field.orders_groups()).map(|field| field.name.clone()));
-    for sum in collection.fields.iter().filter_map(Field::sum_order) {
+    names.extend(collection.all_fields().filter(|field| field.orders_groups()).map(|field| field.name.clone()));
+    for (key, _) in collection.all_fields().flat_map(Field::statistic_keys) {
         // A declared field of the same name takes precedence.
-        if !names.contains(&sum) {
-            names.push(sum);
+        if !names.contains(&key) {
+            names.push(key);
         }
     }
-    let member = |name: String| match collection.field_named(&name).filter(|_| name != "count") {
+    let member = |name: String| match collection.any_field_named(&name).filter(|_| name != "count") {
         Some(field) => Member::of_field(field, "SortDirection"),
         None => Member::new(name, "SortDirection"),
     };

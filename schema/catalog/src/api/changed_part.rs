@@ -24,7 +24,7 @@ pub(crate) fn changed_part(previous: &Catalog, catalog: &Catalog) -> Catalog {
     let whole = catalog.collections.iter().filter(is_near).chain(changed);
     let members = catalog.abstract_types.iter().flat_map(|each| catalog.members(each));
     let whole = BTreeSet::from_iter(whole.chain(members).map(|each| each.id));
-    let own = whole.iter().filter_map(|id| catalog.collection(*id)).flat_map(|each| &each.fields);
+    let own = whole.iter().filter_map(|id| catalog.collection(*id)).flat_map(Collection::all_fields);
     let fields = own.chain(catalog.embedded.iter().flat_map(|each| &each.fields));
     let targets: BTreeSet<CollectionId> = fields.filter_map(Field::relation).map(|(target, _)| target).collect();
     let part = |each: &Collection| if whole.contains(&each.id) { each.clone() } else { without_relations(each) };
@@ -50,6 +50,7 @@ fn continues(name: &str, stem: &str) -> bool {
 fn without_relations(collection: &Collection) -> Collection {
     let mut alone = collection.clone();
     alone.fields.retain(|field| field.relation().is_none());
+    alone.derived.retain(|field| field.relation().is_none());
     alone.indexes.clear();
     alone
 }

@@ -77,7 +77,7 @@ pub(super) fn enumeration(each: &EnumType) -> Vec<Definition> {
 
 fn record(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "ID!")];
-    members.extend(collection.fields.iter().filter(|field| !field.hidden).map(|field| output_field(catalog, field)));
+    members.extend(collection.all_fields().filter(|field| !field.hidden).map(|field| output_field(catalog, field)));
     members.push(Member::new("_meta", "RecordMeta!"));
     let abstract_types = catalog
         .abstract_types
@@ -92,6 +92,16 @@ fn record(catalog: &Catalog, collection: &Collection) -> Definition {
 
 pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
     let required = if field.is_non_null() { "!" } else { "" };
+    let abstract_type = catalog.abstract_types.iter().find(|each| Some(each.name.as_str()) == field.abstract_type());
+    if let Some(each) = abstract_type {
+        let member = if field.is_to_many() {
+            let arguments = list_arguments(each.where_type(), &each.order_type());
+            Member::of_field(field, format!("{}!", each.connection_type())).with(arguments)
+        } else {
+            Member::of_field(field, format!("{}{required}", each.name))
+        };
+        return Member { description: field.description.clone(), ..member };
+    }
     let of = match &field.list {
         _ if field.is_to_many() => format!("{}!", target(catalog, field).connection_type()),
         Some(list) => {
@@ -153,6 +163,9 @@ fn edge(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = edge_members(&collection.name);
     search::extend_edge(collection, &mut members);
     members.extend(spatial::edge_field(catalog));
+    if collection.derived.iter().any(|field| !field.hidden && collection.has_depths(field)) {
+        members.push(Member::new("depth", "Int").described("The fewest steps to the node, in a list of `reach`."));
+    }
     Definition::new(Form::Object(&[]), collection.edge_type(), members).by(&collection.name)
 }
 
@@ -176,7 +189,7 @@ pub(super) fn logic(where_type: &str) -> Vec<Member> {
 fn predicate(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = logic(&collection.where_type());
     members.push(Member::new("id", "IDFilter"));
-    members.extend(collection.fields.iter().filter_map(|field| field_filter(catalog, field)));
+    members.extend(collection.all_fields().filter_map(|field| field_filter(catalog, field)));
     if is_optional_target(catalog, collection) && collection.field_named("isNull").is_none() {
         members.push(filter::is_null().described("Through a relation only: true where there is no such record."));
     }
@@ -185,11 +198,14 @@ fn predicate(catalog: &Catalog, collection: &Collection) -> Definition {
 
 /// Whether any optional relation targets this collection.
 fn is_optional_target(catalog: &Catalog, collection: &Collection) -> bool {
-    let own = catalog.collections.iter().flat_map(|each| &each.fields);
+    let own = catalog.collections.iter().flat_map(Collection::all_fields);
     let inner = catalog.embedded.iter().flat_map(|each| &each.fields);
     own.chain(inner).any(|field| match field.kind {
         FieldKind::ToOne { target, .. } | FieldKind::OneToOne { target, .. } => {
-            target == collection.id && !field.is_non_null() && !field.restrictions.opaque
+            target == collection.id
+                && !field.is_non_null()
+                && !field.restrictions.opaque
+                && field.abstract_type().is_none()
         }
         _ => false,
     })
@@ -214,8 +230,8 @@ pub(super) fn field_filter(catalog: &Catalog, field: &Field) -> Option<Member> {
             let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
             if many { embedded.list_filter_type() } else { embedded.where_type() }
         }
-        FieldKind::ToOne { .. } | FieldKind::OneToOne { .. } => target(catalog, field).where_type(),
-        FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => target(catalog, field).list_filter_type(),
+        _ if field.is_to_many() => target(catalog, field).list_filter_type(),
+        _ => target(catalog, field).where_type(),
     };
     Some(Member::of_field(field, of))
 }
@@ -231,6 +247,7 @@ fn list_filter(name: &str, where_type: &str, declared: &str, more: Option<Member
 fn order(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "SortDirection")];
     members.extend(order_keys(catalog, &collection.name, &collection.fields));
+    members.extend(collection.derived.iter().filter_map(|field| field_order(catalog, field)));
     Definition::new(Form::OneOf, collection.order_type(), members)
         .described("One key per list element, so the order of keys is never ambiguous.")
         .by(&collection.name)
@@ -242,7 +259,9 @@ fn order_keys(catalog: &Catalog, owner: &str, fields: &[Field]) -> Vec<Member> {
 
 pub(super) fn field_order(catalog: &Catalog, field: &Field) -> Option<Member> {
     let of = match field.kind {
-        _ if !field.is_queryable() || field.list.is_some() || field.is_spatial() => return None,
+        _ if !field.is_queryable() => return None,
+        _ if field.is_to_many() => "CountOrder".to_owned(),
+        _ if field.list.is_some() || field.is_spatial() => return None,
         FieldKind::Scalar(Scalar::Json) => return None,
         FieldKind::Scalar(_) | FieldKind::Enum(_) => "SortDirection".to_owned(),
         FieldKind::Embedded(id) => {
@@ -252,8 +271,7 @@ pub(super) fn field_order(catalog: &Catalog, field: &Field) -> Option<Member> {
             }
             embedded.order_type()
         }
-        FieldKind::ToOne { .. } | FieldKind::OneToOne { .. } => target(catalog, field).order_type(),
-        FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => "CountOrder".to_owned(),
+        _ => target(catalog, field).order_type(),
     };
     Some(Member::of_field(field, of))
 }

@@ -13,6 +13,7 @@ mod filter;
 mod function;
 mod input;
 mod kv;
+mod relatives;
 mod root;
 mod search;
 mod shared;
@@ -160,7 +161,13 @@ pub fn warnings(catalog: &Catalog) -> Vec<String> {
              choose another name with @collection(name:, plural:)."
         ))
     };
-    buckets.into_iter().chain(streams).filter_map(sentence).chain(crate::access::warnings(catalog)).collect()
+    buckets
+        .into_iter()
+        .chain(streams)
+        .filter_map(sentence)
+        .chain(relatives::warnings(catalog))
+        .chain(crate::access::warnings(catalog))
+        .collect()
 }
 
 /// The catalog once its indexes are built, which adds the unique ones to the API.
@@ -182,7 +189,7 @@ fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
 }
 
 fn definitions(catalog: &Catalog) -> Vec<Definition> {
-    search::add(catalog, without_search(catalog))
+    relatives::add(catalog, search::add(catalog, without_search(catalog)))
 }
 
 fn without_search(catalog: &Catalog) -> Vec<Definition> {

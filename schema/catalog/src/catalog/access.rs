@@ -111,12 +111,14 @@ impl AccessOperation {
 impl Field {
     /// Whether filters, orders and aggregates may use the field.
     pub fn is_queryable(&self) -> bool {
-        !self.hidden && !self.restrictions.opaque
+        !self.hidden && !self.restrictions.opaque && self.abstract_type().is_none()
     }
 
     /// Whether a record has it where nobody selects fields: in REST, and in the changes that a trigger gets.
     pub fn is_shown_by_default(&self) -> bool {
-        !self.hidden && (self.relation().is_none() || matches!(self.kind, FieldKind::ToOne { .. }))
+        !self.hidden
+            && (self.relation().is_none() || matches!(self.kind, FieldKind::ToOne { .. }))
+            && !self.is_derived()
     }
 
     /// Whether it never reads as null.
@@ -189,7 +191,7 @@ impl Catalog {
     pub fn rules(&self) -> impl Iterator<Item = &Rule> {
         self.collections
             .iter()
-            .flat_map(|each| each.rules.iter().chain(each.fields.iter().flat_map(|field| &field.rules)))
+            .flat_map(|each| each.rules.iter().chain(each.all_fields().flat_map(|field| &field.rules)))
             .chain(self.buckets.iter().map(|each| &each.rule))
             .chain(self.logic.functions.iter().map(|each| &each.rule))
     }

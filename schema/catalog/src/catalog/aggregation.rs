@@ -110,6 +110,27 @@ impl Aggregation {
     }
 }
 
+/// What can be compared and sorted by among the aggregates of a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "named after the API's fields")]
+pub enum Statistic {
+    Sum,
+    Average,
+    Min,
+    Max,
+}
+
+impl Statistic {
+    /// Each with the end of its sort key's name.
+    pub const SUFFIXES: [(Statistic, &'static str); 4] =
+        [(Statistic::Sum, "Sum"), (Statistic::Average, "Avg"), (Statistic::Min, "Min"), (Statistic::Max, "Max")];
+
+    /// Whether it follows from the sum of the values.
+    pub fn needs_sum(self) -> bool {
+        matches!(self, Statistic::Sum | Statistic::Average)
+    }
+}
+
 /// How a field is used as a key of `groups`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyForm {
@@ -152,10 +173,13 @@ impl KeyForm {
 /// Reserved in `CustomerAggregate` and `CustomerGroupOrder` for the record count.
 const COUNT: &str = "count";
 
+/// The end of a [`Field::aggregate_key`].
+pub const AGGREGATE_KEY_SUFFIX: &str = "Aggregate";
+
 impl Field {
     /// The field's aggregates; `None` for lists, JSON, embedded values and relations stored elsewhere.
     pub fn aggregation(&self) -> Option<Aggregation> {
-        if !self.is_queryable() || self.list.is_some() || self.name == COUNT {
+        if !self.is_queryable() || self.list.is_some() || self.name == COUNT || self.computed_relation().is_some() {
             return None;
         }
         match self.kind {
@@ -167,7 +191,7 @@ impl Field {
 
     /// How records are grouped by the field, if they can be.
     pub fn key_form(&self) -> Option<KeyForm> {
-        if !self.is_queryable() || self.list.is_some() {
+        if !self.is_queryable() || self.list.is_some() || self.computed_relation().is_some() {
             return None;
         }
         match self.kind {
@@ -182,13 +206,26 @@ impl Field {
         self.key_form().is_some() && !matches!(self.kind, FieldKind::ToOne { .. }) && self.name != COUNT
     }
 
-    /// `loyaltyPointsSum`: the key that orders groups by the sum of the field.
-    pub fn sum_order(&self) -> Option<String> {
-        self.aggregation().filter(|aggregation| aggregation.is_number()).map(|_| format!("{}Sum", self.name))
+    /// `totalSum`, `placedAtMax`: the sort keys for the statistics that the field has.
+    pub fn statistic_keys(&self) -> impl Iterator<Item = (String, Statistic)> + '_ {
+        let has = |(statistic, _): &(Statistic, &str)| {
+            self.aggregation()
+                .is_some_and(|it| if statistic.needs_sum() { it.is_number() } else { it.extreme().is_some() })
+        };
+        Statistic::SUFFIXES.into_iter().filter(has).map(|(statistic, end)| (format!("{}{end}", self.name), statistic))
+    }
+
+    /// `ordersAggregate`: the key that sorts by a statistic of the records that the field lists.
+    pub fn aggregate_key(&self) -> Option<String> {
+        (self.is_to_many() && self.is_queryable()).then(|| format!("{}{AGGREGATE_KEY_SUFFIX}", self.name))
     }
 }
 
 impl Collection {
+    /// The field and the statistic that one of [`Field::statistic_keys`] names.
+    pub fn statistic_named(&self, key: &str) -> Option<(&Field, Statistic)> {
+        self.all_fields().find_map(|field| Some((field, field.statistic_keys().find(|(name, _)| name == key)?.1)))
+    }
     /// `CustomerAggregate`.
     pub fn aggregate_type(&self) -> String {
         format!("{}Aggregate", self.name)

@@ -1,5 +1,6 @@
 //! The stored form of `@computed` expressions. Catalogs contain the variant names, which therefore never change.
 
+use super::{ComputedRelation, Precision, Related, Scalar};
 use serde::{Deserialize, Serialize};
 use vivarium_storage::FieldId;
 
@@ -37,35 +38,54 @@ pub enum Expression {
     ListAggregate(ListAggregate, Vec<FieldId>),
     /// An operator or a function, applied to its operands.
     Apply(Function, Vec<Expression>),
+    /// The expression of another computed field of the record, whose value is converted to that field's type.
+    Inlined(Scalar, Option<Precision>, Box<Expression>),
+    /// A value of other records.
+    Related(Box<Related>),
+    /// The whole definition of a computed relation.
+    Relation(Box<ComputedRelation>),
 }
 
 impl Expression {
-    /// Appends the top-level fields that it reads, with duplicates.
-    pub fn fields(&self, found: &mut Vec<FieldId>) {
+    /// Calls `visit` with itself and all its parts.
+    pub fn for_each_part<'e>(&'e self, visit: &mut dyn FnMut(&'e Expression)) {
+        visit(self);
         match self {
-            Expression::Field(path) | Expression::ListAggregate(_, path) => found.extend(path.first()),
-            Expression::Apply(_, operands) => operands.iter().for_each(|operand| operand.fields(found)),
-            Expression::Null
-            | Expression::Boolean(_)
-            | Expression::Whole(_)
-            | Expression::Decimal { .. }
-            | Expression::Text(_) => {}
+            Expression::Apply(_, operands) => operands.iter().for_each(|operand| operand.for_each_part(visit)),
+            Expression::Inlined(_, _, inner) => inner.for_each_part(visit),
+            _ => {}
         }
+    }
+
+    /// Whether itself or one of its parts passes a test.
+    pub(crate) fn has(&self, test: &dyn Fn(&Expression) -> bool) -> bool {
+        let mut found = false;
+        self.for_each_part(&mut |part| found |= test(part));
+        found
+    }
+
+    /// Appends the top-level fields of its own record that it reads, with duplicates.
+    pub fn fields(&self, found: &mut Vec<FieldId>) {
+        self.for_each_part(&mut |part| {
+            if let Expression::Field(path) | Expression::ListAggregate(_, path) = part {
+                found.extend(path.first());
+            }
+        });
+    }
+
+    pub(super) fn reads_other_records(&self) -> bool {
+        self.has(&|part| matches!(part, Expression::Related(_) | Expression::Relation(_)))
     }
 
     /// Whether it calls `float`, `real`, `rint`, `decimal` or `text`.
     pub(super) fn converts_floats(&self) -> bool {
-        let Expression::Apply(function, operands) = self else { return false };
-        matches!(
-            function,
-            Function::Float | Function::Real | Function::RoundToEven | Function::Decimal | Function::Text
-        ) || operands.iter().any(Expression::converts_floats)
+        use Function::{Decimal, Float, Real, RoundToEven, Text};
+        self.has(&|part| matches!(part, Expression::Apply(Float | Real | RoundToEven | Decimal | Text, _)))
     }
 
     /// Whether it takes the `length` of `Bytes`.
     pub(super) fn measures_bytes(&self) -> bool {
-        let Expression::Apply(function, operands) = self else { return false };
-        *function == Function::ByteLength || operands.iter().any(Expression::measures_bytes)
+        self.has(&|part| matches!(part, Expression::Apply(Function::ByteLength, _)))
     }
 }
 
@@ -131,4 +151,10 @@ pub enum Function {
     Decimal,
     /// A Float as PostgreSQL prints it.
     Text,
+    /// The Duration from the second DateTime to the first.
+    Elapsed,
+    /// The string that the other operands lead to in the first, which is JSON. Null for another type.
+    JsonText,
+    /// As `JsonText`, for a number, which becomes a Float.
+    JsonNumber,
 }

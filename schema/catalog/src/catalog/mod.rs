@@ -9,6 +9,7 @@ mod column_type;
 mod constraint;
 mod conversion;
 mod cron;
+mod derived;
 mod encryption;
 mod expression;
 pub(crate) mod feature_level;
@@ -28,11 +29,13 @@ mod table;
 
 pub use crate::scalar::{Precision, Scalar};
 pub use access::{AccessOperation, Account, BucketRule, ME, Restrictions, Rule};
-pub use aggregation::{Aggregation, KeyForm};
+pub use aggregation::{AGGREGATE_KEY_SUFFIX, Aggregation, KeyForm, Statistic};
 pub use column_type::{ColumnType, DECIMAL_DIGITS_MAX};
 pub use constraint::{Deferral, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction};
 pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, PendingCatalog};
 pub(crate) use cron::Cron;
+pub use derived::{Branch, ComputedRelation, Path, Related};
+pub(crate) use derived::{owner_below, visit_names};
 pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use feature_level::RequiredLevel;
@@ -132,8 +135,11 @@ pub struct Collection {
     /// `@readOnly` on `id`: only admins choose the id of a new record.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub read_only_id: bool,
-    /// Declared fields in SDL order, without `id`.
+    /// Declared fields in SDL order, without `id` and the derived ones.
     pub fields: Vec<Field>,
+    /// The `@computed` fields that read other records, in SDL order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub derived: Vec<Field>,
     /// All indexes, those of relations included, ascending by id.
     pub indexes: Vec<Index>,
     /// How SQL lists the indexes. A declared index that has none here is listed once, as it is stored.
@@ -294,7 +300,7 @@ pub struct Field {
     /// `@vector`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vector: Option<VectorSpace>,
-    /// `@computed`: an expression over the record's other fields.
+    /// `@computed`: an expression over other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub computed: Option<Computed>,
     /// `@search`.

@@ -377,6 +377,11 @@ impl Field {
     }
     /// Whether the API returns a connection.
     pub fn is_to_many(&self) -> bool {
-        matches!(self.kind, FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. })
+        match self.kind {
+            FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => true,
+            // Only a computed relation is a list of references.
+            FieldKind::ToOne { .. } => self.list.is_some(),
+            _ => false,
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Evaluates an expression for one document. Integer and Decimal arithmetic is exact; overflow is an error.
 
 use super::{Expression, Function, ListAggregate, float};
-use crate::catalog::{Field, FieldKind, Scalar};
+use crate::catalog::{Field, FieldKind, Precision, Related, Scalar};
 use crate::field_path::{value_below, values_below};
 use crate::{Input, scalar};
 use std::cmp::Ordering;
@@ -9,33 +9,74 @@ use vivarium_pattern::float_text;
 use vivarium_storage::value::Decimal;
 use vivarium_storage::{Document, FieldId, Value, ValueRef};
 
-/// The value of each field of one record.
-pub(super) type Fields<'f, 'v> = &'f dyn Fn(FieldId) -> ValueRef<'v>;
+/// The values that an expression reads.
+#[derive(Clone, Copy)]
+struct Operands<'f, 'v> {
+    fields: &'f dyn Fn(FieldId) -> ValueRef<'v>,
+    related: &'f dyn Fn(&Related) -> Result<Value, String>,
+}
 
-/// The value of a computed field, as it is stored.
+/// The value of a computed field that reads only its own record, as it is stored.
 ///
 /// # Errors
 /// A message fragment that says why the value is invalid.
-pub(super) fn value(field: &Field, expression: &Expression, fields: Fields<'_, '_>) -> Result<Value, String> {
-    let FieldKind::Scalar(scalar) = field.kind else { unreachable!("computed fields are scalars") };
-    let value = value_of(expression, fields)?;
-    let value = match (scalar, value) {
-        (Scalar::Int, Value::Int(number)) if i32::try_from(number).is_err() => {
-            return Err(format!("{number} does not fit an Int: declare the field as BigInt"));
-        }
-        (Scalar::Decimal, Value::Int(number)) => precise(field, Decimal::from(number))?,
-        (Scalar::Decimal, Value::Decimal(number)) => precise(field, number)?,
-        (Scalar::Float, number @ (Value::Int(_) | Value::Decimal(_))) => float(number_as_float(&number))?,
-        (_, value) => value,
-    };
-    field.fit(value)
+pub(super) fn value<'v>(
+    field: &Field,
+    expression: &Expression,
+    fields: &dyn Fn(FieldId) -> ValueRef<'v>,
+) -> Result<Value, String> {
+    of_field(field, value_of(expression, Operands { fields, related: &unrelated })?)
 }
 
-fn precise(field: &Field, number: Decimal) -> Result<Value, String> {
-    if field.precision.is_none() {
+/// The value of a derived field, given its record and the values of other records.
+///
+/// # Errors
+/// A message fragment that names an overflow, or that of a related value which the expression needs.
+pub fn derived_value(
+    field: &Field,
+    document: Document<'_>,
+    related: &dyn Fn(&Related) -> Result<Value, String>,
+) -> Result<Value, String> {
+    let computed = field.computed.as_ref().expect("a derived field is computed");
+    let value = value_of(&computed.expression, Operands { fields: &|id| document.field(id), related })?;
+    // A rule computes the field from hidden records, so the message has no value.
+    of_field(field, value).map_err(|_| "it does not fit an Int: declare the field as BigInt".to_owned())
+}
+
+/// The average of a sum of so many numbers, which is null for none.
+///
+/// # Errors
+/// A message fragment that names an overflow.
+pub fn average(sum: &Value, count: u64) -> Result<Value, String> {
+    arithmetic(Function::Divide, sum, &Value::Int(i64::try_from(count).unwrap_or(i64::MAX)))
+}
+
+fn unrelated(_: &Related) -> Result<Value, String> {
+    unreachable!("only a derived field reads other records")
+}
+
+fn of_field(field: &Field, value: Value) -> Result<Value, String> {
+    let FieldKind::Scalar(scalar) = field.kind else { return Ok(value) };
+    field.fit(converted(scalar, field.precision, value)?)
+}
+
+fn converted(scalar: Scalar, precision: Option<Precision>, value: Value) -> Result<Value, String> {
+    match (scalar, value) {
+        (Scalar::Int, Value::Int(number)) if i32::try_from(number).is_err() => {
+            Err(format!("{number} does not fit an Int: declare the field as BigInt"))
+        }
+        (Scalar::Decimal, Value::Int(number)) => precise(precision, Decimal::from(number)),
+        (Scalar::Decimal, Value::Decimal(number)) => precise(precision, number),
+        (Scalar::Float, number @ (Value::Int(_) | Value::Decimal(_))) => float(number_as_float(&number)),
+        (_, value) => Ok(value),
+    }
+}
+
+fn precise(precision: Option<Precision>, number: Decimal) -> Result<Value, String> {
+    if precision.is_none() {
         return Ok(Value::Decimal(number));
     }
-    scalar::coerce(Scalar::Decimal, field.precision, &Input::String(digits(number)))
+    scalar::coerce(Scalar::Decimal, precision, &Input::String(digits(number)))
 }
 
 /// The value of an expression. The document's fields must have the types that it was resolved with.
@@ -43,10 +84,11 @@ fn precise(field: &Field, number: Decimal) -> Result<Value, String> {
 /// # Errors
 /// A message fragment that names an overflow.
 pub fn evaluate(expression: &Expression, document: Document<'_>) -> Result<Value, String> {
-    value_of(expression, &|id| document.field(id))
+    value_of(expression, Operands { fields: &|id| document.field(id), related: &unrelated })
 }
 
-fn value_of(expression: &Expression, fields: Fields<'_, '_>) -> Result<Value, String> {
+fn value_of(expression: &Expression, given: Operands<'_, '_>) -> Result<Value, String> {
+    let fields = given.fields;
     Ok(match expression {
         Expression::Null => Value::Null,
         Expression::Boolean(value) => Value::Bool(*value),
@@ -59,17 +101,20 @@ fn value_of(expression: &Expression, fields: Fields<'_, '_>) -> Result<Value, St
             let values = found.iter().filter(|value| !value.is_null()).map(|value| value.to_value());
             aggregated(aggregate, values.collect())?
         }
-        Expression::Apply(function, operands) => apply(*function, operands, fields)?,
+        Expression::Apply(function, operands) => apply(*function, operands, given)?,
+        Expression::Inlined(scalar, precision, inner) => converted(*scalar, *precision, value_of(inner, given)?)?,
+        Expression::Related(related) => (given.related)(related)?,
+        Expression::Relation(_) => unreachable!("a relation has no value"),
     })
 }
 
-fn apply(function: Function, operands: &[Expression], fields: Fields<'_, '_>) -> Result<Value, String> {
-    let at = |place: usize| value_of(&operands[place], fields);
+fn apply(function: Function, operands: &[Expression], given: Operands<'_, '_>) -> Result<Value, String> {
+    let at = |place: usize| value_of(&operands[place], given);
     match function {
         Function::If => return at(if at(0)? == Value::Bool(true) { 1 } else { 2 }),
         Function::Coalesce => {
             for operand in operands {
-                let value = value_of(operand, fields)?;
+                let value = value_of(operand, given)?;
                 if !value.is_null() {
                     return Ok(value);
                 }
@@ -81,7 +126,7 @@ fn apply(function: Function, operands: &[Expression], fields: Fields<'_, '_>) ->
             let decided = Value::Bool(function == Function::Or);
             let mut unknown = false;
             for operand in operands {
-                match value_of(operand, fields)? {
+                match value_of(operand, given)? {
                     value if value == decided => return Ok(decided),
                     value => unknown |= value.is_null(),
                 }
@@ -92,7 +137,7 @@ fn apply(function: Function, operands: &[Expression], fields: Fields<'_, '_>) ->
     }
     let mut values = Vec::with_capacity(operands.len());
     for operand in operands {
-        match value_of(operand, fields)? {
+        match value_of(operand, given)? {
             Value::Null => return Ok(Value::Null),
             value => values.push(value),
         }
@@ -146,8 +191,25 @@ fn strict(function: Function, values: Vec<Value>) -> Result<Value, String> {
             float::decimal(number_as_float(number), digits).map(Value::Decimal)
         }
         (Function::Text, [number]) => Ok(Value::String(float_text::of_double(number_as_float(number)))),
+        (Function::Elapsed, [Value::DateTime(end), Value::DateTime(start)]) => {
+            end.checked_sub(*start).map(Value::Duration).ok_or_else(|| "a Duration overflows".to_owned())
+        }
+        (Function::JsonText | Function::JsonNumber, [json, keys @ ..]) => match (function, part_of(json, keys)) {
+            (Function::JsonText, Some(text @ Value::String(_))) => Ok(text.clone()),
+            (Function::JsonNumber, Some(number @ (Value::Int(_) | Value::Decimal(_) | Value::Float(_)))) => {
+                float(number_as_float(number))
+            }
+            _ => Ok(Value::Null),
+        },
         (function, values) => unreachable!("{function:?} of {values:?} was refused when the schema was declared"),
     }
+}
+
+fn part_of<'j>(json: &'j Value, keys: &[Value]) -> Option<&'j Value> {
+    keys.iter().try_fold(json, |json, key| {
+        let (Value::Map(members), Value::String(key)) = (json, key) else { return None };
+        members.iter().find(|(name, _)| name == key).map(|(_, member)| member)
+    })
 }
 
 fn arithmetic(function: Function, left: &Value, right: &Value) -> Result<Value, String> {
@@ -202,10 +264,9 @@ fn aggregated(aggregate: &ListAggregate, values: Vec<Value>) -> Result<Value, St
     };
     Ok(match aggregate {
         ListAggregate::Sum => sum(values)?,
-        ListAggregate::Average if values.is_empty() => Value::Null,
         ListAggregate::Average => {
-            let count = whole(values.len())?;
-            arithmetic(Function::Divide, &sum(values)?, &count)?
+            let count = values.len() as u64;
+            average(&sum(values)?, count)?
         }
         ListAggregate::Least => best(values, Ordering::Less),
         ListAggregate::Greatest => best(values, Ordering::Greater),

@@ -1,15 +1,20 @@
-//! `@computed`: expressions over one record, parsed and type-checked with the schema, evaluated on write or read.
+//! `@computed`: expressions that are parsed and type-checked with the schema, and evaluated on write or read.
 //!
-//! A value depends only on its own record, so it can be stored, indexed and recomputed.
+//! A value that depends only on its own record can be stored, indexed and recomputed. The view supplies the operands
+//! that come from other records.
 
 mod evaluate;
 mod float;
 mod materialize;
-mod parse;
+mod operand;
+pub(crate) mod parse;
 mod resolve;
 
-pub use evaluate::evaluate;
+pub use evaluate::{average, derived_value, evaluate};
 pub use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, virtual_value, with_computed};
-pub use resolve::{PathTarget, ResolvedPath, infer, resolve};
+pub(crate) use operand::Names;
+pub use operand::{Origin, PathTarget, ResolvedPath};
+pub use resolve::infer;
+pub(crate) use resolve::resolve;
 
 use crate::catalog::{Expression, Function, ListAggregate};

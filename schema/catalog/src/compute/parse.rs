@@ -7,7 +7,7 @@ const DEPTH_MAX: usize = 32;
 
 /// An unresolved expression.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Syntax {
+pub(crate) enum Syntax {
     Null,
     Boolean(bool),
     /// A number literal, as text.
@@ -18,6 +18,19 @@ pub(super) enum Syntax {
     Call(String, Vec<Syntax>),
     Unary(&'static str, Box<Syntax>),
     Binary(&'static str, Box<Syntax>, Box<Syntax>),
+}
+
+impl Syntax {
+    /// The paths that it names.
+    pub(crate) fn paths(&self) -> Vec<&[String]> {
+        match self {
+            Syntax::Path(path) => vec![path.as_slice()],
+            Syntax::Call(_, operands) => operands.iter().flat_map(Syntax::paths).collect(),
+            Syntax::Unary(_, inner) => inner.paths(),
+            Syntax::Binary(_, left, right) => [left.paths(), right.paths()].concat(),
+            Syntax::Null | Syntax::Boolean(_) | Syntax::Number(_) | Syntax::Text(_) => Vec::new(),
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -37,7 +50,7 @@ const SIGNS: &[&str] = &["==", "!=", "<=", ">=", "<", ">", "+", "-", "*", "/", "
 ///
 /// # Errors
 /// A message that describes the syntax error.
-pub(super) fn parse(text: &str) -> Result<Syntax, String> {
+pub(crate) fn parse(text: &str) -> Result<Syntax, String> {
     if text.chars().count() > TEXT_LENGTH_MAX {
         return Err(format!("it is longer than {TEXT_LENGTH_MAX} characters"));
     }

@@ -1,12 +1,15 @@
 //! Resolves a syntax tree to an expression: binds names to fields, and infers types and nullability.
 
+use super::operand::{Names, PathTarget, ResolvedPath};
 use super::parse::{Syntax, parse};
 use super::{Expression, Function, ListAggregate};
+use crate::catalog::TypeId;
 use crate::scalar::{Operators, Representation, Scalar};
-use vivarium_storage::FieldId;
 
 /// The deepest operator nesting. Each level takes three in the catalog's JSON, whose parser has a depth limit.
 const DEPTH_MAX: usize = 32;
+/// The most operators and operands. Only the computed fields that it names can make an expression that long.
+const PARTS_MAX: usize = 2_000;
 /// The maximum scale of a Decimal.
 const SCALE_MAX: u32 = 28;
 
@@ -20,35 +23,11 @@ enum Type {
     Decimal,
     Float,
     Text,
+    /// Only compared for equality.
+    Enum(TypeId),
     /// Opaque values, which can only be compared and passed through.
     Other(Scalar),
 }
-
-/// A resolved field path.
-pub struct ResolvedPath {
-    /// The field ids, outermost first.
-    pub path: Vec<FieldId>,
-    /// What the last field holds.
-    pub holds: PathTarget,
-    /// The value, or a field on the path to it, may be null.
-    pub nullable: bool,
-    /// The path ends at or passes through a list.
-    pub listed: bool,
-}
-
-/// The kind of value at the end of a path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PathTarget {
-    /// A scalar of this type.
-    Scalar(Scalar),
-    /// An embedded value, which can be counted only.
-    Embedded,
-    /// Whether an enum has the value with this number: the path ends with the name of that value.
-    EnumValue(i64),
-}
-
-/// Resolves a path, or returns a message fragment that says why it is unusable.
-pub(crate) type PathResolver<'n> = dyn Fn(&[String]) -> Result<ResolvedPath, String> + 'n;
 
 struct TypedExpression {
     expression: Expression,
@@ -56,29 +35,39 @@ struct TypedExpression {
     nullable: bool,
 }
 
-/// Parses and resolves an expression for a field of this type.
+/// Resolves an expression for a field that holds a scalar or an enum, and returns whether its value may be null.
 ///
 /// # Errors
 /// A message fragment that describes the problem.
-pub fn resolve(text: &str, scalar: Scalar, required: bool, names: &PathResolver<'_>) -> Result<Expression, String> {
-    let typed = checked(text, names)?;
-    // Computed values bypass input validation, so scalars that restrict a representation, such as Email, are not targets.
+pub(crate) fn resolve(syntax: &Syntax, holds: PathTarget, names: &Names<'_>) -> Result<(Expression, bool), String> {
+    let resolver = Resolver { names };
+    let typed = resolver.checked(syntax)?;
+    let scalar = match holds {
+        PathTarget::Scalar(scalar) => scalar,
+        PathTarget::Enum(id) => {
+            let typed = resolver.beside(Type::Enum(id), typed)?;
+            if common_type(typed.of, Type::Enum(id)).is_none() {
+                return Err(format!("it is {}, and the field has another enum as its type", name(typed.of)));
+            }
+            return Ok((typed.expression, typed.nullable));
+        }
+        other => unreachable!("{other:?} is not computed"),
+    };
+    // Computed values bypass input validation, so a scalar that restricts a representation, such as Email, is only copied.
     let fits = match typed.of {
         Type::Null => true,
         Type::Boolean => scalar == Scalar::Boolean,
         Type::Whole => matches!(scalar, Scalar::Int | Scalar::BigInt | Scalar::Decimal | Scalar::Float),
         Type::Decimal => matches!(scalar, Scalar::Decimal | Scalar::Float),
         Type::Float => scalar == Scalar::Float,
-        Type::Text => scalar == Scalar::String,
+        Type::Text => scalar == Scalar::String || resolver.copies(syntax, scalar),
+        Type::Enum(_) => false,
         Type::Other(found) => found == scalar,
     };
     if !fits {
         return Err(format!("it is {}, and the field has the type {}", name(typed.of), scalar.name()));
     }
-    if required && typed.nullable {
-        return Err("it may be null, and the field is required: give another value with coalesce(..., ...), or remove the \"!\"".to_owned());
-    }
-    Ok(typed.expression)
+    Ok((typed.expression, typed.nullable))
 }
 
 /// Parses and resolves an expression that belongs to no field. Also returns the widest scalar of its type, which the
@@ -86,10 +75,14 @@ pub fn resolve(text: &str, scalar: Scalar, required: bool, names: &PathResolver<
 ///
 /// # Errors
 /// As [`resolve`].
-pub fn infer(text: &str, names: &PathResolver<'_>) -> Result<(Expression, Option<Scalar>), String> {
-    let typed = checked(text, names)?;
+pub fn infer(
+    text: &str,
+    path: &dyn Fn(&[String]) -> Result<ResolvedPath, String>,
+) -> Result<(Expression, Option<Scalar>), String> {
+    let enum_value = |_: TypeId, name: &str| Err(format!("there is no enum with the value {name}"));
+    let typed = Resolver { names: &Names { path, enum_value: &enum_value } }.checked(&parse(text)?)?;
     let scalar = match typed.of {
-        Type::Null => None,
+        Type::Null | Type::Enum(_) => None,
         Type::Boolean => Some(Scalar::Boolean),
         Type::Whole => Some(Scalar::BigInt),
         Type::Decimal => Some(Scalar::Decimal),
@@ -100,28 +93,34 @@ pub fn infer(text: &str, names: &PathResolver<'_>) -> Result<(Expression, Option
     Ok((typed.expression, scalar))
 }
 
-fn checked(text: &str, names: &PathResolver<'_>) -> Resolved {
-    let typed = Resolver { names }.typed(&parse(text)?)?;
-    if depth(&typed.expression) > DEPTH_MAX {
-        return Err(format!("it is nested deeper than {DEPTH_MAX} operators"));
-    }
-    Ok(typed)
-}
-
 fn depth(expression: &Expression) -> usize {
     match expression {
         Expression::Apply(_, operands) => 1 + operands.iter().map(depth).max().unwrap_or(0),
+        Expression::Inlined(_, _, inner) => 1 + depth(inner),
         _ => 1,
     }
 }
 
 struct Resolver<'n> {
-    names: &'n PathResolver<'n>,
+    names: &'n Names<'n>,
 }
 
 type Resolved = Result<TypedExpression, String>;
 
 impl Resolver<'_> {
+    fn checked(&self, syntax: &Syntax) -> Resolved {
+        let typed = self.typed(syntax)?;
+        if depth(&typed.expression) > DEPTH_MAX {
+            return Err(format!("it is nested deeper than {DEPTH_MAX} operators"));
+        }
+        let mut parts = 0;
+        typed.expression.for_each_part(&mut |_| parts += 1);
+        if parts > PARTS_MAX {
+            return Err(format!("with the computed fields that it names, it has more than {PARTS_MAX} parts"));
+        }
+        Ok(typed)
+    }
+
     fn typed(&self, syntax: &Syntax) -> Resolved {
         let constant = |expression, of| Ok(TypedExpression { expression, of, nullable: false });
         match syntax {
@@ -153,20 +152,77 @@ impl Resolver<'_> {
     }
 
     fn field(&self, path: &[String]) -> Resolved {
-        let found = (self.names)(path)?;
+        let found = (self.names.path)(path)?;
         let written = path.join(".");
         if found.listed {
             return Err(format!("{written} is a list: aggregate it, for example sum({written}) or count({written})"));
         }
-        if let PathTarget::EnumValue(number) = found.holds {
-            let test =
-                Expression::Apply(Function::Equal, vec![Expression::Field(found.path), Expression::Whole(number)]);
-            return Ok(TypedExpression { expression: test, of: Type::Boolean, nullable: found.nullable });
-        }
-        let PathTarget::Scalar(scalar) = found.holds else {
-            return Err(format!("{written} is an embedded value: name one of its fields"));
+        let of = match found.holds {
+            PathTarget::Scalar(scalar) => type_of(scalar),
+            PathTarget::Enum(id) => Type::Enum(id),
+            PathTarget::Embedded => return Err(format!("{written} is an embedded value: name one of its fields")),
+            PathTarget::Record => return Err(format!("{written} is a record: name one of its fields")),
+            PathTarget::Json(_) => return Err(untyped(&written)),
         };
-        Ok(TypedExpression { expression: Expression::Field(found.path), of: type_of(scalar), nullable: found.nullable })
+        Ok(TypedExpression { nullable: found.nullable, expression: found.read(None), of })
+    }
+
+    /// Whether each value of an expression is null or one of a field that has this type.
+    fn copies(&self, syntax: &Syntax, scalar: Scalar) -> bool {
+        let all = |operands: &[Syntax]| operands.iter().all(|operand| self.copies(operand, scalar));
+        match syntax {
+            Syntax::Null => true,
+            Syntax::Path(path) => (self.names.path)(path).is_ok_and(|found| found.holds == PathTarget::Scalar(scalar)),
+            Syntax::Call(function, operands) if function == "if" => all(&operands[1..]),
+            Syntax::Call(function, operands) => {
+                ["coalesce", "min", "max"].contains(&function.as_str()) && all(operands)
+            }
+            _ => false,
+        }
+    }
+
+    /// Beside a value of an enum, a literal text is the name of another.
+    fn beside(&self, other: Type, mut typed: TypedExpression) -> Resolved {
+        if let (Type::Enum(id), Type::Text) = (other, typed.of) {
+            self.number_names(id, &mut typed.expression)?;
+            typed.of = other;
+        }
+        Ok(typed)
+    }
+
+    fn number_names(&self, id: TypeId, expression: &mut Expression) -> Result<(), String> {
+        let values = match expression {
+            Expression::Null => return Ok(()),
+            Expression::Text(name) => {
+                *expression = Expression::Whole((self.names.enum_value)(id, name)?);
+                return Ok(());
+            }
+            Expression::Apply(Function::If, operands) => &mut operands[1..],
+            Expression::Apply(Function::Coalesce, operands) => &mut operands[..],
+            _ => return Err("an enum does not go with a text: write one of its values in quotes".to_owned()),
+        };
+        values.iter_mut().try_for_each(|value| self.number_names(id, value))
+    }
+
+    fn pair(&self, one: TypedExpression, other: TypedExpression) -> Result<(TypedExpression, TypedExpression), String> {
+        let one = self.beside(other.of, one)?;
+        let other = self.beside(one.of, other)?;
+        Ok((one, other))
+    }
+
+    /// `text(…)` or `number(…)` of a part of JSON; `None` for another operand.
+    fn json(&self, function: &str, operands: &[Syntax]) -> Option<Resolved> {
+        let [Syntax::Path(path)] = operands else { return None };
+        let found = (self.names.path)(path).ok()?;
+        let PathTarget::Json(keys) = found.holds else { return None };
+        if found.listed {
+            return Some(Err(format!("{} is a list, and {function}() takes one value", path.join("."))));
+        }
+        let keys = path[path.len() - keys..].iter().cloned().map(Expression::Text);
+        let operands = std::iter::once(found.read(None)).chain(keys).collect();
+        let (function, of) =
+            if function == "text" { (Function::JsonText, Type::Text) } else { (Function::JsonNumber, Type::Float) };
+        Some(Ok(TypedExpression { expression: Expression::Apply(function, operands), of, nullable: true }))
     }
 
     fn truth(&self, operator: &str, syntax: &Syntax) -> Resolved {
@@ -178,6 +234,9 @@ impl Resolver<'_> {
     }
 
     fn binary(&self, operator: &str, left: TypedExpression, right: TypedExpression) -> Resolved {
+        const TIME: Type = Type::Other(Scalar::DateTime);
+        let is_equality = matches!(operator, "==" | "!=");
+        let (left, right) = if is_equality { self.pair(left, right)? } else { (left, right) };
         let (one, other) = (left.of, right.of);
         let unfit = || format!("\"{operator}\" cannot take {} and {}", name(one), name(other));
         let function = match operator {
@@ -189,6 +248,9 @@ impl Resolver<'_> {
                 return Ok(apply(Function::Concatenate, vec![left, right], Type::Text));
             }
             "+" => Function::Add,
+            "-" if one == TIME && other == TIME => {
+                return Ok(apply(Function::Elapsed, vec![left, right], Type::Other(Scalar::Duration)));
+            }
             "-" => Function::Subtract,
             "*" => Function::Multiply,
             "/" => Function::Divide,
@@ -201,7 +263,7 @@ impl Resolver<'_> {
                     ">" => Function::Greater,
                     _ => Function::GreaterOrEqual,
                 };
-                if common_type(one, other).is_none() {
+                if common_type(one, other).is_none_or(|of| matches!(of, Type::Enum(_)) && !is_equality) {
                     return Err(unfit());
                 }
                 return Ok(apply(function, vec![left, right], Type::Boolean));
@@ -248,35 +310,46 @@ impl Resolver<'_> {
                 Ok(apply(function, vec![number], Type::Whole))
             }
             "round" => self.round(operands),
-            "float" | "real" | "rint" | "decimal" | "text" => self.convert(function, operands),
+            "float" | "real" | "rint" | "decimal" => self.convert(function, operands),
+            "text" => self.json(function, operands).unwrap_or_else(|| self.convert(function, operands)),
+            "number" => self
+                .json(function, operands)
+                .unwrap_or_else(|| Err("number() takes a part of JSON: number(preferences.size)".to_owned())),
+            "reach" | "union" => {
+                Err(format!("{function}() gives records: declare it as a relation, and name that here"))
+            }
             "if" => {
                 takes(3, "a condition and two values")?;
                 let condition = self.truth("if", &operands[0])?;
-                let (one, other) = (self.typed(&operands[1])?, self.typed(&operands[2])?);
+                let (one, other) = self.pair(self.typed(&operands[1])?, self.typed(&operands[2])?)?;
                 let of = common_type(one.of, other.of).ok_or_else(|| {
                     format!("if() gives {} or {}: both must have the same type", name(one.of), name(other.of))
                 })?;
                 let nullable = one.nullable || other.nullable;
                 Ok(TypedExpression { nullable, ..apply(Function::If, vec![condition, one, other], of) })
             }
-            "coalesce" => {
-                if operands.is_empty() {
-                    return Err("coalesce() takes at least one value".to_owned());
-                }
-                let typed = operands.iter().map(|operand| self.typed(operand)).collect::<Result<Vec<_>, _>>()?;
-                let mut of = Type::Null;
-                for each in &typed {
-                    of = common_type(of, each.of).ok_or_else(|| {
-                        format!("coalesce() gives {} or {}: all must have the same type", name(of), name(each.of))
-                    })?;
-                }
-                let nullable = typed.iter().all(|each| each.nullable);
-                Ok(TypedExpression { nullable, ..apply(Function::Coalesce, typed, of) })
-            }
+            "coalesce" => self.coalesce(operands),
             _ => Err(format!(
-                "there is no function \"{function}\"; there are sum avg min max count join lower upper trim length abs round floor ceil float real rint decimal text if coalesce"
+                "there is no function \"{function}\"; there are sum avg min max count join lower upper trim length abs round floor ceil float real rint decimal text number if coalesce"
             )),
         }
+    }
+
+    fn coalesce(&self, operands: &[Syntax]) -> Resolved {
+        if operands.is_empty() {
+            return Err("coalesce() takes at least one value".to_owned());
+        }
+        let mut typed = Vec::with_capacity(operands.len());
+        let mut of = Type::Null;
+        for operand in operands {
+            let each = self.beside(of, self.typed(operand)?)?;
+            of = common_type(of, each.of).ok_or_else(|| {
+                format!("coalesce() gives {} or {}: all must have the same type", name(of), name(each.of))
+            })?;
+            typed.push(each);
+        }
+        let nullable = typed.iter().all(|each| each.nullable);
+        Ok(TypedExpression { nullable, ..apply(Function::Coalesce, typed, of) })
     }
 
     fn of(&self, function: &str, syntax: &Syntax, what: &str, fits: fn(Type) -> bool) -> Resolved {
@@ -338,30 +411,37 @@ impl Resolver<'_> {
             (_, [Syntax::Path(path)]) => (path, String::new()),
             _ => return Err(format!("{function}() takes one list, or a path through one: {function}(lines.amount)")),
         };
-        let found = (self.names)(path)?;
+        let found = (self.names.path)(path)?;
         let written = path.join(".");
         if !found.listed {
             return Err(format!("{function}() takes a list, but {written} is not one"));
         }
         let of = match found.holds {
             PathTarget::Scalar(scalar) => type_of(scalar),
-            PathTarget::Embedded if function == "count" => Type::Null,
-            PathTarget::EnumValue(_) => return Err(format!("{written} is a test, which cannot be aggregated")),
+            PathTarget::Enum(id) => Type::Enum(id),
+            PathTarget::Json(_) => return Err(untyped(&written)),
+            PathTarget::Embedded | PathTarget::Record if function == "count" => Type::Null,
+            PathTarget::Record => return Err(format!("{written} has records: name one of their fields")),
             PathTarget::Embedded => return Err(format!("{written} has embedded values: name one of their fields")),
         };
         let unfit = || format!("{function}({written}) cannot be applied to {}", name(of));
+        let is_ordered = !matches!(of, Type::Boolean | Type::Enum(_));
         let (aggregate, of, nullable) = match function {
             "count" => (ListAggregate::Count, Type::Whole, false),
             "sum" if is_number(of) => (ListAggregate::Sum, of, false),
             "avg" if of == Type::Float => (ListAggregate::Average, Type::Float, true),
             "avg" if is_number(of) => (ListAggregate::Average, Type::Decimal, true),
-            "min" if of != Type::Boolean => (ListAggregate::Least, of, true),
-            "max" if of != Type::Boolean => (ListAggregate::Greatest, of, true),
+            "min" if is_ordered => (ListAggregate::Least, of, true),
+            "max" if is_ordered => (ListAggregate::Greatest, of, true),
             "join" if of == Type::Text => (ListAggregate::Join(between), Type::Text, false),
             _ => return Err(unfit()),
         };
-        Ok(TypedExpression { expression: Expression::ListAggregate(aggregate, found.path), of, nullable })
+        Ok(TypedExpression { expression: found.read(Some(aggregate)), of, nullable })
     }
+}
+
+fn untyped(written: &str) -> String {
+    format!("{written} is JSON, whose types are not known in advance: write text({written}) or number({written})")
 }
 
 /// Applies a null-propagating function, flattening nested calls of an associative one.
@@ -442,6 +522,7 @@ fn name(of: Type) -> String {
         Type::Decimal => "a Decimal".to_owned(),
         Type::Float => "a Float".to_owned(),
         Type::Text => "a text".to_owned(),
+        Type::Enum(_) => "a value of an enum".to_owned(),
         Type::Other(scalar) => format!("a {}", scalar.name()),
     }
 }

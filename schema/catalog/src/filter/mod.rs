@@ -8,10 +8,15 @@ mod combine;
 mod comparison;
 mod compile;
 mod criterion;
+mod derivation;
+mod having;
 mod json;
 mod predicate;
+mod reads;
+mod route;
 mod rule;
 mod size;
+mod sort_key;
 
 use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
 use crate::{ApiError, Input, PathItem};
@@ -23,10 +28,16 @@ pub(crate) use case_fold::fold_char;
 pub use comparison::Test;
 pub use comparison::{Operator, TextOperator};
 pub use criterion::Criterion;
+pub use derivation::{Derivation, Fold, Measure, Source, Wants};
+pub use having::{GroupValues, Having};
 pub use json::{JSON_CONTAINER, JsonTest, walk};
 pub use predicate::{CONDITION_STEPS, Quantifier};
 pub use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
+pub(crate) use reads::Extent;
+pub use reads::Read;
+pub use route::{Hop, Leg, Reach, Route, Way};
 pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
+pub use sort_key::SortKey;
 
 /// A compiled predicate over the records of one collection.
 #[derive(Clone, Debug)]
@@ -71,6 +82,11 @@ impl Filter {
         path: &[PathItem],
     ) -> Result<Option<Filter>, ApiError> {
         Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
+    }
+
+    /// Whether it aggregates related records, which costs less for each record the more there are in a batch.
+    pub fn aggregates(&self) -> bool {
+        self.relations.iter().any(|it| matches!(it.condition, Condition::Aggregate(..) | Condition::Value(..)))
     }
 
     /// Whether every visible record matches.
@@ -127,8 +143,11 @@ impl CompiledCheck {
             let reason = "A check cannot use matches: another language or release may stem its words otherwise.";
             return Err(reason.to_owned());
         }
-        let stored = |relation: &Relation| match (relation.kind, &relation.condition) {
-            (RelationKind::Reference { field, .. }, Condition::Exists(is_set)) => Ok((field, *is_set)),
+        let stored = |relation: &Relation| match (&relation.kind, &relation.condition) {
+            (RelationKind::Reference { field, .. }, Condition::Exists(is_set)) => Ok((*field, *is_set)),
+            (RelationKind::Route(_), _) => Err(
+                "A check sees one record only, and this is computed from others. A @trigger can refuse such a write.",
+            ),
             (_, Condition::Exists(_)) => Err(
                 "A check sees one record only, and the other side of this relation stores the reference: check it there.",
             ),

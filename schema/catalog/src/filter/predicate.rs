@@ -1,7 +1,7 @@
 //! The tree of a predicate, and its evaluation over one record.
 
 use super::comparison::Test;
-use super::{Filter, json};
+use super::{Derivation, Filter, Having, Measure, Route, json};
 use crate::catalog::{Field, FieldKind};
 use crate::search::{AnalysedTexts, TextMatch, words};
 use std::sync::Arc;
@@ -146,7 +146,7 @@ pub struct Relation {
 }
 
 /// How the records at the other end are found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "the fields are described with their variants")]
 pub enum RelationKind {
     /// The scope's own field refers to it; the index, if there is one, leads back.
@@ -157,10 +157,12 @@ pub enum RelationKind {
     Many { index: IndexId, field: FieldId },
     /// Links keyed by our id, and those keyed by theirs.
     Links { index: IndexId, inverse: IndexId },
+    /// A computed relation, or a stored one whose records are narrowed or aggregated.
+    Route(Arc<Route>),
 }
 
 impl RelationKind {
-    /// The kind of a relation field, and the collection that it leads to.
+    /// The kind of a stored relation, and the collection that it leads to.
     pub(super) fn of(field: &Field) -> Option<(RelationKind, CollectionId)> {
         Some(match field.kind {
             FieldKind::ToOne { target, index, .. } => (RelationKind::Reference { field: field.id, index }, target),
@@ -183,8 +185,12 @@ pub enum Condition {
     Exists(bool),
     /// Some, all or none of them match.
     Quantified(Quantifier, Box<Filter>),
-    /// Their number passes the test.
+    /// Their number passes the test. Not for a route.
     Count(Test),
+    /// Their aggregates pass the test. Only for a route.
+    Aggregate(Vec<Measure>, Having),
+    /// A derived value passes the test. The route leads to the record itself.
+    Value(Arc<Derivation>, Box<Predicate>),
 }
 
 /// Where a predicate's fields are looked up.

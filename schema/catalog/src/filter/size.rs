@@ -1,6 +1,6 @@
-//! Estimates of the memory that a copy of a filter takes. Copies share their regexes, shapes and query texts.
+//! Estimates of the memory that a copy of a filter takes. Copies share their regexes, shapes, query texts and routes.
 
-use super::{Condition, Filter, JsonTest, ListTest, Operator, Predicate, Relation, Test, TextOperator};
+use super::{Condition, Filter, Having, JsonTest, ListTest, Operator, Predicate, Relation, Test, TextOperator};
 use vivarium_storage::Value;
 
 impl Filter {
@@ -16,6 +16,8 @@ impl Relation {
             + match &self.condition {
                 Condition::Matches(filter) | Condition::Quantified(_, filter) => filter.bytes(),
                 Condition::Count(test) => of_test(test),
+                Condition::Aggregate(measures, having) => size_of_val(measures.as_slice()) + of_having(having),
+                Condition::Value(_, test) => test.bytes(),
                 Condition::Exists(_) => 0,
             }
     }
@@ -41,6 +43,15 @@ impl Predicate {
                 Predicate::List { .. } | Predicate::Words { .. } | Predicate::Absent(_) | Predicate::Related(_) => 0,
             }
     }
+}
+
+fn of_having(having: &Having) -> usize {
+    size_of::<Having>()
+        + match having {
+            Having::All(parts) | Having::Any(parts) => parts.iter().map(of_having).sum(),
+            Having::Not(part) => of_having(part),
+            Having::Count(test) | Having::Aggregation { test, .. } => of_test(test),
+        }
 }
 
 fn of_json_test(test: &JsonTest) -> usize {

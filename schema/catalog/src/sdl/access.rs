@@ -57,6 +57,9 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &
         }
         let collection = catalog.collection(ids.collection(at)).expect("the catalog has what was declared");
         shape.object.uses.all("access").for_each(|each| check_rule(catalog, collection, None, each, report));
+        for (field, written) in collection.derived.iter().zip(&shape.derived) {
+            written.uses.all("access").for_each(|each| check_rule(catalog, collection, Some(field), each, report));
+        }
         for (field, written) in collection.fields.iter().zip(&shape.fields) {
             written.uses.all("access").for_each(|each| check_rule(catalog, collection, Some(field), each, report));
             let name = format!("{}.{}", collection.name, field.name);
@@ -167,6 +170,11 @@ fn misplaced(rule: &Rule, field: &Field) -> Option<&'static str> {
     use AccessOperation::{Create, Read, Update};
     if rule.operations.iter().any(|operation| ![Read, Create, Update].contains(operation)) {
         return Some("a field's rule allows READ, CREATE or UPDATE. Put the others on the type.");
+    }
+    if field.is_derived() {
+        return rule.conditions().next().map(|_| {
+            "a field that is computed from other records takes only roles. Their own rules decide which records count."
+        });
     }
     let takes_conditions = field.relation().is_none() || field.is_stored() && !rule.operations.contains(&Read);
     (!takes_conditions && rule.conditions().next().is_some()).then_some(

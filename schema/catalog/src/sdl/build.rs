@@ -101,6 +101,7 @@ pub(super) fn catalog(
                 operations: collection.operations,
                 read_only_id: collection.read_only_id,
                 fields,
+                derived: Vec::new(),
                 indexes: indexes.remove(&at).expect("every collection's indexes were made above"),
                 index_mappings: builder.index_mappings.remove(&at).unwrap_or_default(),
                 checks,
@@ -120,6 +121,12 @@ pub(super) fn catalog(
     catalog.collections.sort_by_key(|collection| collection.id);
     catalog.embedded.sort_by_key(|embedded| embedded.id);
     catalog.enums.sort_by_key(|each| each.id);
+    let errors = report.count();
+    super::derived::resolve(&mut catalog, (shapes, numbers), previous, report);
+    // Interfaces and rules may name the fields that were omitted.
+    if report.count() > errors {
+        return catalog;
+    }
     if origin != super::Origin::Edit {
         check_api_names(&catalog, shapes, report);
     }

@@ -135,6 +135,11 @@ pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<
     }
 }
 
+/// The first text in a value that stands for a value of the caller.
+pub(super) fn first_of_caller(input: &Input) -> Option<&str> {
+    find_string(input, &names_caller)
+}
+
 fn names_caller(text: &str) -> bool {
     matches!(text.split('.').next(), Some("$user" | "$jwt"))
 }

@@ -118,7 +118,7 @@ impl Inliner<'_, '_> {
         }
         let Some(operators) = value.as_object() else { return value.clone() };
         let operators = operators.iter().map(|(operator, operand)| match operator.as_str() {
-            "some" | "every" | "none" => (operator.clone(), self.filter(target, operand)),
+            "some" | "every" | "none" | "where" => (operator.clone(), self.filter(target, operand)),
             _ => (operator.clone(), operand.clone()),
         });
         value.same_location(Value::Object(operators.collect()))

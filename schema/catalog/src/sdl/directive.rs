@@ -179,6 +179,8 @@ const RULES: &[Rule] = &[
         &[
             ("expr", ArgumentType::Text, true),
             ("stored", ArgumentType::Boolean, false),
+            ("where", ArgumentType::Predicate, false),
+            ("orderBy", ArgumentType::Anything, false),
             ("sql", ArgumentType::Text, false),
         ],
     ),

@@ -112,7 +112,10 @@ fn reads_marked(shapes: &Shapes<'_>, ids: &Ids, object: ObjectAt, expression: &E
     match expression {
         Expression::Field(path) | Expression::ListAggregate(_, path) => passes_marked(shapes, ids, object, path),
         Expression::Apply(_, operands) => operands.iter().any(|operand| reads_marked(shapes, ids, object, operand)),
-        Expression::Null
+        Expression::Inlined(_, _, inner) => reads_marked(shapes, ids, object, inner),
+        Expression::Related(_)
+        | Expression::Relation(_)
+        | Expression::Null
         | Expression::Boolean(_)
         | Expression::Whole(_)
         | Expression::Decimal { .. }

@@ -46,6 +46,10 @@ pub(super) fn ttl(
     let shape = &shapes.objects[object];
     let each = shape.object.uses.one("ttl")?;
     let (name, after_micros) = (each.text("field")?, duration(each, "ttl", "after", report).unwrap_or(0));
+    if let Some(message) = shapes.refusal_of_derived(object, name, "@ttl") {
+        report.add(each.place("field"), "ttl", message);
+        return None;
+    }
     let Some(field) = shapes.field_named(object, name) else {
         let hint = did_you_mean(name, shape.fields.iter().map(|field| field.name.as_str()));
         report.add(

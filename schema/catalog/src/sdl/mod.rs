@@ -18,6 +18,7 @@ mod computed;
 mod condition;
 mod constraint;
 mod default;
+mod derived;
 mod directive;
 pub(crate) mod document;
 pub mod edit;

@@ -1,6 +1,7 @@
 //! What each type and field is: collection or embedded value, scalar, enum, value or reference.
 
 use super::abstract_type::{self, AbstractTypeShape};
+use super::derived::{self, DerivedShape};
 use super::directive::{DirectiveUse, Directives};
 use super::document::{Document, Enum, Object, RESERVED_SCALARS, RootType};
 use super::file::FileNames;
@@ -41,8 +42,9 @@ pub(super) struct ObjectShape<'a> {
     pub(super) name: &'a Name,
     /// `Some` for a collection.
     pub(super) collection: Option<CollectionShape>,
-    /// The declared fields, without a collection's `id`.
+    /// The declared fields, without a collection's `id` and its derived fields.
     pub(super) fields: Vec<FieldShape<'a>>,
+    pub(super) derived: Vec<DerivedShape<'a>>,
 }
 
 /// The arguments of `@collection`.
@@ -98,6 +100,13 @@ impl<'a> Shapes<'a> {
             .enumerate()
             .flat_map(|(object, shape)| (0..shape.fields.len()).map(move |field| (object, field)))
     }
+    /// Why `directive` cannot name a field of a type, if that is derived.
+    pub(super) fn refusal_of_derived(&self, object: ObjectAt, name: &str, directive: &str) -> Option<String> {
+        let shape = &self.objects[object];
+        shape.derived.iter().find(|field| field.definition.name == name)?;
+        let way_out = derived::STORE_IT;
+        Some(format!("{}.{name} is computed from other records, so {directive} cannot use it. {way_out}", shape.name))
+    }
     pub(super) fn field_named(&self, object: ObjectAt, name: &str) -> Option<FieldAt> {
         self.objects[object].fields.iter().position(|field| field.name == name).map(|field| (object, field))
     }
@@ -126,6 +135,7 @@ pub(super) fn resolve<'a>(
         inputs: &document.inputs,
         file_names,
     };
+    let derived_names = derived::find(document);
     for object in &document.objects {
         let name = &object.definition.name;
         let collection = object.is_collection().then(|| collection_shape(object, report));
@@ -135,6 +145,7 @@ pub(super) fn resolve<'a>(
             check_embedded(object, report);
         }
         let mut fields = Vec::new();
+        let mut derived = Vec::new();
         for field in &object.fields {
             let definition = &field.definition;
             if collection.is_some() && definition.name == "id" {
@@ -143,6 +154,8 @@ pub(super) fn resolve<'a>(
             let Some((type_name, required, list)) = unwrap(name, &definition.name, &definition.ty, report) else {
                 continue;
             };
+            let is_derived = derived_names.contains(&(name.as_str(), definition.name.as_str()));
+            let derived_shape = |kind| DerivedShape { definition, uses: &field.uses, kind, required, list };
             let kind = if let Some(scalar) = Scalar::named(type_name) {
                 Shape::Scalar(scalar)
             } else if let Some(at) = enums.get(type_name.as_str()) {
@@ -151,9 +164,14 @@ pub(super) fn resolve<'a>(
                 if document.objects[*at].is_collection() { Shape::Record(*at) } else { Shape::Embedded(*at) }
             } else {
                 if document.abstract_types().any(|abstract_type| *abstract_type == **type_name) {
+                    if is_derived {
+                        derived.push(derived_shape(None));
+                        continue;
+                    }
                     let message = format!(
                         "{type_name} is an interface or a union, and {name}.{} would lead to records of several types. \
-                         Name one of them, or declare an optional reference to each, and a @check with isNull that exactly one is set.",
+                         Name one of them, or declare an optional reference to each, and a @check with isNull that exactly one is set. \
+                         This field can then be @computed(expr: \"coalesce(..., ...)\") from them.",
                         definition.name
                     );
                     report.add(type_name.location(), "unknown-type", message);
@@ -162,9 +180,14 @@ pub(super) fn resolve<'a>(
                 unknown_type(name, &definition.name, type_name, objects.keys().chain(enums.keys()), report);
                 continue;
             };
+            if is_derived {
+                derived.push(derived_shape(Some(kind)));
+                continue;
+            }
             fields.push(FieldShape { definition, name: &definition.name, uses: &field.uses, kind, required, list });
         }
-        shapes.objects.push(ObjectShape { object, name, collection, fields });
+        derived.iter().for_each(|field| field.check(name, report));
+        shapes.objects.push(ObjectShape { object, name, collection, fields, derived });
     }
     shapes.abstract_types = abstract_type::resolve(document, &shapes, report);
     check_renames(document, report);

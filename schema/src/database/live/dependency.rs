@@ -2,10 +2,11 @@
 //!
 //! Invariant: the way back may find too many records, but never too few.
 
+use super::way_back::{RouteChanges, WayBack};
 use crate::TransactionError;
 use crate::catalog::{Catalog, ForeignKey, foreign_keys};
 use crate::field_path::referenced_ids;
-use crate::filter::{Condition, Filter, Predicate, Quantifier, Relation, RelationKind};
+use crate::filter::{Condition, Filter, Hop, Predicate, Quantifier, Read, Relation, RelationKind, Route, Way};
 use crate::view::{IndexRef, Policy, View, relation_prefix};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Version, key};
@@ -26,11 +27,21 @@ pub(super) enum Follower {
     Rule,
 }
 
+impl Follower {
+    /// What it sees of a state.
+    pub(super) fn view<'v>(self, state: &'v mut View<'_>) -> View<'v> {
+        match self {
+            Follower::Caller => state.reborrow().including_expired(),
+            Follower::Rule => state.without_rules(),
+        }
+    }
+}
+
 pub(super) struct Dependency<'a> {
     pub(super) relation: &'a Relation,
     pub(super) follower: Follower,
     /// The collection whose records the relation leads from.
-    holder: CollectionId,
+    pub(super) holder: CollectionId,
     /// The earlier dependency that leads to that collection; `None` if it is the stream's own.
     pub(super) parent: Option<usize>,
 }
@@ -45,12 +56,11 @@ pub(super) struct Found<'a> {
 }
 
 /// What a commit did at the far end of a relation.
-#[derive(Default)]
-pub(super) struct Suspects {
+struct Suspects {
     /// Related records that it may have changed.
-    pub(super) changed: Ids,
+    changed: Ids,
     /// Related records that lost all their links.
-    pub(super) unlinked: Ids,
+    unlinked: Ids,
 }
 
 /// Adds the relations that a filter follows, and those of the rules that it meets there.
@@ -67,26 +77,83 @@ pub(super) fn collect<'a>(
             Follower::Caller => policy_there.is_some_and(|policy| policy.hides(relation.target)),
             Follower::Rule => catalog.may_expire(relation.target),
         };
-        let (inner, at) = (dependency.filter(), Some(found.dependencies.len()));
+        let at = Some(found.dependencies.len());
+        let targets = dependency.targets();
         // The holder has the id, and is written when its target is deleted.
         if matches!(relation.kind, RelationKind::Reference { .. }) && dependency.reads_only_id() && !may_be_hidden {
             found.referenced.insert(relation.target);
             continue;
         }
         found.dependencies.push(dependency);
-        if let Some(inner) = inner {
-            collect((catalog, policy), inner, (follower, at), found);
+        for read in relation.reads() {
+            if let Read::Filter(inner) = read {
+                collect((catalog, policy), inner, (follower, at), found);
+            }
         }
-        for rule in policy_there.into_iter().flat_map(|policy| policy.read_conditions(relation.target)) {
-            collect((catalog, policy), rule, (Follower::Rule, at), found);
+        for target in targets {
+            for rule in policy_there.into_iter().flat_map(|policy| policy.read_conditions(target)) {
+                collect((catalog, policy), rule, (Follower::Rule, at), found);
+            }
         }
     }
 }
 
 impl<'a> Dependency<'a> {
+    /// The collections that the relation leads to, also on its way.
+    pub(super) fn targets(&self) -> BTreeSet<CollectionId> {
+        match self.relation.kind {
+            RelationKind::Route(_) => self.hops().map(|hop| hop.target).collect(),
+            _ => BTreeSet::from([self.relation.target]),
+        }
+    }
+
+    /// The links that it follows: those keyed by the holder, and those keyed by the related record.
+    pub(super) fn links(&self) -> BTreeSet<(IndexId, IndexId)> {
+        let links = |hop: &Hop| if let Way::Links { index, inverse } = hop.way { Some((index, inverse)) } else { None };
+        match self.relation.kind {
+            RelationKind::Links { index, inverse } => BTreeSet::from([(index, inverse)]),
+            _ => self.hops().filter_map(links).collect(),
+        }
+    }
+
+    fn hops(&self) -> impl Iterator<Item = &'a Hop> {
+        self.relation.reads().into_iter().filter_map(|read| if let Read::Hop(hop) = read { Some(hop) } else { None })
+    }
+
+    /// The holders for which a commit may have changed the relation's condition. `None` if they are too many, or their
+    /// index did not exist yet.
+    pub(super) async fn holders(
+        &self,
+        view: &View<'_>,
+        commit: Version,
+        mut changes: RouteChanges,
+    ) -> Result<Option<Ids>, TransactionError> {
+        if let RelationKind::Route(route) = &self.relation.kind {
+            return Box::pin(self.holders_of_route(view, commit, route, &changes)).await;
+        }
+        let changed = changes.records.remove(&self.relation.target).unwrap_or_default();
+        let (linked, unlinked) = changes.links.pop_first().map(|(_, ids)| ids).unwrap_or_default();
+        let found = self.holders_of_relation(view, commit, Suspects { changed, unlinked }).await?;
+        Ok(found.map(|found| &found | &linked))
+    }
+
+    async fn holders_of_route(
+        &self,
+        view: &View<'_>,
+        commit: Version,
+        route: &Route,
+        changes: &RouteChanges,
+    ) -> Result<Option<Ids>, TransactionError> {
+        let (mut before, mut after) = (view.fork(Version(commit.0 - 1))?, view.fork(commit)?);
+        let mut way =
+            WayBack { states: [view.through(&mut before), view.through(&mut after)], follower: self.follower };
+        way.holders(route, &self.relation.condition, changes).await
+    }
+
     /// The entries of `inverse` whose writes matter. Their keys end in the holder's id.
     pub(super) fn link_ranges(&self, database: DatabaseId, inverse: IndexId) -> Vec<KeyRange> {
         let named = match &self.relation.condition {
+            _ if matches!(self.relation.kind, RelationKind::Route(_)) => None,
             Condition::Quantified(Quantifier::Some | Quantifier::None, filter) => named_ids(&filter.root),
             _ => None,
         };
@@ -96,9 +163,8 @@ impl<'a> Dependency<'a> {
         }
     }
 
-    /// The holders for which the commit may have changed the relation's condition, apart from those that it wrote or
-    /// linked. `None` if they are too many, or their index did not exist yet.
-    pub(super) async fn holders(
+    /// As [`Dependency::holders`] for a stored relation, apart from the holders that the commit wrote or linked.
+    async fn holders_of_relation(
         &self,
         view: &View<'_>,
         commit: Version,
@@ -126,13 +192,14 @@ impl<'a> Dependency<'a> {
     }
 
     pub(super) fn reads_only_id(&self) -> bool {
-        self.filter().is_none_or(|inner| matches!(inner.root, Predicate::Id { .. }))
+        !matches!(self.relation.kind, RelationKind::Route(_))
+            && self.filter().is_none_or(|inner| matches!(inner.root, Predicate::Id { .. }))
     }
 
     fn filter(&self) -> Option<&'a Filter> {
         match &self.relation.condition {
             Condition::Matches(filter) | Condition::Quantified(_, filter) => Some(&**filter),
-            Condition::Exists(_) | Condition::Count(_) => None,
+            Condition::Exists(_) | Condition::Count(_) | Condition::Aggregate(..) | Condition::Value(..) => None,
         }
     }
 
@@ -143,10 +210,7 @@ impl<'a> Dependency<'a> {
         view: &mut View<'_>,
         ids: &[DocumentId],
     ) -> Result<BTreeMap<DocumentId, Option<DocumentId>>, TransactionError> {
-        let mut view = match self.follower {
-            Follower::Caller => view.reborrow().including_expired(),
-            Follower::Rule => view.without_rules(),
-        };
+        let mut view = self.follower.view(view);
         let target = self.relation.target;
         let records = view.visible(target, ids).await?;
         let matches = match self.filter() {
@@ -178,6 +242,7 @@ impl<'a> Dependency<'a> {
             }
             RelationKind::Links { inverse, .. } => Some(vec![IndexRef::new(inverse, self.holder)]),
             RelationKind::Unique { .. } | RelationKind::Many { .. } => Some(Vec::new()),
+            RelationKind::Route(_) => unreachable!("a route has its own way back"),
         }
     }
 }

@@ -61,7 +61,7 @@ impl<'c> Footprint<'c> {
     /// A field whose name gives other values under `next`, as a schema coordinate.
     pub(super) fn altered_field(&self, next: &Catalog) -> Option<String> {
         let is_altered = |(owner, old): &&(Owner, &Field)| {
-            let field = fields_of(next, *owner).1.iter().find(|field| field.name == old.name);
+            let field = fields_of(next, *owner).1.into_iter().find(|field| field.name == old.name);
             field.is_none_or(|field| !has_same_values((self.catalog, old), (next, field)))
         };
         let (owner, field) = self.fields.iter().find(is_altered)?;
@@ -98,7 +98,7 @@ impl Guard<'_> {
     fn declared(self, catalog: &Catalog) -> &[Rule] {
         let collection = catalog.collection(self.collection);
         let rules = match self.field {
-            Some(name) => collection.and_then(|each| each.field_named(name)).map(|field| &field.rules),
+            Some(name) => collection.and_then(|each| each.any_field_named(name)).map(|field| &field.rules),
             None => collection.map(|each| &each.rules),
         };
         rules.map_or(&[], Vec::as_slice)
@@ -130,20 +130,24 @@ fn applies(rule: &Rule, roles: &BTreeSet<String>) -> bool {
     rule.roles.is_empty() || rule.roles.iter().any(|role| roles.contains(role))
 }
 
-/// The named fields of a collection, and of the types that those lead to.
+/// The named fields of a collection and of the types that those lead to, with all that the derived ones read.
 fn named_fields(catalog: &Catalog, root: CollectionId, is_named: impl Fn(&str) -> bool) -> Vec<(Owner, &Field)> {
     let (mut found, mut ahead, mut visited) = (Vec::new(), vec![Owner::Collection(root)], BTreeSet::new());
     while let Some(owner) = ahead.pop() {
         if !visited.insert(owner) {
             continue;
         }
-        for field in fields_of(catalog, owner).1.iter().filter(|field| is_named(&field.name)) {
+        let first = found.len();
+        for field in fields_of(catalog, owner).1.into_iter().filter(|field| is_named(&field.name)) {
             found.push((owner, field));
-            ahead.extend(match field.kind {
-                FieldKind::Embedded(id) => Some(Owner::Embedded(id)),
-                _ => field.relation().map(|(target, _)| Owner::Collection(target)),
-            });
+            if let Owner::Collection(collection) = owner {
+                found.extend(catalog.fields_read_by(collection, field));
+            }
         }
+        ahead.extend(found[first..].iter().filter_map(|(_, field): &(Owner, &Field)| match field.kind {
+            FieldKind::Embedded(id) => Some(Owner::Embedded(id)),
+            _ => field.relation().map(|(target, _)| Owner::Collection(target)),
+        }));
     }
     found
 }
@@ -161,10 +165,10 @@ fn guards<'c>(root: CollectionId, fields: &[(Owner, &'c Field)]) -> Vec<Guard<'c
 }
 
 /// The name and the fields of a type; none if the catalog lacks it.
-fn fields_of(catalog: &Catalog, owner: Owner) -> (&str, &[Field]) {
+fn fields_of(catalog: &Catalog, owner: Owner) -> (&str, Vec<&Field>) {
     match owner {
-        Owner::Collection(id) => catalog.collection(id).map(|each| (each.name.as_str(), each.fields.as_slice())),
-        Owner::Embedded(id) => catalog.embedded(id).map(|each| (each.name.as_str(), each.fields.as_slice())),
+        Owner::Collection(id) => catalog.collection(id).map(|each| (each.name.as_str(), each.all_fields().collect())),
+        Owner::Embedded(id) => catalog.embedded(id).map(|each| (each.name.as_str(), each.fields.iter().collect())),
     }
     .unwrap_or_default()
 }

@@ -16,6 +16,7 @@ mod related_changes;
 mod shared_live_query;
 mod subscriber;
 mod subscription_registry;
+mod way_back;
 
 pub use message::{EndReason, Message, SubscriptionEnd};
 pub use subscription_registry::LiveMetrics;

@@ -4,20 +4,20 @@
 //!
 //! Invariant: every record whose visibility or match differs across a commit is written by it, or is found here.
 
-use super::dependency::{self, Dependency, Follower, HOLDERS_MAX, Ids, Suspects};
+use super::dependency::{self, Dependency, Follower, HOLDERS_MAX, Ids};
+use super::way_back::RouteChanges;
 use crate::TransactionError;
 use crate::catalog::{AccessOperation, Catalog, OnDelete, foreign_keys};
 use crate::database::expiry::Queue;
 use crate::database::past::{describe, too_old};
 use crate::database::request::prepared_operation::PreparedOperation;
 use crate::execute::RelationWrites;
-use crate::filter::RelationKind;
 use crate::plan::tree::Root;
 use crate::view::{Expiring, Horizons, IndexRef, LinkIndexes, LinkPage, View, tombstones_of};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{ChangePage, CommitChanges, Error, Transaction};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, KeyRange, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, IndexId, KeyRange, Space, Version};
 
 /// The writes around one page of a stream.
 pub(super) struct RelatedChanges<'a> {
@@ -33,14 +33,14 @@ pub(super) struct RelatedChanges<'a> {
     links: BTreeMap<Version, Vec<RelationWrites>>,
 }
 
-/// What the ids of a write are. The numbers are those of dependencies.
+/// What the ids of a write are. The numbers are those of dependencies, and the indexes those of their links.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
     Records(CollectionId),
     /// Holders that gained or lost links.
-    Linked(usize),
+    Linked(usize, IndexId),
     /// Related records that got a link tombstone.
-    Unlinked(usize),
+    Unlinked(usize, IndexId),
     /// None: the commit replaced the horizons.
     Horizons,
 }
@@ -59,8 +59,8 @@ impl<'a> RelatedChanges<'a> {
             }
         }
         let (dependency::Found { dependencies, referenced }, mut expiring) = (found, BTreeSet::new());
-        for dependency in dependencies.iter().filter(|each| each.follower == Follower::Rule) {
-            let cascades = |id: &CollectionId| catalog.cascades_from(dependency.relation.target, |each| each.id == *id);
+        for target in dependencies.iter().filter(|each| each.follower == Follower::Rule).flat_map(Dependency::targets) {
+            let cascades = |id: &CollectionId| catalog.cascades_from(target, |each| each.id == *id);
             let all = catalog.collections.iter().map(|each| each.id);
             expiring.extend(all.filter(|id| catalog.may_expire(*id) && cascades(id)));
         }
@@ -73,7 +73,7 @@ impl<'a> RelatedChanges<'a> {
 
     /// The collections whose records the filter and the rules read through relations.
     fn collections(&self) -> BTreeSet<CollectionId> {
-        self.dependencies.iter().map(|each| each.relation.target).chain(self.expiring.iter().copied()).collect()
+        self.dependencies.iter().flat_map(Dependency::targets).chain(self.expiring.iter().copied()).collect()
     }
 
     /// Those, and the collections of which they read only ids.
@@ -84,7 +84,7 @@ impl<'a> RelatedChanges<'a> {
     /// Whether the stream's own filter tests values of the collection through a relation.
     pub(super) fn is_filtered_by(&self, collection: CollectionId) -> bool {
         self.dependencies.iter().any(|each| {
-            each.follower == Follower::Caller && each.relation.target == collection && !each.reads_only_id()
+            each.follower == Follower::Caller && each.targets().contains(&collection) && !each.reads_only_id()
         })
     }
 
@@ -146,15 +146,21 @@ impl<'a> RelatedChanges<'a> {
     ) -> Result<Vec<DocumentId>, TransactionError> {
         let version = commit.version;
         let lapsed = self.lapsed(view, version).await?;
-        // By the dependency that leads to them.
-        let mut holders: BTreeMap<Option<usize>, Ids> = BTreeMap::new();
+        // By the dependency that leads to them, and by their collection.
+        let mut holders: BTreeMap<Option<usize>, BTreeMap<CollectionId, Ids>> = BTreeMap::new();
         for (at, dependency) in self.dependencies.iter().enumerate().rev() {
-            let target = dependency.relation.target;
-            let mut changed = holders.remove(&Some(at)).unwrap_or_default();
-            changed.extend(self.written(version, Source::Records(target)));
-            changed.extend(lapsed.get(&target).into_iter().flatten());
-            let unlinked = self.written(version, Source::Unlinked(at)).iter().copied().collect();
-            let Some(mut found) = dependency.holders(view, version, Suspects { changed, unlinked }).await? else {
+            let mut changes =
+                RouteChanges { records: holders.remove(&Some(at)).unwrap_or_default(), links: BTreeMap::new() };
+            for target in dependency.targets() {
+                let changed = changes.records.entry(target).or_default();
+                changed.extend(self.written(version, Source::Records(target)));
+                changed.extend(lapsed.get(&target).into_iter().flatten());
+            }
+            for (index, _) in dependency.links() {
+                let ids = |source| Ids::from_iter(self.written(version, source).iter().copied());
+                changes.links.insert(index, (ids(Source::Linked(at, index)), ids(Source::Unlinked(at, index))));
+            }
+            let Some(mut found) = dependency.holders(view, version, changes).await? else {
                 let message = format!(
                     "The commit {} changed a relation that the stream's filter or rules follow, for more than \
                      {HOLDERS_MAX} records or before it had its index. Query the data again, and stream from that \
@@ -163,10 +169,9 @@ impl<'a> RelatedChanges<'a> {
                 );
                 return Err(too_old(message, version).into());
             };
-            found.extend(self.written(version, Source::Linked(at)));
-            holders.entry(dependency.parent).or_default().append(&mut found);
+            holders.entry(dependency.parent).or_default().entry(dependency.holder).or_default().append(&mut found);
         }
-        let mut concerned = holders.remove(&None).unwrap_or_default();
+        let mut concerned = Ids::from_iter(holders.remove(&None).unwrap_or_default().into_values().flatten());
         for change in &commit.changes {
             concerned.remove(&change.id);
         }
@@ -185,13 +190,11 @@ impl<'a> RelatedChanges<'a> {
     fn link_ranges(&self, database: DatabaseId) -> Vec<(Source, KeyRange)> {
         let mut ranges = Vec::new();
         for (at, dependency) in self.dependencies.iter().enumerate() {
-            if let RelationKind::Links { index, inverse } = dependency.relation.kind
-                && !mutant("stream-ignores-links")
-            {
+            for (index, inverse) in dependency.links().into_iter().filter(|_| !mutant("stream-ignores-links")) {
                 let links =
                     dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(database, index)]);
-                ranges.extend(links.map(|range| (Source::Linked(at), range)));
-                ranges.push((Source::Unlinked(at), tombstones_of(database, inverse)));
+                ranges.extend(links.map(|range| (Source::Linked(at, index), range)));
+                ranges.push((Source::Unlinked(at, index), tombstones_of(database, inverse)));
             }
         }
         ranges

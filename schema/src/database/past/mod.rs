@@ -14,7 +14,7 @@ use super::compiled_schema::CompiledSchema;
 use super::request::prepared_operation::PreparedOperation;
 use super::schema_change::Archived;
 use super::{Database, Request};
-use crate::catalog::{Catalog, Collection};
+use crate::catalog::{AGGREGATE_KEY_SUFFIX, Catalog, Collection, Statistic};
 use crate::plan::tree::Root;
 use crate::{ApiError, Code, TransactionError, blind_keys};
 use std::collections::VecDeque;
@@ -176,6 +176,15 @@ impl PreparedOperation {
 
 /// Whether the request or one of the caller's rules contains this word. False positives are possible.
 fn may_use(caller: &Authorization, request: &Request, name: &str) -> bool {
+    let catalog = &caller.schema.catalog;
+    let reads_it = |collection: &Collection| {
+        let mut named = collection.derived.iter().filter(|field| names(caller, request, &field.name));
+        named.any(|field| catalog.fields_read_by(collection.id, field).iter().any(|(_, read)| read.name == name))
+    };
+    names(caller, request, name) || catalog.collections.iter().any(reads_it)
+}
+
+fn names(caller: &Authorization, request: &Request, name: &str) -> bool {
     let has_word = |text: &str| words(text).any(|word| word == name);
     let rules = caller.schema.catalog.rules().filter(|rule| caller.policy().is_some_and(|policy| policy.applies(rule)));
     has_word(&request.query)
@@ -183,9 +192,12 @@ fn may_use(caller: &Authorization, request: &Request, name: &str) -> bool {
         || rules.filter_map(|rule| rule.filter.as_ref()).any(|filter| has_word(&crate::api::literal(filter)))
 }
 
-/// The parts of a text that could be GraphQL names.
+/// The parts of a text that could be GraphQL names. A key such as `ordersAggregate` or `totalSum` also names its field.
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|each: char| !each.is_alphanumeric() && each != '_')
+    text.split(|each: char| !each.is_alphanumeric() && each != '_').flat_map(|word| {
+        let mut suffixes = Statistic::SUFFIXES.into_iter().map(|(_, suffix)| suffix).chain([AGGREGATE_KEY_SUFFIX]);
+        std::iter::once(word).chain(suffixes.find_map(|suffix| word.strip_suffix(suffix)))
+    })
 }
 
 /// Names the collection in the error for a read below its retention, if the caller's catalog has it.

@@ -1,9 +1,10 @@
 //! Access paths: how the records of a select are located, and which filter remains to be applied to them.
 
 use crate::catalog::ElementEncoder;
-use crate::filter::Filter;
+use crate::filter::{Filter, Route};
 use crate::query::select::Outputs;
 use crate::view::IndexRef;
+use std::sync::Arc;
 use vivarium_storage::key::Direction;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
 
@@ -54,6 +55,8 @@ pub(crate) enum Access {
     },
     /// Links, keyed by the parent.
     Links { index: IndexId, reverse: bool },
+    /// The records that a route leads to from the parent.
+    Route(Arc<Route>),
     /// The whole collection by id.
     Documents { reverse: bool },
     /// Selects records of another collection, then follows their relation back to this one.
@@ -69,12 +72,14 @@ pub(crate) enum Access {
 }
 
 /// How a relation is followed back.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum SemiJoinRelation {
     /// The reference in the documents that were selected.
     Reference(FieldId),
     /// Links keyed by what was selected.
     Links(IndexId),
+    /// The inverse of a route.
+    Route(Arc<Route>),
 }
 
 /// One element of an index's tuple, with its bound.
@@ -120,7 +125,7 @@ impl AccessPath {
         let streams = match &self.access {
             Access::Index { .. } | Access::Documents { .. } | Access::Links { .. } => true,
             Access::Union { merged, .. } => *merged,
-            Access::Ids(_) | Access::SemiJoin { .. } | Access::Intersection(_) => false,
+            Access::Ids(_) | Access::Route(_) | Access::SemiJoin { .. } | Access::Intersection(_) => false,
         };
         self.ordered && streams
     }
@@ -167,7 +172,7 @@ impl AccessPath {
             Access::SemiJoin { from, .. } => vec![from],
             Access::Intersection(parts) | Access::Union { parts, .. } => parts.iter().collect(),
             Access::Index { elements, .. } => elements.iter().filter_map(Element::selected).collect(),
-            Access::Ids(_) | Access::Links { .. } | Access::Documents { .. } => Vec::new(),
+            Access::Ids(_) | Access::Links { .. } | Access::Route(_) | Access::Documents { .. } => Vec::new(),
         }
     }
 
@@ -189,7 +194,7 @@ impl Access {
         match self {
             Access::Index { elements, .. } => elements.iter().filter_map(Element::selected).any(|it| !it.is_point()),
             Access::Union { parts, .. } => parts.iter().any(|part| !part.streams() || part.access.has_open_size()),
-            Access::SemiJoin { .. } | Access::Intersection(_) => true,
+            Access::Route(_) | Access::SemiJoin { .. } | Access::Intersection(_) => true,
             Access::Ids(_) | Access::Links { .. } | Access::Documents { .. } => false,
         }
     }

@@ -8,9 +8,10 @@ use super::index_order::OrderMatch;
 use super::key_ranges::key_ranges;
 use super::optimizer::{Requirements, SubqueryPlanner};
 use crate::catalog::{Collection, Index, IndexElement};
-use crate::filter::{CONDITION_STEPS, Condition, Filter, Operator, Predicate, Quantifier, RelationKind};
+use crate::filter::{CONDITION_STEPS, Condition, Filter, Operator, Predicate, Quantifier, Read, RelationKind, Route};
 use crate::query::select::RelationPath;
 use crate::view::EntryCount;
+use std::sync::Arc;
 use vivarium_storage::FieldId;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::meter;
@@ -61,7 +62,7 @@ impl Candidate {
         let streams = match &self.access {
             Access::Index { .. } | Access::Documents { .. } | Access::Links { .. } => true,
             Access::Union { merged, .. } => *merged,
-            Access::Ids(_) | Access::SemiJoin { .. } | Access::Intersection(_) => false,
+            Access::Ids(_) | Access::Route(_) | Access::SemiJoin { .. } | Access::Intersection(_) => false,
         };
         self.ordered && streams
     }
@@ -154,6 +155,18 @@ impl<'a> PathEnumerator<'a> {
             let links =
                 Candidate::new(Access::Links { index, reverse }, Vec::new(), self.records * FIRST_EQUALITY_SELECTIVITY);
             return self.with_costs(vec![Candidate { ordered: requirements.order.by_id(), ..links }]);
+        }
+        if let Some(RelationPath::Computed { collection, field, branch }) = requirements.via {
+            let catalog = self.planner.catalog;
+            let holder = catalog.collection(collection).expect("a select is planned with its own catalog");
+            let relation = holder.derived_field(field).and_then(|it| it.computed_relation()).expect("it is computed");
+            let route = Route::of_branch(catalog, holder, relation, &relation.branches[branch]);
+            let access = Access::Route(Arc::new(route.expect("it was compiled when it was declared")));
+            return self.with_costs(vec![Candidate::new(
+                access,
+                Vec::new(),
+                self.records * FIRST_EQUALITY_SELECTIVITY,
+            )]);
         }
         let indexes = self.collection.indexes.iter().filter(|index| index.ready);
         let mut candidates = Vec::new();
@@ -268,16 +281,21 @@ impl<'a> PathEnumerator<'a> {
         let candidate = |(at, conjunct): (usize, &&Predicate)| {
             let Predicate::Related(number) = conjunct else { return None };
             let relation = &filter.relations[*number];
+            let (Condition::Quantified(Quantifier::Some, inner) | Condition::Matches(inner)) = &relation.condition
+            else {
+                return None;
+            };
+            let mut covered = vec![at];
             let relation_back = match relation.kind {
                 RelationKind::Many { field, .. } | RelationKind::Unique { field, .. } => {
                     SemiJoinRelation::Reference(field)
                 }
                 RelationKind::Links { inverse, .. } => SemiJoinRelation::Links(inverse),
-                RelationKind::Reference { .. } => return None,
-            };
-            let (Condition::Quantified(Quantifier::Some, inner) | Condition::Matches(inner)) = &relation.condition
-            else {
-                return None;
+                RelationKind::Route(ref route) if self.can_return(route) => {
+                    covered.retain(|_| route.has_exact_inverse());
+                    SemiJoinRelation::Route(Arc::new(route.inverse(self.collection.id)))
+                }
+                RelationKind::Reference { .. } | RelationKind::Route(_) => return None,
             };
             let from = self.subqueries(at).plan(relation.target, inner);
             if from.scans {
@@ -285,11 +303,16 @@ impl<'a> PathEnumerator<'a> {
             }
             let (rows, startup_cost) = (from.rows * 2.0, from.cost);
             let access = Access::SemiJoin { relation: relation_back, from: Box::new(from) };
-            let back = Candidate { startup_cost, ordered: false, ..Candidate::new(access, vec![at], rows) };
+            let back = Candidate { startup_cost, used: vec![at], ..Candidate::new(access, covered, rows) };
             Some(Candidate { cost: self.cost(&back), ..back })
         };
         let candidates = self.conjuncts.iter().enumerate().take(self.own).filter_map(candidate);
         candidates.min_by(|one, other| one.cost.total_cmp(&other.cost))
+    }
+
+    /// Whether the indexes that lead back along a route are complete.
+    fn can_return(&self, route: &Route) -> bool {
+        route.reads().into_iter().all(|read| !matches!(read, Read::Hop(hop) if !hop.can_return(self.planner.catalog)))
     }
 
     /// An index-only access, if the index contains `fields` and guarantees the whole filter.

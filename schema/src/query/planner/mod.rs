@@ -22,6 +22,7 @@ use super::order::{Order, OrderKey};
 use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
 use crate::catalog::Catalog;
+use crate::filter::{Hop, Read, Way};
 use crate::search::Search;
 use crate::search::distance::Origin;
 use crate::search::fusion::RANKS_MAX;
@@ -192,6 +193,12 @@ fn add_indexes(access_path: &AccessPath, found: &mut Vec<IndexId>) {
     match &access_path.access {
         Access::Index { index, .. } | Access::Links { index, .. } => found.push(*index),
         Access::SemiJoin { relation: SemiJoinRelation::Links(index), .. } => found.push(*index),
+        Access::Route(route) | Access::SemiJoin { relation: SemiJoinRelation::Route(route), .. } => {
+            found.extend(route.reads().into_iter().filter_map(|read| match read {
+                Read::Hop(Hop { way: Way::Backward { index, .. } | Way::Links { index, .. }, .. }) => Some(*index),
+                _ => None,
+            }));
+        }
         Access::SemiJoin { .. } | Access::Ids(_) | Access::Documents { .. } => {}
         Access::Intersection(_) | Access::Union { .. } => {}
     }

@@ -112,7 +112,7 @@ impl AccessPath {
             Some(RelationPath::Links { .. }) if fields.is_empty() && requirements.filter.is_none() => {
                 enumerator.single_accesses()
             }
-            Some(RelationPath::Links { .. }) => return None,
+            Some(RelationPath::Links { .. } | RelationPath::Computed { .. }) => return None,
             _ => {
                 let indexes = collection.indexes.iter().filter(|index| index.ready);
                 indexes.filter_map(|index| enumerator.covering_candidate(index, fields)).collect()

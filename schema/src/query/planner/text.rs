@@ -84,7 +84,7 @@ impl PathEnumerator<'_> {
 
     /// The union of the indexes of a search's fields; `None` unless each is ready and has an equality on its `per`.
     pub(super) fn searched(&self, search: &Search) -> Option<AccessPath> {
-        if let Some(RelationPath::Links { .. }) = self.requirements.via {
+        if let Some(RelationPath::Links { .. } | RelationPath::Computed { .. }) = self.requirements.via {
             return None;
         }
         let (mut parts, mut covered) = (Vec::new(), Vec::from_iter(0..self.conjuncts.len()));

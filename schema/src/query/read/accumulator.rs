@@ -1,7 +1,7 @@
 //! Accumulators: count, distinct count, sum, minimum and maximum of one field's values.
 
-use super::exact_sum::{DecimalSum, FloatSum};
 use crate::catalog::{Aggregation, Scalar};
+use crate::exact_sum::{DecimalSum, FloatSum};
 use crate::query::aggregate::FieldAggregate;
 use crate::scalar::Representation;
 use crate::{ApiError, Code, TransactionError};

@@ -227,7 +227,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The records that match a filter, with null in those of `fields` that refer to hidden records.
+    /// The records that match a filter. Of `fields`, they have the derived ones, and null in references to hidden records.
     async fn aggregate_inputs(
         &mut self,
         access_path: &AccessPath,
@@ -236,6 +236,9 @@ impl Reader<'_> {
         found: Vec<Record>,
     ) -> Result<Vec<Record>, TransactionError> {
         let mut records = self.matching(filter, found).await?;
+        if !self.view.collection(access_path.collection).derived.is_empty() {
+            Box::pin(self.view.fill_derived(access_path.collection, fields, &mut records)).await?;
+        }
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
         self.view.mask_erased_references(access_path.collection, fields, &mut records)?;
         Ok(records)

@@ -2,9 +2,9 @@
 
 use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
 use crate::TransactionError;
-use crate::filter::Truth;
+use crate::catalog::Statistic;
+use crate::filter::{GroupValues, Truth};
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping};
-use crate::query::having::{GroupValues, Statistic};
 use crate::query::order::ReorderedEnum;
 use crate::query::planner::access_path::Access;
 use crate::query::planner::aggregate::{AggregatePlan, Column};
@@ -360,11 +360,11 @@ fn compared(groups: &Grouping, order: &GroupOrder, one: &AggregateRow, other: &A
         match order.by {
             GroupSortKey::Count => ValueRef::Int(row.count()),
             GroupSortKey::Key(key) => row.keys[key].scalar().expect("keys are scalars"),
-            GroupSortKey::Sum(aggregation) => row.part(aggregation, Statistic::Sum),
+            GroupSortKey::Statistic(aggregation, statistic) => row.part(aggregation, statistic),
         }
     }
     let compare = |one: &AggregateRow, other: &AggregateRow| match order.by {
-        GroupSortKey::Sum(aggregation) => {
+        GroupSortKey::Statistic(aggregation, Statistic::Sum) => {
             one.aggregations[aggregation].sum.compare(&other.aggregations[aggregation].sum)
         }
         GroupSortKey::Key(key) => {
@@ -372,7 +372,7 @@ fn compared(groups: &Grouping, order: &GroupOrder, one: &AggregateRow, other: &A
             ReorderedEnum::rank(reordered, value(order, one))
                 .compare(&ReorderedEnum::rank(reordered, value(order, other)))
         }
-        GroupSortKey::Count => value(order, one).compare(&value(order, other)),
+        GroupSortKey::Count | GroupSortKey::Statistic(..) => value(order, one).compare(&value(order, other)),
     };
     let nulls = if order.nulls_first { Ordering::Less } else { Ordering::Greater };
     match (value(order, one).is_null(), value(order, other).is_null()) {

@@ -143,7 +143,7 @@ impl Reader<'_> {
             Access::SemiJoin { relation, from } => {
                 let mut reader = self.subquery_reader(from);
                 let Some(selected) = Box::pin(reader.matching_ids(from, most)).await? else { return Ok(None) };
-                let ids = reader.semi_join(*relation, from.collection, &selected, access_path.collection).await?;
+                let ids = reader.semi_join(relation, from.collection, &selected, access_path.collection).await?;
                 self.view.screened(access_path.collection, ids).await?
             }
             Access::Intersection(parts) => {
@@ -160,8 +160,8 @@ impl Reader<'_> {
                 }
                 ids
             }
-            Access::Documents { .. } | Access::Links { .. } => {
-                unreachable!("collections are streamed, links belong to a parent")
+            Access::Documents { .. } | Access::Links { .. } | Access::Route(_) => {
+                unreachable!("collections are streamed, links and routes belong to a parent")
             }
         };
         ids.sort_unstable();
@@ -280,15 +280,18 @@ impl Reader<'_> {
 
     async fn semi_join(
         &mut self,
-        relation: SemiJoinRelation,
+        relation: &SemiJoinRelation,
         collection: CollectionId,
         selected: &[DocumentId],
         target: CollectionId,
     ) -> Result<Vec<DocumentId>, TransactionError> {
         let mut ids = BTreeSet::new();
-        for selected in selected.chunks(BATCH) {
+        // One walk from all of them meets each record once.
+        let batch = if let SemiJoinRelation::Route(_) = relation { usize::MAX } else { BATCH };
+        for selected in selected.chunks(batch) {
             self.check_deadline()?;
-            match relation {
+            match *relation {
+                SemiJoinRelation::Route(ref inverse) => ids.extend(self.view.spread(inverse, selected.to_vec()).await?),
                 SemiJoinRelation::Reference(field) => {
                     for record in self.records(collection, selected).await? {
                         if let ValueRef::Uuid(id) = record.document().field(field) {

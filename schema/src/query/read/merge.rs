@@ -1,6 +1,7 @@
 //! Merges sorted pages by their sort keys: those of several collections, index values or indexes.
 
 use super::Reader;
+use super::memory::bytes_of;
 use super::page::Pages;
 use super::selection::Page;
 use crate::TransactionError;
@@ -13,6 +14,15 @@ use vivarium_storage::runtime::{mutant, sometimes};
 
 /// The bytes of an id, which end each sort key.
 const ID_BYTES: usize = size_of::<DocumentId>();
+
+/// Which parts a merge takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Combination {
+    /// All.
+    Union,
+    /// The first that has a record.
+    Coalesce,
+}
 
 /// A page of merged parts.
 pub(crate) struct Merged {
@@ -34,6 +44,35 @@ impl Reader<'_> {
             parts.push(self.root_page(plan, input_outputs(plan.outputs)).await?);
         }
         Ok(merge(parts, false, window))
+    }
+
+    /// As [`Reader::read_merged`], for selects over relations: one page for each of the parents.
+    pub(crate) async fn read_merged_related(
+        &mut self,
+        plans: &[SelectPlan],
+        window: &Window,
+        parents: &[DocumentId],
+        combination: Combination,
+    ) -> Result<Vec<Merged>, TransactionError> {
+        let mut all = Vec::with_capacity(plans.len());
+        for plan in plans {
+            all.push(self.pages_with_depths(plan, input_outputs(plan.outputs), parents).await?.0);
+            self.memory.check(all.iter().map(|pages| bytes_of(&pages.records)).sum())?;
+        }
+        let merged = |parent: usize| {
+            let first = all.iter().position(|pages| pages.pages[parent].count > 0);
+            let part = |(member, pages): (usize, &Pages)| {
+                if combination == Combination::Coalesce && first != Some(member) {
+                    return Pages::default();
+                }
+                let page = pages.pages[parent];
+                let range = page.start..page.start + page.count;
+                let records = pages.records.get(range.clone()).unwrap_or_default().to_vec();
+                Pages { records, keys: pages.keys.get(range).unwrap_or_default().to_vec(), pages: vec![page] }
+            };
+            merge(all.iter().enumerate().map(part).collect(), false, window)
+        };
+        Ok((0..parents.len()).map(merged).collect())
     }
 }
 

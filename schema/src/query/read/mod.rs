@@ -7,7 +7,7 @@ pub(crate) mod batches;
 mod column_groups;
 mod column_page;
 mod cursor_seek;
-mod exact_sum;
+mod followed;
 pub(crate) mod groups;
 mod index_ids;
 pub(crate) mod memory;
@@ -39,6 +39,8 @@ pub use selection::{Page, Selection};
 
 /// Documents per read and filter batch.
 pub(crate) const BATCH: usize = 1_000;
+/// The same where relatives are aggregated: one pass over them then serves many records.
+const AGGREGATING_BATCH: usize = 50_000;
 
 /// Executes select plans for one operation.
 pub struct Reader<'a> {
@@ -66,7 +68,8 @@ impl<'a> Reader<'a> {
         }
         let pages = self.root_page(plan, plan.outputs).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
-        Ok(Selection { pages, ranks: Vec::new(), aggregates: self.aggregates(&plan.aggregates, None, None).await? })
+        let aggregates = self.aggregates(&plan.aggregates, None, None).await?;
+        Ok(Selection { pages, ranks: Vec::new(), depths: Vec::new(), aggregates })
     }
 
     /// Reads a select with `via` for all `parents` at once. The selection has a page for each of them; they may repeat.
@@ -82,11 +85,12 @@ impl<'a> Reader<'a> {
         if let Some(search) = &plan.search {
             return Box::pin(self.ranked(plan, search, Some(parents))).await;
         }
-        let pages = self.related_pages(plan, plan.outputs, parents).await?;
+        let (pages, depths) = self.pages_with_depths(plan, plan.outputs, parents).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
         Ok(Selection {
             pages,
             ranks: Vec::new(),
+            depths,
             aggregates: self.aggregates(&plan.aggregates, Some(parents), None).await?,
         })
     }

@@ -63,7 +63,11 @@ impl OrderedRange {
                     null,
                 })
             }
-            Access::Ids(_) | Access::SemiJoin { .. } | Access::Intersection(_) | Access::Union { .. } => {
+            Access::Ids(_)
+            | Access::Route(_)
+            | Access::SemiJoin { .. }
+            | Access::Intersection(_)
+            | Access::Union { .. } => {
                 unreachable!("these come in no order, or in several streams")
             }
         }

@@ -8,8 +8,9 @@ use super::ordered_range::OrderedRange;
 use super::selection::Page;
 use super::sort::SortKeys;
 use super::top_k::TopK;
-use super::{BATCH, Reader};
+use super::{AGGREGATING_BATCH, BATCH, Reader};
 use crate::TransactionError;
+use crate::filter::Filter;
 use crate::query::order::Order;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
@@ -273,7 +274,7 @@ impl Reader<'_> {
                 let found = SliceRecords { records, skipped, more: false };
                 return Box::pin(self.finish_slice(scan.after(last), access_path, slice, found)).await;
             }
-            batch = (batch * 2).min(BATCH);
+            batch = (batch * 2).min(if batch * 2 > BATCH && filter.aggregates() { AGGREGATING_BATCH } else { BATCH });
         }
     }
 
@@ -387,8 +388,9 @@ impl Reader<'_> {
         top_k: &mut TopK<'_>,
     ) -> Result<(), TransactionError> {
         let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
+        let aggregates = order.aggregates() || access_path.residual.as_ref().is_some_and(Filter::aggregates);
         loop {
-            let rows = stream.next_piece(&mut self.view, BATCH).await?;
+            let rows = stream.next_piece(&mut self.view, if aggregates { AGGREGATING_BATCH } else { BATCH }).await?;
             self.record_step(access_path, rows.len(), None);
             if rows.is_empty() {
                 return Ok(());

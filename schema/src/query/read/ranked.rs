@@ -91,7 +91,8 @@ impl Reader<'_> {
             let place = |parent| pages.pages[distinct.binary_search(parent).expect("every parent is there")];
             pages.pages = parents.iter().map(place).collect();
         }
-        Ok(Selection { pages, ranks, aggregates: self.aggregates(&list.aggregates, parents, Some(&all_hits)).await? })
+        let aggregates = self.aggregates(&list.aggregates, parents, Some(&all_hits)).await?;
+        Ok(Selection { pages, ranks, depths: Vec::new(), aggregates })
     }
 
     /// All records of a search without `near` and parents, with their scores: the best first, and then by id.

@@ -176,7 +176,7 @@ impl Reader<'_> {
     }
 
     /// The page of each parent among these of its related records, which are all read.
-    async fn top_k_pages(
+    pub(super) async fn top_k_pages(
         &mut self,
         list: &SelectPlan,
         related: Vec<Vec<DocumentId>>,
@@ -219,7 +219,7 @@ impl Reader<'_> {
         self.pairs(access_path, related)
     }
 
-    /// For each parent, the ids of the first `each` entries of each of its ranges.
+    /// For each parent, the ids of the first `each` entries of each of its ranges, or all that its route leads to.
     async fn related_ids(
         &mut self,
         access_path: &AccessPath,
@@ -227,6 +227,9 @@ impl Reader<'_> {
         parents: &[DocumentId],
         each: usize,
     ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
+        if let Access::Route(route) = &access_path.access {
+            return self.view.follow(route, parents).await;
+        }
         let mut under = Vec::with_capacity(parents.len());
         let mut all = Vec::with_capacity(parents.len());
         for parent in parents {

@@ -13,6 +13,8 @@ pub struct Selection {
     pub(crate) pages: Pages,
     /// One for each record of a search, and otherwise none.
     pub(crate) ranks: Vec<Rank>,
+    /// One for each record of a `reach`, and otherwise none.
+    pub(crate) depths: Vec<u32>,
     pub(crate) aggregates: Vec<AggregateRows>,
 }
 

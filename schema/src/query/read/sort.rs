@@ -2,7 +2,8 @@
 
 use super::Reader;
 use crate::TransactionError;
-use crate::query::order::{Order, OrderKey, OrderLeaf, OrderStep};
+use crate::filter::Route;
+use crate::query::order::{DerivedKey, DerivedValue, Order, OrderKey, OrderLeaf, OrderStep};
 use crate::view::{IndexRef, Record};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
@@ -26,7 +27,7 @@ impl Reader<'_> {
                         key.encode_field(own_value(record.document(), &embedded, field), bytes);
                     }
                 }
-                None => self.append_related_key(key, records, &mut keys).await?,
+                None => Box::pin(self.append_related_key(key, records, &mut keys)).await?,
             }
         }
         for (record, bytes) in records.iter().zip(&mut keys) {
@@ -65,7 +66,14 @@ impl Reader<'_> {
                     let ids = self.referring(IndexRef::new(index, target), &ids).await?;
                     at = self.fetch_each(target, &ids).await?;
                 }
+                OrderStep::Computed { collection, field, target } => {
+                    let ids = self.leading_to(collection, field, &at).await?;
+                    at = self.fetch_each(target, &ids).await?;
+                }
             }
+        }
+        if let OrderLeaf::Derived(derived) = &key.leaf {
+            return self.append_derived(key, derived, at, keys).await;
         }
         if let OrderLeaf::Count(index) = key.leaf {
             let ids: Vec<Option<DocumentId>> = at.iter().map(|record| Some(record.as_ref()?.id)).collect();
@@ -80,11 +88,51 @@ impl Reader<'_> {
                 OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
                     own_value(record.document(), &embedded, field)
                 }
-                OrderLeaf::Count(_) | OrderLeaf::Score => unreachable!("counts and scores are in no record"),
+                _ => unreachable!("the other values are in no record"),
             });
             key.encode_field(value, bytes);
         }
         Ok(())
+    }
+
+    /// Appends the value of each record, and null where there is none.
+    async fn append_derived(
+        &mut self,
+        key: &OrderKey,
+        derived: &DerivedKey,
+        at: Vec<Option<Record>>,
+        keys: &mut SortKeys,
+    ) -> Result<(), TransactionError> {
+        let exists = Vec::from_iter(at.iter().map(Option::is_some));
+        let records = Vec::from_iter(at.into_iter().flatten());
+        let values = match &derived.value {
+            DerivedValue::Field(derivation) => self.view.derive_all(derivation, &records).await?,
+            DerivedValue::Statistic(fold, statistic) => {
+                self.view.statistics_of_relatives(fold, *statistic, &records).await?
+            }
+        };
+        let mut values = values.iter();
+        for (exists, bytes) in exists.into_iter().zip(keys) {
+            let value = if exists { values.next().and_then(|value| value.scalar()) } else { None };
+            key.encode(value.unwrap_or(ValueRef::Null), bytes);
+        }
+        Ok(())
+    }
+
+    /// The record that a computed relation leads to from each.
+    async fn leading_to(
+        &mut self,
+        collection: CollectionId,
+        field: FieldId,
+        records: &[Option<Record>],
+    ) -> Result<Vec<Option<DocumentId>>, TransactionError> {
+        let (catalog, collection) = (self.view.catalog(), self.view.collection(collection));
+        let field = collection.derived_field(field).expect("a plan is used with its own catalog");
+        let route = self.view.compute(|| Route::of_field(catalog, collection, field))??;
+        let distinct = ascending(records.iter().flatten().map(|record| record.id).collect());
+        let found = self.view.follow(&route, &distinct).await?;
+        let of = |record: &Option<Record>| found[distinct.binary_search(&record.as_ref()?.id).ok()?].first().copied();
+        Ok(records.iter().map(of).collect())
     }
 
     /// The record of each id; every one is read once.
@@ -136,8 +184,8 @@ fn own_steps(key: &OrderKey) -> Option<(Vec<FieldId>, FieldId)> {
         OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
             Some((key.steps.iter().map(embedded).collect::<Option<_>>()?, field))
         }
-        OrderLeaf::Id | OrderLeaf::Count(_) => None,
-        OrderLeaf::Score => unreachable!("a record does not have its score"),
+        OrderLeaf::Id | OrderLeaf::Count(_) | OrderLeaf::Derived(_) => None,
+        OrderLeaf::Score | OrderLeaf::Depth => unreachable!("a record has neither its score nor its depth"),
     }
 }
 

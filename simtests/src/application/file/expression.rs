@@ -10,7 +10,7 @@ use super::variable::{Scope, to_json};
 use serde_json::Value as Json;
 use std::cell::RefCell;
 use vivarium_schema::catalog::{Expression as Tree, Function, Scalar};
-use vivarium_schema::compute::{self, PathTarget, ResolvedPath};
+use vivarium_schema::compute::{self, Origin, PathTarget, ResolvedPath};
 use vivarium_schema::{Input, did_you_mean, scalar};
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
 
@@ -58,7 +58,7 @@ impl Expression {
             let id = u16::try_from(operands.borrow().len()).expect("an expression has at most 1,000 characters");
             let (holds, listed) = (operand.holds, operand.is_list);
             operands.borrow_mut().push(operand);
-            Ok(ResolvedPath { path: vec![FieldId(id)], holds, nullable: true, listed })
+            Ok(ResolvedPath { path: vec![FieldId(id)], holds, nullable: true, listed, origin: Origin::Own })
         };
         let (tree, scalar) = compute::infer(text, &names).map_err(|fragment| {
             let advice = match fragment.split('"').nth(1) {
@@ -141,7 +141,7 @@ impl Expression {
             }
             let value = |json: &Json| match operand.holds {
                 PathTarget::Scalar(of) => scalar::coerce(of, None, &Input::from_json(&mut json.clone())),
-                PathTarget::Embedded | PathTarget::EnumValue(_) => Ok(Value::Bool(true)),
+                _ => Ok(Value::Bool(true)),
             };
             let mut values = found.into_iter().map(value).collect::<Result<Vec<_>, _>>()?;
             let value = if operand.is_list { Value::List(values) } else { values.pop().unwrap_or(Value::Null) };

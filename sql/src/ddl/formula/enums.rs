@@ -1,4 +1,4 @@
-//! Tests of enums in formulas: `state = 'open'` is `state.OPEN`.
+//! Tests of enums in formulas: `state = 'open'` is `state == 'OPEN'`.
 
 use super::super::check::unnested;
 use super::super::default::{Constant, constant};
@@ -22,9 +22,9 @@ impl<'a> Translator<'a> {
                         format!("invalid input value for enum: \"{text}\""),
                     )
                 })?;
-                format!("{field}.{}", value.name)
+                format!("({field} == '{}')", value.name)
             }
-            _ if unnested(left) == unnested(right) => format!("({field}.{0} == {field}.{0})", values[0].name),
+            _ if unnested(left) == unnested(right) => format!("({field} == {field})"),
             _ => return Err(unsupported()),
         };
         match operator {

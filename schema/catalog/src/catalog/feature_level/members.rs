@@ -116,8 +116,8 @@ structs! {
         next_index, conversions, pending, is_restricted
     }
     Collection @ 0 {
-        id, name, singular, plural, description, operations, read_only_id, fields, indexes, index_mappings, checks,
-        rules @ 2, history @ 3, ttl @ 3, sealed @ 6, table, next_field
+        id, name, singular, plural, description, operations, read_only_id, fields, derived @ 9, indexes,
+        index_mappings, checks, rules @ 2, history @ 3, ttl @ 3, sealed @ 6, table, next_field
     }
     Operations @ 0 { get, list, aggregate, create, update, upsert, delete, subscribe }
     AbstractType @ 0 { name, plural, description, interface, fields, members }
@@ -164,6 +164,9 @@ structs! {
     Schedule @ 7 { run, times }
     Searchable @ 8 { language, weight }
     VectorSpace @ 8 { dimensions, metric }
+    Related @ 9 { path, value, aggregate }
+    ComputedRelation @ 9 { branches, abstract_type, filter, order }
+    Branch @ 9 { target, path }
 }
 
 enums! {
@@ -185,13 +188,16 @@ enums! {
     }
     Expression @ 0 {
         Null, Boolean(value), Whole(value), Decimal { digits, scale }, Text(text), Field(path),
-        ListAggregate(aggregate, path), Apply(function, operands)
+        ListAggregate(aggregate, path), Apply(function, operands), Inlined(scalar, precision, inner) @ 9,
+        Related(related) @ 9, Relation(relation) @ 9
     }
+    Path @ 9 { Field(ids), Chain(paths), Reach { step, least, most }, Union(paths), Coalesce(paths) }
     ListAggregate @ 0 { Sum, Average, Least, Greatest, Count, Join(separator) }
     Function @ 0 {
         Add, Subtract, Multiply, Divide, Negate, Concatenate, Equal, NotEqual, Less, LessOrEqual, Greater,
         GreaterOrEqual, And, Or, Not, If, Coalesce, Lower, Upper, Trim, Length, Absolute, Round, Floor, Ceiling,
-        Float @ 9, Real @ 9, RoundToEven @ 9, Decimal @ 9, Text @ 9, ByteLength @ 9
+        Float @ 9, Real @ 9, RoundToEven @ 9, Decimal @ 9, Text @ 9, ByteLength @ 9, Elapsed @ 9, JsonText @ 9,
+        JsonNumber @ 9
     }
     Direction @ 0 { Ascending, Descending }
     ElementKind @ 0 { Value, Trigrams @ 8, Words @ 8, Point @ 8 }

@@ -7,7 +7,10 @@ mod members;
 #[cfg(test)]
 mod tests;
 
-use super::{Catalog, Check, ColumnType, Default, Field, FieldKind, IndexMapping, ReferentialAction, Rule, Times};
+use super::{
+    Catalog, Check, Collection, ColumnType, Default, Expression, Field, FieldKind, Function, IndexMapping,
+    ReferentialAction, Rule, Scalar, Times,
+};
 use crate::Input;
 use crate::sdl::annotation::has_annotation;
 use crate::sdl::{document, extension};
@@ -92,11 +95,6 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand a comment on a constraint.",
     },
     Feature {
-        is_used: computes_from_enum,
-        level: FeatureLevel::EXACT_RESULTS,
-        reason: "Older releases do not understand a test of an enum in a unique index.",
-    },
-    Feature {
         is_used: measures_bytes,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand the length of Bytes.",
@@ -120,6 +118,26 @@ const FEATURES: &[Feature] = &[
         is_used: Catalog::has_files,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases would write and delete a File without its bytes.",
+    },
+    Feature {
+        is_used: |catalog| catalog.collections.iter().any(|each| !each.derived.is_empty()),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases lack computed fields that follow relations.",
+    },
+    Feature {
+        is_used: has_wider_operands,
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases cannot compute a field from another computed field, an enum, JSON or two times, nor \
+                 copy every scalar.",
+    },
+    Feature {
+        is_used: |catalog| {
+            rules_have(catalog, |field, test| {
+                field.is_to_many() && test.field("where").or(test.field("having")).is_some()
+            })
+        },
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases skip a rule that has where or having on a list of records.",
     },
     Feature { is_used: Catalog::is_sealed, level: FeatureLevel::PRIVACY, reason: "Older releases ignore @encrypted." },
     Feature {
@@ -196,19 +214,32 @@ fn has_declaration(field: &Field) -> bool {
         })
 }
 
-fn computes_from_enum(catalog: &Catalog) -> bool {
-    catalog.collections.iter().any(|collection| {
-        let mut read = Vec::new();
-        collection.fields.iter().flat_map(|field| &field.computed).for_each(|it| it.expression.fields(&mut read));
-        read.iter().filter_map(|id| collection.field(*id)).any(|field| matches!(field.kind, FieldKind::Enum(_)))
-    })
-}
-
 fn measures_bytes(catalog: &Catalog) -> bool {
     let has_length: FieldTest = |field, operators| field.is_bytes() && operators.field("length").is_some();
     checks_have(catalog, has_length)
         || rules_have(catalog, has_length)
         || fields(catalog).flat_map(|field| &field.computed).any(|computed| computed.expression.measures_bytes())
+}
+
+fn has_wider_operands(catalog: &Catalog) -> bool {
+    use Function::{Elapsed, JsonNumber, JsonText};
+    let has = |collection: &Collection, field: &Field| {
+        let Some(computed) = &field.computed else { return false };
+        let is_enum = |path: &[vivarium_storage::FieldId]| {
+            collection.field_at(catalog, path).is_some_and(|it| matches!(it.kind, FieldKind::Enum(_)))
+        };
+        let mut is_wider = field.is_text() && field.kind != FieldKind::Scalar(Scalar::String);
+        computed.expression.for_each_part(&mut |part| {
+            is_wider |= match part {
+                Expression::Field(path) | Expression::ListAggregate(_, path) => is_enum(path),
+                other => {
+                    matches!(other, Expression::Inlined(..) | Expression::Apply(Elapsed | JsonText | JsonNumber, _))
+                }
+            };
+        });
+        is_wider
+    };
+    catalog.collections.iter().any(|collection| collection.fields.iter().any(|field| has(collection, field)))
 }
 
 /// Recognises a test by its field and its operators.

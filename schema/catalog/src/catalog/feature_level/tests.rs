@@ -6,6 +6,8 @@ use vivarium_storage::engine::FeatureLevel;
 
 /// The words of the manual for what has no name of its own there.
 const SQL: &str = "declarations of SQL";
+const DERIVED: &str = "`@computed` across relations";
+const OPERANDS: &str = "a computed field that reads another one";
 const NONE: &str = "none of the following";
 
 /// The words of the manual for a feature, and a declaration that has no other feature: see [`catalog`].
@@ -69,10 +71,20 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("a conversion of floats", r#"{ a: Int b: String @computed(expr: "text(float(a))") }"#),
     ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),
     ("the `length` of `Bytes`", r#"{ a: Bytes b: Int @computed(expr: "length(a) + 1") }"#),
+    (DERIVED, r#"{ a: Int up: T b: Int @computed(expr: "up.a") c: [T!]! @computed(expr: "reach(up)") }"#),
+    (OPERANDS, r#"{ a: Int b: Int @computed(expr: "a") c: Int @computed(expr: "b") }"#),
+    (OPERANDS, r#"{ a: DateTime b: Duration @computed(expr: "a - a") }"#),
+    (OPERANDS, r#"{ a: JSON b: String @computed(expr: "text(a.b)") c: Float @computed(expr: "number(a.c)") }"#),
 ];
 
 /// The same where no single member tells: the level follows from a text, or from two members.
 const BY_VALUE: &[(&str, &str)] = &[
+    (OPERANDS, r#"{ a: E b: Boolean @computed(expr: "a == 'A'") } enum E { A }"#),
+    (OPERANDS, r#"{ a: Email b: Email @computed(expr: "a") }"#),
+    (
+        "`where` or `having` on a list in a rule",
+        r#"{ all: [T!]! a: Int @access(to: READ, role: "a", where: { all: { having: { count: { gt: 1 } } } }) }"#,
+    ),
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
     ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),
@@ -82,7 +94,7 @@ const BY_VALUE: &[(&str, &str)] = &[
     ),
     (
         "a partial unique index on an enum",
-        r#"{ a: E b: Boolean @hidden @computed(expr: "a.A", stored: true) } enum E { A }"#,
+        r#"{ a: E b: Boolean @hidden @computed(expr: "a == 'A'", stored: true) } enum E { A }"#,
     ),
     (NONE, "{ a: [Bytes!] @check(expr: { length: { gt: 1 } }) }"),
     ("a check of a reference", "{ up: T } extend type T @check(expr: { up: { isNull: true } })"),

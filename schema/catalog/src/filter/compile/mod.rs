@@ -1,16 +1,16 @@
 //! Compiles an input to a predicate: resolves names, coerces operands to their stored types, and locates errors.
 
+mod having;
 mod operators;
+mod related;
 mod spatial;
 
 use super::Filter;
-use super::comparison::{Operator, Test};
-use super::predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind};
+use super::predicate::{ListTest, Predicate, Quantifier, Relation, RelationKind};
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
 use crate::{ApiError, Code, Input, PathItem};
 use operators::Operand;
-use vivarium_storage::meter;
-use vivarium_storage::{CollectionId, Value};
+use vivarium_storage::CollectionId;
 
 /// The maximum nesting depth, which bounds the stack.
 const DEPTH_MAX: usize = 32;
@@ -129,13 +129,26 @@ impl<'a> Compiler<'a> {
                 let Some(field) = owner.field(name) else {
                     return Err(self.failure(format!("{} has no field \"{name}\".", owner.name())));
                 };
-                if field.search.is_some() { self.searchable(field, value) } else { self.field(field, value) }
+                match owner {
+                    _ if field.search.is_some() => self.searchable(field, value),
+                    Owner::Collection(holder) if field.is_derived() => self.derived(holder, field, value),
+                    Owner::Collection(holder) => self.field(Some(holder), field, value),
+                    Owner::Embedded(_) => self.field(None, field, value),
+                }
             }
         }
     }
 
-    /// The non-empty conditions of a list, if there are any.
     fn predicates(&mut self, owner: &Owner<'_>, input: &Input) -> Compiled<Option<Vec<Predicate>>> {
+        self.each_element(input, |compiler, element| compiler.predicate(owner, element))
+    }
+
+    /// The non-empty conditions of a list, if there are any.
+    fn each_element<T>(
+        &mut self,
+        input: &Input,
+        mut each: impl FnMut(&mut Self, &Input) -> Compiled<Option<T>>,
+    ) -> Compiled<Option<Vec<T>>> {
         let one = std::slice::from_ref(input);
         let list = if let Input::List(list) = input { list.as_slice() } else { one };
         let or = self.path.last() == Some(&PathItem::Name("or".to_owned()));
@@ -147,12 +160,13 @@ impl<'a> Compiler<'a> {
             if *element == Input::Null && self.empty == EmptyConditions::Ignored {
                 continue;
             }
-            parts.extend(self.within(PathItem::Index(at), |compiler| compiler.predicate(owner, element))?);
+            parts.extend(self.within(PathItem::Index(at), |compiler| each(compiler, element))?);
         }
         Ok(Some(parts).filter(|parts| !parts.is_empty()))
     }
 
-    fn field(&mut self, field: &Field, input: &Input) -> Part {
+    /// `holder` is the collection that has the field, if that may be a to-many relation.
+    fn field(&mut self, holder: Option<&Collection>, field: &Field, input: &Input) -> Part {
         let id = field.id;
         match (&field.kind, field.list.is_some()) {
             (FieldKind::Scalar(Scalar::Json), false) => self.json(field, input),
@@ -166,18 +180,11 @@ impl<'a> Compiler<'a> {
                 let embedded = catalog.embedded(*type_id).expect("a catalog resolves its own types");
                 if list { self.elements(field, embedded, input) } else { self.embedded_value(field, embedded, input) }
             }
-            (
-                FieldKind::ToOne { .. }
-                | FieldKind::OneToOne { .. }
-                | FieldKind::OneToMany { .. }
-                | FieldKind::ManyToMany { .. },
-                _,
-            ) => {
-                let (kind, target) = RelationKind::of(field).expect("these fields are relations");
-                if field.is_to_many() {
-                    self.many_related(kind, target, input)
-                } else {
-                    self.one_related(kind, target, input)
+            _ => {
+                let (kind, target) = RelationKind::of(field).expect("the other fields are relations");
+                match holder.filter(|_| field.is_to_many()) {
+                    Some(holder) => self.many_related((holder, field), (kind, target), input),
+                    None => self.one_related(&kind, target, input),
                 }
             }
         }
@@ -224,69 +231,6 @@ impl<'a> Compiler<'a> {
             }))
         })?;
         Ok(all(parts))
-    }
-
-    fn one_related(&mut self, relation: RelationKind, target: CollectionId, input: &Input) -> Part {
-        let collection = self.target(target);
-        let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
-        let mut parts = Vec::new();
-        let mut rest = Vec::new();
-        for (name, value) in fields {
-            if name == "isNull" && collection.field_named(name).is_none() {
-                if *value == Input::Null && self.empty == EmptyConditions::Ignored {
-                    continue;
-                }
-                let absent = self.within_name(name, |compiler| compiler.boolean(value))?;
-                parts.push(Some(self.related(relation, target, Condition::Exists(!absent))));
-            } else {
-                rest.push((name, value));
-            }
-        }
-        if !rest.is_empty() || parts.is_empty() {
-            let copy = |(name, value): (&String, &Input)| {
-                meter::keep(value.bytes());
-                (name.clone(), value.clone())
-            };
-            let without_null_test =
-                (rest.len() < fields.len()).then(|| Input::Object(rest.into_iter().map(copy).collect()));
-            let filter = self.filter(collection, without_null_test.as_ref().unwrap_or(input))?;
-            parts.push(filter.map(|filter| self.related(relation, target, Condition::Matches(Box::new(filter)))));
-        }
-        Ok(all(parts))
-    }
-
-    fn many_related(&mut self, relation: RelationKind, target: CollectionId, input: &Input) -> Part {
-        let collection = self.target(target);
-        let parts = self.each_field(input, |compiler, name, value| {
-            let quantifier = match name {
-                "some" => Quantifier::Some,
-                "every" => Quantifier::Every,
-                "none" => Quantifier::None,
-                "count" => {
-                    let test = compiler.test(&Operand::Scalar(Scalar::Int), value)?;
-                    return Ok(test.map(|test| compiler.related(relation, target, Condition::Count(test))));
-                }
-                _ => return Err(compiler.unknown_operator(name)),
-            };
-            let none = Value::Int(0);
-            let negating = quantifier == Quantifier::None;
-            let filter = compiler.negating(negating, |compiler| compiler.filter(collection, value))?;
-            let condition = match (filter, quantifier) {
-                (Some(filter), _) => Condition::Quantified(quantifier, Box::new(filter)),
-                (None, Quantifier::Every) => return Ok(None),
-                (None, _) if !is_empty(value) => return Ok(None),
-                // `some: {}` and `none: {}` test for existence.
-                (None, Quantifier::Some) => Condition::Count(Test::of(Operator::Greater(none))),
-                (None, Quantifier::None) => Condition::Count(Test::of(Operator::Equal(none))),
-            };
-            Ok(Some(compiler.related(relation, target, condition)))
-        })?;
-        Ok(all(parts))
-    }
-
-    fn related(&mut self, kind: RelationKind, target: CollectionId, condition: Condition) -> Predicate {
-        self.relations.push(Relation { kind, target, condition });
-        Predicate::Related(self.relations.len() - 1)
     }
 
     fn target(&self, target: CollectionId) -> &'a Collection {
@@ -383,16 +327,6 @@ impl<'a> Compiler<'a> {
     }
 }
 
-impl Test {
-    /// Compiles the operators of a query's scalar filter at `path`; `None` if it has none.
-    ///
-    /// # Errors
-    /// As [`Filter::of_query`].
-    pub fn of_query(catalog: &Catalog, scalar: Scalar, input: &Input, path: &[PathItem]) -> Compiled<Option<Test>> {
-        Compiler::new(catalog, EmptyConditions::Ignored, path).test(&Operand::Scalar(scalar), input)
-    }
-}
-
 /// The type that a Where object filters.
 enum Owner<'a> {
     Collection(&'a Collection),
@@ -408,17 +342,15 @@ impl<'a> Owner<'a> {
     }
     /// The hint for a null in place of a field's condition.
     fn instead_of_null(&self, name: &str) -> &'static str {
-        match self.field(name).map(|field| field.kind) {
-            Some(FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. }) => {
-                ", or ask for those that have none with { count: { eq: 0 } }"
-            }
+        match self.field(name) {
+            Some(field) if field.is_to_many() => ", or ask for those that have none with { count: { eq: 0 } }",
             Some(_) => TEST_FOR_NULL,
             None => "",
         }
     }
     fn field(&self, name: &str) -> Option<&'a Field> {
         match self {
-            Owner::Collection(collection) => collection.field_named(name),
+            Owner::Collection(collection) => collection.any_field_named(name),
             Owner::Embedded(embedded) => embedded.fields.iter().find(|field| field.name == name),
         }
     }

@@ -116,13 +116,13 @@ impl Compiler<'_> {
     /// The filter of a field with `@search`: `matches`, beside the operators of its type.
     pub(super) fn searchable(&mut self, field: &Field, input: &Input) -> Part {
         let (Input::Object(members), Some(_)) = (input, input.field("matches")) else {
-            return self.field(field, input);
+            return self.field(None, field, input);
         };
         let (own, others): (Vec<_>, Vec<_>) = members.iter().cloned().partition(|(name, _)| name == "matches");
         let mut parts = Vec::new();
         // The other operators come first, because they are cheaper.
         if others.iter().any(|(name, _)| name != "ignoreCase") {
-            parts.push(self.field(field, &Input::Object(others))?);
+            parts.push(self.field(None, field, &Input::Object(others))?);
         }
         parts.extend(self.each_field(&Input::Object(own), |compiler, _, value| {
             let Input::String(text) = value.source() else {

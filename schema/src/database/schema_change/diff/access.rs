@@ -31,10 +31,10 @@ fn rule_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
         }
         let sentences = compare(None, known.map_or(&[], |known| &known.rules), &collection.rules);
         changes.extend(sentences.map(|sentence| (collection.name.clone(), sentence)));
-        for field in &collection.fields {
+        for field in collection.all_fields() {
             // A field whose values are converted has a new ID.
             let id = next.converted_from(Owner::Collection(collection.id), field.id).unwrap_or(field.id);
-            let old = known.and_then(|known| known.field(id).or_else(|| known.field_named(&field.name)));
+            let old = known.and_then(|known| known.any_field(id).or_else(|| known.any_field_named(&field.name)));
             let before = old.map_or(&[][..], |old| &old.rules);
             let mut sentences = Vec::new();
             if !field.rules.is_empty() {

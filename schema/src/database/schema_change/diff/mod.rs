@@ -2,6 +2,7 @@
 
 pub(super) mod access;
 mod account;
+mod derived;
 mod effect;
 mod encryption;
 mod exposure;
@@ -137,6 +138,7 @@ impl Differ<'_> {
         let before = Owner { name: &known.name, records, fields: &known.fields, checks: &known.checks };
         let after = Owner { name, records, fields: &collection.fields, checks: &collection.checks };
         self.fields(before, after);
+        self.derived_fields(known, collection);
         self.sealing(collection);
         self.indexes(known, collection);
         self.checks(before, after);

@@ -158,15 +158,15 @@ impl Filter {
 impl<'a> Resolver<'a> {
     /// Resolves the rest of the name within the filter of a record or an embedded value.
     fn object(&mut self, shape: Shape<'a>) -> Result<Leaf, HttpError> {
-        let (owner, fields, is_record) = match shape {
-            Shape::Record(collection) => (&collection.name, &collection.fields, true),
-            Shape::Embedded(embedded) => (&embedded.name, &embedded.fields, false),
+        let (owner, fields, derived, is_record) = match shape {
+            Shape::Record(collection) => (&collection.name, &collection.fields, &collection.derived[..], true),
+            Shape::Embedded(embedded) => (&embedded.name, &embedded.fields, &[][..], false),
             Shape::Plain => unreachable!("a plain value has operators, not fields"),
         };
         let Some(name) = self.steps.next().or(is_record.then_some("id")) else {
             return Err(invalid(self.parameter, &format!("must continue with a field of {owner}.")));
         };
-        let queryable = || fields.iter().filter(|field| field.is_queryable());
+        let queryable = || fields.iter().chain(derived).filter(|field| field.is_queryable());
         match queryable().find(|field| field.name == name) {
             Some(field) => self.field(field),
             None if name == "id" && is_record => {
@@ -200,7 +200,7 @@ impl<'a> Resolver<'a> {
                     self.object(shape)
                 }
                 Some("count") => self.count("count"),
-                Some("isNull") if field.list.is_some() => self.operand("isNull", Scalar::Boolean),
+                Some("isNull") if !field.is_to_many() => self.operand("isNull", Scalar::Boolean),
                 _ => Err(invalid(
                     self.parameter,
                     &format!("must follow {} with some, every, none or count.", field.name),
@@ -285,7 +285,8 @@ fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Valu
 
 /// Whether `search` is the search of the collection's lists, and no filter.
 pub fn takes_search(collection: &Collection) -> bool {
-    collection.searchable_fields().next().is_some() && !collection.field_named(SEARCH).is_some_and(Field::is_queryable)
+    collection.searchable_fields().next().is_some()
+        && !collection.any_field_named(SEARCH).is_some_and(Field::is_queryable)
 }
 
 /// The operators of a plain field.

@@ -70,6 +70,7 @@ impl Converter<'_> {
     pub fn whole(self, mut body: Object, write: Write) -> Result<Object, HttpError> {
         body.shift_remove("_meta");
         self.drop_server_set(&self.collection.fields, &mut body, write);
+        self.drop_server_set(&self.collection.derived, &mut body, write);
         self.record(&mut body, write)?;
         if write == Write::Create {
             return Ok(body);

@@ -3,7 +3,7 @@
 //! Invariant: the text contains only names from the catalog, in catalog order, so equal requests share one cached plan.
 
 use super::parameters::{invalid, steps};
-use super::shape::Shape;
+use super::shape::{Shape, served_fields};
 use crate::http::response::HttpError;
 use std::collections::BTreeMap;
 use vivarium_schema::catalog::{Collection, Field};
@@ -80,10 +80,10 @@ impl Paths<'_> {
 
 impl Writer<'_> {
     fn record(&mut self, collection: &Collection, paths: &Paths<'_>) -> Result<(), HttpError> {
-        paths.check(&collection.name, readable(&collection.fields).chain(["id", "_meta"]))?;
+        paths.check(&collection.name, readable(served_fields(collection)).chain(["id", "_meta"]))?;
         paths.check_ends("id")?;
         self.text.push_str("id");
-        self.fields(&collection.fields, paths, paths.has_star())?;
+        self.fields(&mut served_fields(collection), paths, paths.has_star())?;
         let Some(meta) = paths.below.get("_meta") else { return Ok(()) };
         meta.check("_meta", META_FIELDS.into_iter())?;
         self.text.push_str(" _meta {");
@@ -96,8 +96,13 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn fields(&mut self, fields: &[Field], paths: &Paths<'_>, with_usual: bool) -> Result<(), HttpError> {
-        for field in fields.iter().filter(|field| !field.hidden) {
+    fn fields(
+        &mut self,
+        fields: &mut dyn Iterator<Item = &Field>,
+        paths: &Paths<'_>,
+        with_usual: bool,
+    ) -> Result<(), HttpError> {
+        for field in fields.filter(|field| !field.hidden) {
             let (named, as_usual) = (paths.below.get(field.name.as_str()), with_usual && field.is_shown_by_default());
             if named.is_none() && !as_usual {
                 continue;
@@ -110,9 +115,9 @@ impl Writer<'_> {
             match Shape::of(self.catalog, field) {
                 Shape::Plain => paths.check_ends(&field.name)?,
                 Shape::Embedded(embedded) => {
-                    below.check(&embedded.name, readable(&embedded.fields))?;
+                    below.check(&embedded.name, readable(embedded.fields.iter()))?;
                     self.text.push_str(" {");
-                    self.fields(&embedded.fields, below, as_usual || below.ends || below.has_star())?;
+                    self.fields(&mut embedded.fields.iter(), below, as_usual || below.ends || below.has_star())?;
                     self.text.push_str(" }");
                 }
                 Shape::Record(target) => self.relation(field, target, below, named.is_some())?,
@@ -143,6 +148,6 @@ impl Writer<'_> {
     }
 }
 
-fn readable(fields: &[Field]) -> impl Iterator<Item = &str> + Clone {
-    fields.iter().filter(|field| !field.hidden).map(|field| field.name.as_str())
+fn readable<'f>(fields: impl Iterator<Item = &'f Field> + Clone) -> impl Iterator<Item = &'f str> + Clone {
+    fields.filter(|field| !field.hidden).map(|field| field.name.as_str())
 }

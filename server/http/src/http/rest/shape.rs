@@ -57,15 +57,18 @@ impl Offers {
     }
 }
 
+/// The fields of a collection, derived ones included. REST has no interfaces and unions.
+pub fn served_fields(collection: &Collection) -> impl Iterator<Item = &Field> + Clone {
+    collection.all_fields().filter(|field| field.abstract_type().is_none())
+}
+
 /// The relations that have a path below a record, each with the collection that it leads to.
 pub fn listed_relations<'a>(
     catalog: &'a Catalog,
     collection: &'a Collection,
 ) -> impl Iterator<Item = (&'a Field, &'a Collection)> {
     let is_listed = |field: &&Field| collection.operations.get && field.is_to_many() && !field.hidden;
-    collection
-        .fields
-        .iter()
+    served_fields(collection)
         .filter(is_listed)
         .filter_map(|field| Some((field, catalog.collection(field.relation()?.0)?)))
 }

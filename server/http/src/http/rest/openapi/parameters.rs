@@ -61,7 +61,7 @@ pub fn search(collection: &Collection) -> Vec<Value> {
 /// The filters of a collection's own fields, and of those of its embedded values, one level deep.
 pub fn filters<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> Vec<Value> {
     let mut filters = with_operators("id", &operators(Scalar::Id), &scalar(Scalar::Id));
-    for field in collection.fields.iter().filter(|field| field.is_queryable()) {
+    for field in collection.all_fields().filter(|field| field.is_queryable()) {
         let (name, first) = (&field.name, filters.len());
         match Shape::of(schemas.catalog, field) {
             Shape::Plain => filters.extend(plain(schemas, name, field)),

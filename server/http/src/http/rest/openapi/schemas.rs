@@ -3,7 +3,7 @@
 
 use super::{deprecated, described};
 use crate::http::rest::input::{Write, is_reset};
-use crate::http::rest::shape::{Shape, is_server_set};
+use crate::http::rest::shape::{Shape, is_server_set, served_fields};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use vivarium_schema::Catalog;
@@ -92,13 +92,13 @@ impl<'a> Schemas<'a> {
         match component {
             Component::Record(collection) => {
                 let mut record = Object::with_id().requiring("id");
-                self.add_outputs(&mut record, &collection.fields);
+                self.add_outputs(&mut record, served_fields(collection));
                 record.properties.insert("_meta".into(), reference("RecordMeta"));
                 described(record.open(), collection.description.as_deref())
             }
             Component::Value(embedded) => {
                 let mut value = Object::default();
-                self.add_outputs(&mut value, &embedded.fields);
+                self.add_outputs(&mut value, embedded.fields.iter());
                 described(value.open(), embedded.description.as_deref())
             }
             Component::Page(collection) => {
@@ -134,8 +134,8 @@ impl<'a> Schemas<'a> {
         }
     }
 
-    fn add_outputs(&mut self, object: &mut Object, fields: &'a [Field]) {
-        for field in fields.iter().filter(|field| !field.hidden) {
+    fn add_outputs(&mut self, object: &mut Object, fields: impl Iterator<Item = &'a Field>) {
+        for field in fields.filter(|field| !field.hidden) {
             let schema = self.output(field);
             object.add(field, schema);
         }

@@ -1,13 +1,15 @@
-//! `HAVING`: a predicate over the aggregates of a group.
+//! `having`: a predicate over the aggregates of a group, or of a record's relatives.
 //!
-//! As in filters, a comparison with null is unknown, and only groups for which the predicate is true are returned.
+//! As in filters, a comparison with null is unknown, and only true matches.
 
-use crate::filter::{Test, Truth};
-use vivarium_storage::ValueRef;
+use super::{CONDITION_STEPS, Test, Truth};
+use crate::catalog::Statistic;
+use vivarium_storage::{ValueRef, meter};
 
 /// A compiled `having`.
-#[derive(Debug)]
-pub(crate) enum Having {
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "the fields are described with their variants")]
+pub enum Having {
     All(Vec<Having>),
     Any(Vec<Having>),
     Not(Box<Having>),
@@ -21,17 +23,8 @@ pub(crate) enum Having {
     },
 }
 
-/// The statistic that is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Statistic {
-    Sum,
-    Average,
-    Min,
-    Max,
-}
-
 /// A group, as `having` sees it.
-pub(crate) trait GroupValues {
+pub trait GroupValues {
     /// Its record count.
     fn count(&self) -> i64;
     /// One statistic of an aggregation.
@@ -40,7 +33,8 @@ pub(crate) trait GroupValues {
 
 impl Having {
     /// Evaluates the predicate for a group.
-    pub(crate) fn truth(&self, group: &impl GroupValues) -> Truth {
+    pub fn truth(&self, group: &dyn GroupValues) -> Truth {
+        meter::charge(CONDITION_STEPS);
         match self {
             Having::All(parts) => parts.iter().fold(Truth::True, |truth, part| truth.and(part.truth(group))),
             Having::Any(parts) => parts.iter().fold(Truth::False, |truth, part| truth.or(part.truth(group))),
