@@ -19,6 +19,7 @@ from harness.process import CORES, idle_seconds, output
 from . import (
     access,
     clusters,
+    ddl,
     dead_rows,
     encryption,
     functions,
@@ -88,6 +89,7 @@ PARTS = {
     "search_growth": search.growth,
     "large_node": large_node.measure,
     "elections": large_node.elections,
+    "ddl": ddl.measure,
     "dead_rows": dead_rows.measure,
     "live": live.measure,
     "shards": shards.measure,
