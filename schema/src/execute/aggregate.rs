@@ -1,8 +1,9 @@
-//! The aggregates of a connection, with the records that their group keys refer to.
+//! The aggregates of a connection, with the records of their groups and those that group keys refer to.
 
 use super::level::{Level, Resolver};
 use crate::TransactionError;
 use crate::plan::aggregate::AggregateNode;
+use crate::plan::tree::RecordPlan;
 use crate::query::AggregateRow;
 use crate::query::read::selection::AggregateRows;
 use vivarium_storage::{DocumentId, Value};
@@ -17,6 +18,8 @@ pub(crate) struct AggregateLevel {
     pub(crate) totals: Vec<usize>,
     /// The records that group keys refer to, for each selection of them.
     pub(crate) relations: Vec<Level>,
+    /// The nodes of all groups, for each selection of them.
+    pub(crate) nodes: Vec<Level>,
 }
 
 impl Resolver<'_> {
@@ -28,7 +31,21 @@ impl Resolver<'_> {
         let AggregateRows { of, aggregated, totals } = rows;
         self.reader.record_step(node, aggregated.iter().map(Vec::len).sum(), None);
         let relations = self.aggregate_relations(node, &aggregated).await?;
-        Ok(AggregateLevel { of, aggregated, totals, relations })
+        let mut nodes = Vec::with_capacity(node.nodes.len());
+        for (nth, record) in node.nodes.iter().enumerate() {
+            let ids = aggregated.iter().flatten().flat_map(|row| &row.nodes[nth]).copied().collect();
+            nodes.push(self.level_of_ids(record, ids).await?);
+        }
+        Ok(AggregateLevel { of, aggregated, totals, relations, nodes })
+    }
+
+    /// Reads each of some records once, and the selections below them.
+    async fn level_of_ids(&mut self, plan: &RecordPlan, mut ids: Vec<DocumentId>) -> Result<Level, TransactionError> {
+        ids.sort_unstable();
+        ids.dedup();
+        let found = self.reader.records(plan.collection, &ids).await?;
+        // Boxed, because the plan is recursive.
+        Box::pin(self.level(plan, found)).await
     }
 
     /// Reads the records that group keys refer to, and the selections below them.
@@ -45,12 +62,8 @@ impl Resolver<'_> {
                 Some(Value::Uuid(id)) => Some(*id),
                 _ => None,
             };
-            let mut ids: Vec<DocumentId> = aggregated.iter().flatten().filter_map(referred).collect();
-            ids.sort_unstable();
-            ids.dedup();
-            let found = self.reader.records(relation.record.collection, &ids).await?;
-            // Boxed, because the plan is recursive.
-            levels.push(Box::pin(self.level(&relation.record, found)).await?);
+            let ids = aggregated.iter().flatten().filter_map(referred).collect();
+            levels.push(self.level_of_ids(&relation.record, ids).await?);
         }
         Ok(levels)
     }

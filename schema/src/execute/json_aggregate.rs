@@ -48,6 +48,11 @@ impl JsonWriter<'_> {
                 GroupField::Typename(name) => out.raw(name),
                 GroupField::Key(fields) => out.key(plan, fields, level, row),
                 GroupField::Aggregate(fields) => out.aggregated(plan, fields, row),
+                GroupField::Nodes(nth) => {
+                    let (record, level) = (&plan.nodes[*nth], &level.nodes[*nth]);
+                    let places = row.nodes[*nth].iter().filter_map(|id| level.place(*id));
+                    out.list(places, |out, at| out.record(record, &level.records[at], &level.children, at))
+                }
             })
         })
     }
@@ -104,6 +109,9 @@ impl JsonWriter<'_> {
                     AggregationField::CountDistinct => out.number(result.distinct),
                     AggregationField::Sum => out.total("sum", aggregation.sum(), &result.sum, field),
                     AggregationField::Average => out.total("average", aggregation.average(), &result.average, field),
+                    AggregationField::Deviation => {
+                        out.total("standard deviation", Some(Scalar::Float), &result.deviation, field)
+                    }
                     AggregationField::Min => {
                         out.scalar(aggregation.extreme(), result.extremes.as_ref().map(|it| &it.0))
                     }

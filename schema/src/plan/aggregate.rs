@@ -19,6 +19,15 @@ pub(crate) struct AggregateNode {
     pub(crate) slot: usize,
     /// The selections over records that group keys refer to.
     pub(crate) relations: Vec<RelationPlan>,
+    /// The selections of the groups' own records, in the order of [`GroupTemplates::nodes`].
+    pub(crate) nodes: Vec<RecordPlan>,
+}
+
+impl AggregateNode {
+    /// An aggregate that selects no records.
+    pub(super) fn new(slot: usize) -> AggregateNode {
+        AggregateNode { slot, relations: Vec::new(), nodes: Vec::new() }
+    }
 }
 
 /// A selection over the records that a key of groups refers to.
@@ -51,12 +60,21 @@ pub(crate) struct AggregateSlot {
 #[derive(Debug)]
 pub(crate) struct GroupTemplates {
     pub(crate) by: Template,
+    pub(crate) time_zone: Option<Template>,
     pub(crate) having: Option<Template>,
     pub(crate) order: Option<Template>,
     pub(crate) first: Option<Template>,
     pub(crate) offset: Option<Template>,
     /// The groups are only counted.
     pub(crate) is_count: bool,
+    pub(crate) nodes: Vec<NodesTemplates>,
+}
+
+/// The arguments of a group's `nodes`.
+#[derive(Debug)]
+pub(crate) struct NodesTemplates {
+    pub(crate) order: Option<Template>,
+    pub(crate) first: Option<Template>,
 }
 
 /// A field of an aggregate.
@@ -75,6 +93,7 @@ pub(crate) enum AggregationField {
     CountDistinct,
     Sum,
     Average,
+    Deviation,
     Min,
     Max,
 }
@@ -85,6 +104,8 @@ pub(crate) enum GroupField {
     Typename(Box<[u8]>),
     Key(Vec<Selected<KeyField>>),
     Aggregate(Vec<Selected<AggregateField>>),
+    /// An index into [`AggregateNode::nodes`].
+    Nodes(usize),
 }
 
 /// A field of a group's key.
@@ -118,6 +139,7 @@ impl RequiredStatistics {
             AggregationField::Typename | AggregationField::Count => {}
             AggregationField::CountDistinct => self.distinct = true,
             AggregationField::Sum | AggregationField::Average => self.sum = true,
+            AggregationField::Deviation => self.deviation = true,
             AggregationField::Min | AggregationField::Max => self.extremes = true,
         }
     }
@@ -160,6 +182,7 @@ impl<'d> Builder<'d> {
             "countDistinct" => Some(AggregationField::CountDistinct),
             "sum" => Some(AggregationField::Sum),
             "avg" => Some(AggregationField::Average),
+            "stddev" => Some(AggregationField::Deviation),
             "min" => Some(AggregationField::Min),
             "max" => Some(AggregationField::Max),
             _ => None,
@@ -177,23 +200,26 @@ impl<'d> Builder<'d> {
         let argument = |name| self.argument(arguments, name);
         let groups = GroupTemplates {
             by: argument("by").expect("by is required"),
+            time_zone: argument("timeZone"),
             having: argument("having"),
             order: argument("orderBy"),
             // The default is applied at binding, where the page limit may lower it.
             first: self.given(arguments, "first"),
             offset: argument("offset"),
             is_count: false,
+            nodes: Vec::new(),
         };
         let place = (field.key, location(self.lines, field));
         let slot = self.aggregate_slot(list, place, Vec::new(), Some(groups));
         self.within.push(slot);
-        let (mut aggregations, mut relations) = (Vec::new(), Vec::new());
+        let (mut aggregations, mut node) = (Vec::new(), AggregateNode::new(slot));
         let collected = self.collect(&collection.group_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
             let kind = match field.name() {
                 "__typename" => GroupField::Typename(json_string(&collection.group_type())),
-                "key" => GroupField::Key(self.key_fields(field, collection, &mut relations)?),
+                "key" => GroupField::Key(self.key_fields(field, collection, &mut node.relations)?),
+                "nodes" => self.group_nodes(field, collection, &mut node)?,
                 "aggregate" => GroupField::Aggregate(self.aggregate(field, collection, &mut aggregations)?),
                 _ => return Err(unplanned(field.field())),
             };
@@ -203,16 +229,37 @@ impl<'d> Builder<'d> {
         if let Slot::Aggregate(aggregate) = &mut self.slots[slot] {
             aggregate.aggregations = aggregations;
         }
-        Ok((AggregateNode { slot, relations }, fields))
+        Ok((node, fields))
+    }
+
+    /// Plans a group's `nodes`.
+    fn group_nodes(
+        &mut self,
+        field: &CollectedField<'d>,
+        collection: &'d Collection,
+        node: &mut AggregateNode,
+    ) -> Result<GroupField, ApiError> {
+        let [order, first] = ["orderBy", "first"].map(|name| self.argument(field.field(), name));
+        if let Slot::Aggregate(aggregate) = &mut self.slots[node.slot]
+            && let Some(groups) = &mut aggregate.groups
+        {
+            groups.nodes.push(NodesTemplates { order, first });
+        }
+        let nth = node.nodes.len();
+        let slot = self.slot(Slot::GroupNodes { groups: node.slot, nth });
+        self.within.push(slot);
+        node.nodes.push(self.record(collection, &field.selections())?);
+        self.within.pop();
+        Ok(GroupField::Nodes(nth))
     }
 
     /// Plans `groupCount`, as an empty page of groups.
     pub(super) fn group_count(&mut self, field: &CollectedField<'d>, list: usize) -> AggregateNode {
-        let [by, having] = ["by", "having"].map(|name| self.argument(field.field(), name));
-        let by = by.expect("by is required");
-        let groups = GroupTemplates { by, having, order: None, first: None, offset: None, is_count: true };
+        let [by, time_zone, having] = ["by", "timeZone", "having"].map(|name| self.argument(field.field(), name));
+        let (by, nodes) = (by.expect("by is required"), Vec::new());
+        let groups = GroupTemplates { by, time_zone, having, order: None, first: None, offset: None, is_count: true, nodes };
         let place = (field.key, location(self.lines, field));
-        AggregateNode { slot: self.aggregate_slot(list, place, Vec::new(), Some(groups)), relations: Vec::new() }
+        AggregateNode::new(self.aggregate_slot(list, place, Vec::new(), Some(groups)))
     }
 
     /// Adds the slot of an aggregate over a list.

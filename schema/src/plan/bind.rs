@@ -108,6 +108,10 @@ impl Binder<'_> {
                 self.check_aggregate(slot, &earlier[slot.list], warnings).map_err(at(slot.location))?;
                 BoundSlot::Aggregate { list: slot.list, position: slot.position }
             }
+            Slot::GroupNodes { groups, .. } => {
+                let Slot::Aggregate(slot) = &plan.slots[*groups] else { unreachable!("the plan numbers its slots") };
+                BoundSlot::Aggregate { list: slot.list, position: slot.position }
+            }
             Slot::AbstractType(slots) => {
                 BoundSlot::AbstractType(Box::new(self.abstract_type(slots, warnings).map_err(at(slots[0].location))?))
             }

@@ -67,6 +67,14 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
                 let parents = within(lists[0].within).all;
                 Cardinality { all: parents.saturating_mul(merged.window.count as u64), times: parents }
             }
+            (Slot::GroupNodes { groups, nth }, _) => {
+                let Slot::Aggregate(of) = &plan.slots[*groups] else { unreachable!("the plan numbers its slots") };
+                let first = slots[of.list].selects()[0].aggregates[of.position].nodes()[*nth].first;
+                let parents = within(of.within).all;
+                // A record is in one group of each parent.
+                let most = sizes.map_or(u64::MAX, |sizes| parents.saturating_mul(sizes.records[&of.collection]));
+                Cardinality { all: amounts[*groups].all.saturating_mul(first as u64).min(most), times: parents }
+            }
             (_, BoundSlot::AbstractType(abstract_type)) => one_by_one(abstract_type.window.count),
             // A bulk write reads one record more than it may change.
             (_, BoundSlot::List(list)) => one_by_one(list.window.count + 1),

@@ -6,7 +6,7 @@ use super::change::{ChangeField, ChangePlan};
 use super::kv::BoundKv;
 use super::plan_node::{Estimate, PlanNode};
 use super::tree::*;
-use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::catalog::{Catalog, Collection, FieldKind, RANDOM_KEY};
 use crate::counted;
 use crate::kv::{Change, Operation};
 use crate::query::order::{OrderLeaf, OrderStep};
@@ -227,6 +227,10 @@ impl Explainer<'_> {
         }
         bound.ends.iter().for_each(|end| self.selects().list(end, &mut node.children));
         node.children.extend(aggregate.relations.iter().flat_map(|relation| self.below(&relation.record)));
+        for (nodes, record) in bound.nodes().iter().zip(&aggregate.nodes) {
+            let order = self.selects().order(collection, &nodes.order);
+            node.children.push(self.record("Sort", format!("first {} of each group by {order}", nodes.first), record));
+        }
         node
     }
 
@@ -429,6 +433,7 @@ impl SelectExplainer<'_> {
                     &field.expect("an order leads along fields").name
                 }
                 OrderLeaf::Id => "id",
+                OrderLeaf::Random(_) => RANDOM_KEY,
                 OrderLeaf::Count(_) => "count",
                 OrderLeaf::Score => "score",
                 OrderLeaf::Derived(ref derived) => &derived.name,

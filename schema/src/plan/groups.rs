@@ -1,16 +1,17 @@
-//! Binds the arguments of `groups`: keys, `having`, order and page.
+//! Binds the arguments of `groups`: keys, time zone, `having`, order, page and nodes.
 
-use super::Limits;
-use super::aggregate::{AggregateSlot, GroupTemplates};
+use super::{Limits, order_by};
+use super::aggregate::{AggregateSlot, GroupTemplates, NodesTemplates};
 use super::template::Template;
 use super::variables::Variables;
+use crate::catalog::limits::GROUP_NODES_DEFAULT;
 use crate::catalog::{Catalog, Collection, Field, KeyForm, Statistic};
 use crate::error::bad_input;
 use crate::filter::Having;
 use crate::query::RequiredStatistics;
-use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
+use crate::query::aggregate::{FieldAggregate, GroupKey, GroupNodes, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
 use crate::query::order::ReorderedEnum;
-use crate::scalar::Bucket;
+use crate::scalar::{Bucket, Zone};
 use crate::{ApiError, Code, Input, PathItem};
 use std::borrow::Cow;
 use vivarium_storage::key::Direction;
@@ -37,7 +38,9 @@ impl GroupBinder<'_> {
         templates: &GroupTemplates,
         aggregations: &mut Vec<FieldAggregate>,
     ) -> Result<(Vec<GroupKey>, Grouping), ApiError> {
-        let keys = self.keys(&templates.by)?;
+        let mut keys = self.keys(&templates.by)?;
+        let zone = self.zone(templates.time_zone.as_ref())?;
+        keys.iter_mut().for_each(|key| key.zone.clone_from(&zone));
         let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)).as_deref() {
             None | Some(Input::Null) => None,
             Some(input) => Having::of_query(self.catalog, self.collection, input, &mut |field, it| {
@@ -68,7 +71,31 @@ impl GroupBinder<'_> {
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
         let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.any_field(key.field)?.kind);
         let reordered = keys.iter().map(reordered).collect();
-        Ok((keys, Grouping { having, order, reordered, first, has_default_size, offset, is_paged: true }))
+        let nodes = templates.nodes.iter().map(|nodes| self.nodes(nodes)).collect::<Result<_, _>>()?;
+        Ok((keys, Grouping { having, order, reordered, first, has_default_size, offset, is_paged: true, nodes }))
+    }
+
+    fn zone(&self, template: Option<&Template>) -> Result<Option<Zone>, ApiError> {
+        let given = template.and_then(|template| template.bind(self.variables));
+        let Some(Input::String(text)) = given.as_deref().map(Input::source) else { return Ok(None) };
+        let unknown = || {
+            let found = crate::scalar::found(&Input::String(text.clone()));
+            let message = format!("There is no time zone {found}: give an IANA name, such as \"Europe/Berlin\".");
+            bad_input(&message, &[name("timeZone")])
+        };
+        Zone::named(text).map(Some).ok_or_else(unknown)
+    }
+
+    fn nodes(&self, templates: &NodesTemplates) -> Result<GroupNodes, ApiError> {
+        let first = self.number("first", templates.first.as_ref())?;
+        let first = first.map_or(GROUP_NODES_DEFAULT, |first| usize::try_from(first).unwrap_or(usize::MAX));
+        let limit = self.limits.page_max;
+        if first > limit {
+            let message = format!("A group lists at most {limit} nodes (limits.page_max): ask for fewer.");
+            return Err(ApiError::new(Code::PageTooLarge, message).with("limit", limit).with("inputPath", vec!["first"]));
+        }
+        let order = templates.order.as_ref().and_then(|order| order.bind(self.variables));
+        Ok(GroupNodes { order: order_by::compile(self.catalog, self.collection, order.as_deref())?, first })
     }
 
     /// An argument whose variables all have values; `None` if it is absent or null.

@@ -61,6 +61,12 @@ impl<'d> Hints<'d> {
                 " Give a list to sort by several: [{ ...: ASC }, { ...: DESC }].".to_owned()
             }
             [given] if says("cannot find fragment") => did_you_mean(given, self.fragments()),
+            ["@defer"] if says("cannot find directive") => {
+                " A response comes in one piece: send the slow part as a second query.".to_owned()
+            }
+            ["@stream"] if says("cannot find directive") => {
+                " A response comes in one piece: read a long list page by page, with first and after.".to_owned()
+            }
             [given] if says("cannot find directive") => {
                 let known = schema.directive_definitions.keys().map(Name::as_str);
                 did_you_mean(given.trim_start_matches('@'), known)

@@ -1,6 +1,6 @@
 //! The `orderBy` argument, compiled to an [`Order`].
 
-use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, RANDOM_KEY};
 use crate::filter::{Derivation, Filter, Fold, Measure, Route};
 use crate::query::Order;
 use crate::query::order::{DerivedKey, DerivedValue, OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
@@ -67,6 +67,7 @@ impl<'a> Compiler<'a> {
         }
         let fields = match &owner {
             Owner::Collection(_) if name == "id" => return self.leaf(OrderLeaf::Id, true, value),
+            Owner::Collection(_) if name == RANDOM_KEY => return self.random(value),
             Owner::Collection(collection) => &collection.fields,
             Owner::Fields(fields) => *fields,
         };
@@ -160,6 +161,13 @@ impl<'a> Compiler<'a> {
         let key = DerivedKey { value, name: format!("{}.{name}", list.name), identity };
         self.path.push(PathItem::Name(name.clone()));
         self.leaf(OrderLeaf::Derived(Arc::new(key)), statistic.is_none(), direction)
+    }
+
+    fn random(&mut self, seed: &Input) -> Result<OrderKey, ApiError> {
+        let Input::Int(seed) = seed.source() else {
+            return Err(failure(&self.path, "Give a whole number as the seed.".to_owned()));
+        };
+        self.leaf(OrderLeaf::Random(*seed), true, &Input::Enum("ASC".to_owned()))
     }
 
     fn distance(&mut self, fields: &[Field], input: &Input) -> Result<OrderKey, ApiError> {

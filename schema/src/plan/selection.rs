@@ -288,7 +288,7 @@ impl<'d> Builder<'d> {
                     let aggregate = *ungrouped.get_or_insert_with(|| {
                         let place = (field.key, location(self.lines, field));
                         let slot = self.aggregate_slot(slot, place, Vec::new(), None);
-                        push(aggregates, AggregateNode { slot, relations: Vec::new() })
+                        push(aggregates, AggregateNode::new(slot))
                     });
                     let mut aggregations = self.take_aggregations(aggregates[aggregate].slot);
                     let fields = self.aggregate(field, collection, &mut aggregations)?;

@@ -91,6 +91,11 @@ pub(crate) enum Slot {
     List(Box<ListSlot>),
     /// An aggregate over the records of a connection.
     Aggregate(Box<AggregateSlot>),
+    /// One selection of the records of the groups in another slot, which has its arguments. It counts for the cost.
+    GroupNodes {
+        groups: usize,
+        nth: usize,
+    },
     /// The same arguments for each member of an interface or union.
     AbstractType(Vec<ListSlot>),
     /// `where:` and `maxAffected:` of a bulk write.

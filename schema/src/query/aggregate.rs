@@ -1,8 +1,9 @@
 //! The aggregates of a select: statistics of fields, over all matching records or by group.
 
+use super::order::Order;
 use crate::catalog::{Aggregation, Field, FieldKind, Scalar, Statistic};
 use crate::filter::Having;
-use crate::scalar::Bucket;
+use crate::scalar::{Bucket, Zone};
 use vivarium_storage::FieldId;
 use vivarium_storage::key::Direction;
 
@@ -26,6 +27,8 @@ pub struct RequiredStatistics {
     pub sum: bool,
     /// Minimum and maximum.
     pub extremes: bool,
+    /// The standard deviation.
+    pub deviation: bool,
 }
 
 impl Aggregate {
@@ -42,6 +45,7 @@ impl Aggregate {
             has_default_size: false,
             offset: 0,
             is_paged: true,
+            nodes: Vec::new(),
         });
         Some(Aggregate { aggregations: Vec::new(), keys, groups, is_uncounted: false })
     }
@@ -54,8 +58,9 @@ impl Aggregate {
     /// Adds statistics of a field and returns their position in each row. `None` if the field's type does not have them.
     pub fn add(&mut self, field: &Field, wants: RequiredStatistics) -> Option<usize> {
         let added = FieldAggregate { wants, ..FieldAggregate::of(field)? };
-        let is_supported =
-            (!wants.sum || added.aggregation.sum().is_some()) && (!wants.extremes || added.scalar().is_some());
+        let is_supported = (!wants.sum || added.aggregation.sum().is_some())
+            && (!wants.extremes || added.scalar().is_some())
+            && (!wants.deviation || added.aggregation.is_number());
         is_supported.then(|| add_field_aggregate(&mut self.aggregations, added))
     }
 }
@@ -108,6 +113,7 @@ pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted
         wants.distinct |= wanted.wants.distinct;
         wants.sum |= wanted.wants.sum;
         wants.extremes |= wanted.wants.extremes;
+        wants.deviation |= wanted.wants.deviation;
         return at;
     }
     aggregations.push(wanted);
@@ -119,6 +125,8 @@ pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted
 pub(crate) struct GroupKey {
     pub(crate) field: FieldId,
     pub(crate) bucket: Option<Bucket>,
+    /// The zone of the buckets of instants; `None` for UTC.
+    pub(crate) zone: Option<Zone>,
     /// The key's type, if it is a scalar.
     pub(crate) scalar: Option<Scalar>,
     pub(crate) scale: Option<u32>,
@@ -137,6 +145,15 @@ pub(crate) struct Grouping {
     pub(crate) offset: usize,
     /// If not, all groups are returned in the order in which they were met, and more than `first` are an error.
     pub(crate) is_paged: bool,
+    /// Each selection of the groups' records.
+    pub(crate) nodes: Vec<GroupNodes>,
+}
+
+/// The first records of each group, in some order.
+#[derive(Debug)]
+pub(crate) struct GroupNodes {
+    pub(crate) order: Order,
+    pub(crate) first: usize,
 }
 
 /// One sort key of groups. Ties are broken by the group keys.
@@ -160,6 +177,7 @@ pub(crate) enum GroupSortKey {
 impl GroupKey {
     pub(crate) fn of(field: &Field, bucket: Option<Bucket>) -> GroupKey {
         let scalar = if let FieldKind::Scalar(scalar) = field.kind { Some(scalar) } else { None };
-        GroupKey { field: field.id, bucket, scalar, scale: field.precision.map(|precision| precision.scale) }
+        let scale = field.precision.map(|precision| precision.scale);
+        GroupKey { field: field.id, bucket, zone: None, scalar, scale }
     }
 }

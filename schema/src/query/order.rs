@@ -79,6 +79,8 @@ pub(crate) enum OrderStep {
 pub(crate) enum OrderLeaf {
     Field(FieldId),
     Id,
+    /// A hash of the id with this seed: see [`shuffled`].
+    Random(i64),
     /// The number of related records.
     Count(IndexRef),
     /// The distance of a field's value from an origin.
@@ -345,6 +347,19 @@ impl OrderKey {
     }
 }
 
+/// What a record sorts by in the random order of a seed: its id, mixed in halves by the finalizer of SplitMix64.
+/// Cursors hold this number, so it never changes.
+pub(crate) fn shuffled(seed: i64, id: DocumentId) -> i64 {
+    let mix = |state: u64| {
+        let state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        let state = (state ^ (state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+        let state = (state ^ (state >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+        state ^ (state >> 31)
+    };
+    let halves = id.0.as_chunks::<8>().0.iter().map(|half| u64::from_be_bytes(*half));
+    halves.fold(mix(seed.cast_unsigned()), |state, half| mix(state ^ half)).cast_signed()
+}
+
 /// The same on every node and after every restart: cursors outlive both.
 fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: EnumKeys) -> u64 {
     let mut hasher = Sha256::new();
@@ -369,6 +384,10 @@ fn hash(collection: CollectionId, keys: &[OrderKey], ids: Direction, enums: Enum
                 hasher.update(origin.to_bytes());
             }
             OrderLeaf::Id => hasher.update([5]),
+            OrderLeaf::Random(seed) => {
+                hasher.update([12]);
+                hasher.update(seed.to_be_bytes());
+            }
             OrderLeaf::Score => hasher.update([7]),
             OrderLeaf::Derived(key) => {
                 hasher.update([10]);

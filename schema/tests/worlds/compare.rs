@@ -1,11 +1,11 @@
-//! Compares a response with the expected one, which has placeholders for cursors and overflows.
+//! Compares a response with the expected one, which has placeholders for cursors, overflows and standard deviations.
 
 use crate::model::query::CURSOR;
 use crate::print::document::RequestText;
 use crate::server::Server;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
-use vivarium_oracle::aggregate::OVERFLOW;
+use vivarium_oracle::aggregate::{OVERFLOW, is_near};
 
 /// A response that differs from the model's.
 pub struct Mismatch {
@@ -60,6 +60,9 @@ pub fn substitute_placeholders(expected: &Json, found: &mut Json, seen: &mut BTr
             }
         }
         (Json::String(expected), found @ Json::Null) if expected == OVERFLOW => *found = json!(expected),
+        (Json::String(expected), found) if found.as_f64().is_some_and(|number| is_near(expected, number)) => {
+            *found = json!(expected);
+        }
         (Json::Array(expected), Json::Array(found)) => {
             expected.iter().zip(found).for_each(|(expected, found)| substitute_placeholders(expected, found, seen));
         }

@@ -58,6 +58,8 @@ pub enum Arguments {
     Path(Vec<String>),
     List(Box<List>),
     Groups(Box<Groups>),
+    /// Of a group's `nodes`, which has only an order and `first`.
+    GroupNodes(Box<List>),
 }
 
 /// Identifies one record.

@@ -75,11 +75,12 @@ impl Shrinker {
 
     fn arguments(&mut self, arguments: &mut Arguments) -> bool {
         match arguments {
-            Arguments::List(list) => self.list(list),
+            Arguments::List(list) | Arguments::GroupNodes(list) => self.list(list),
             Arguments::Groups(groups) => {
                 let groups = &mut groups.group_by;
                 self.element(&mut groups.by, 1)
                     || self.element(&mut groups.order, 0)
+                    || self.option(&mut groups.time_zone)
                     || self.option(&mut groups.having)
                     || self.option(&mut groups.first)
                     || self.option(&mut groups.offset)
@@ -150,7 +151,7 @@ impl Shrinker {
                         ListOperator::HasAny(many) | ListOperator::HasAll(many) | ListOperator::ContainedIn(many) => {
                             self.element(many, 0)
                         }
-                        ListOperator::Length(operators) => self.operators(operators),
+                        ListOperator::Length(operators) | ListOperator::Some(operators) => self.operators(operators),
                         ListOperator::Has(_) | ListOperator::IsEmpty(_) | ListOperator::IsNull(_) => false,
                     })
             }

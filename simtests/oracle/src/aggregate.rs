@@ -9,6 +9,15 @@ use std::sync::Arc;
 /// Placeholder in an expected response for a result that overflows its type: the database returns null and an error.
 pub const OVERFLOW: &str = "\u{2}overflow";
 
+/// The prefix of a placeholder for a number whose last digits may differ: see [`is_near`].
+const ABOUT: &str = "\u{3}about ";
+
+/// Whether an expected text is the placeholder for a number, and this one is within rounding errors of it.
+pub fn is_near(expected: &str, found: f64) -> bool {
+    let number = expected.strip_prefix(ABOUT).and_then(|digits| digits.parse::<f64>().ok());
+    number.is_some_and(|number| (number - found).abs() <= number * 1e-12 + 1e-322)
+}
+
 /// The non-null values of one field in a set of records.
 pub struct Column {
     /// Ascending.
@@ -44,7 +53,7 @@ impl Column {
         Column { values, scale }
     }
 
-    /// The result of `count`, `countDistinct`, `min`, `max`, `sum` or `avg`, as a response shows it.
+    /// The result of `count`, `countDistinct`, `min`, `max`, `sum`, `avg` or `stddev`, as a response shows it.
     pub fn aggregate(&self, function: &str) -> Json {
         let result = match function {
             "count" => Some(json!(self.values.len())),
@@ -64,6 +73,7 @@ impl Column {
                 Sum::Float(sum) => float_json(self.average(sum)),
                 Sum::Decimal(sum) => decimal_json(&decimal::divide(&sum, self.values.len() as u64), None),
             }),
+            "stddev" => self.deviation().map(|it| json!(if it.is_finite() { format!("{ABOUT}{it:e}") } else { OVERFLOW.into() })),
             _ => panic!("{function} is not an aggregate function"),
         };
         result.unwrap_or(Json::Null)
@@ -102,7 +112,8 @@ impl Column {
         self.values.chunk_by(|one, other| one.equals(other)).map(|run| (&run[0].comparable, run.len() as i64))
     }
 
-    fn sum(&self) -> Option<Sum> {
+    /// The digits of each value, with the number of its occurrences.
+    fn terms(&self) -> Vec<(String, i64)> {
         let digits = |value: &Comparable| match value {
             Comparable::Int(value) => value.to_string(),
             // The decimal expansion of every double ends within 1,074 places.
@@ -110,8 +121,24 @@ impl Column {
             Comparable::Decimal(digits) => digits.clone(),
             other => panic!("{other:?} has no sum"),
         };
-        let terms: Vec<(String, i64)> = self.distinct().map(|(value, times)| (digits(value), times)).collect();
+        self.distinct().map(|(value, times)| (digits(value), times)).collect()
+    }
+
+    /// The deviation of a sample, from the exact distance of each value from the mean.
+    fn deviation(&self) -> Option<f64> {
+        let (terms, count) = (self.terms(), self.values.len() as i64);
         let sum = decimal::sum(&terms);
+        let distance = |digits: &String| decimal::sum(&[(digits.clone(), count), (sum.clone(), -1)]);
+        let distances = Vec::from_iter(terms.iter().map(|(digits, times)| (distance(digits), *times as f64)));
+        // They are `count` times too great, and may exceed a double.
+        let scaled = |digits: &str, exponent: i32| format!("{digits}e{exponent}").parse::<f64>().expect("a number");
+        let shift = if distances.iter().any(|(digits, _)| scaled(digits, 0).abs() > 1e280) { 20 } else { 0 };
+        let length = distances.iter().fold(0.0, |all, (digits, times)| libm::hypot(all, scaled(digits, -shift) * times.sqrt()));
+        (count > 1).then(|| length / (count as f64 * (count as f64 - 1.0).sqrt()) * scaled("1", shift))
+    }
+
+    fn sum(&self) -> Option<Sum> {
+        let sum = decimal::sum(&self.terms());
         Some(match self.values.first()?.comparable {
             Comparable::Int(_) => Sum::Int(sum.parse().expect("a sum of integers fits 128 bits")),
             Comparable::Float(_) => Sum::Float(sum.parse().expect("digits are a number")),

@@ -6,7 +6,9 @@ use crate::operator::{self, Operator};
 use crate::order::{Direction, first_difference};
 use crate::record::{FieldValue, Record};
 use crate::scalar::Comparable;
+use jiff::Timestamp;
 use jiff::civil::Date;
+use jiff::tz::TimeZoneDatabase;
 use serde_json::{Value as Json, json};
 use std::cmp::Ordering;
 
@@ -18,6 +20,8 @@ const PAGE_SIZE: usize = 100;
 pub struct GroupBy {
     /// Key fields, each with its bucket (`HOUR` to `YEAR`) if it is a date or time.
     pub by: Vec<(String, Option<&'static str>)>,
+    /// The zone of the buckets of times.
+    pub time_zone: Option<&'static str>,
     /// Which groups to keep.
     pub having: Option<Having>,
     /// Ties are broken by the keys, ascending.
@@ -77,7 +81,7 @@ impl GroupBy {
     pub fn groups<R: Record>(&self, records: &[R]) -> Vec<Group<R>> {
         let mut groups: Vec<Group<R>> = Vec::new();
         for &record in records {
-            let keys: Vec<_> = self.by.iter().map(|(field, bucket)| GroupKey::new(record, field, *bucket)).collect();
+            let keys = Vec::from_iter(self.by.iter().map(|(field, bucket)| GroupKey::new(record, field, *bucket, self.time_zone)));
             match groups.iter_mut().find(|group| compare_keys(&group.keys, &keys).is_eq()) {
                 Some(group) => group.records.push(record),
                 None => groups.push(Group { keys, records: vec![record] }),
@@ -118,12 +122,15 @@ impl Having {
 }
 
 impl GroupKey {
-    fn new(record: impl Record, field: &str, bucket: Option<&str>) -> GroupKey {
+    fn new(record: impl Record, field: &str, bucket: Option<&str>, zone: Option<&str>) -> GroupKey {
         let (json, comparable) = match (record.field(field), bucket) {
             (FieldValue::Null, _) => (Json::Null, None),
             (FieldValue::Scalar(time), Some(bucket)) => {
                 let Comparable::Text(text) = &time.comparable else { panic!("{field} is not a date or time") };
-                let start = bucket_start(text, bucket);
+                let start = match zone {
+                    Some(zone) if text.contains('T') => bucket_start_in(zone, text, bucket),
+                    _ => bucket_start(text, bucket),
+                };
                 (json!(start), Some(Comparable::Text(start)))
             }
             (FieldValue::Scalar(value), None) => {
@@ -159,4 +166,21 @@ fn bucket_start(text: &str, name: &str) -> String {
         _ => format!("{}-01-01", &date[..4]),
     };
     if time.is_some() { format!("{first}T00:00:00Z") } else { first }
+}
+
+/// As [`bucket_start`], for a UTC time and the calendar of a zone.
+fn bucket_start_in(zone: &str, text: &str, name: &str) -> String {
+    let in_year = |text: &str, later: i32| format!("{:04}{}", text[..4].parse::<i32>().expect("a year") + later, &text[4..]);
+    // The library's years end too early. The calendar and the rules of summer time repeat after 400 years.
+    let shift = if text >= "9000" { 400 } else { 0 };
+    let instant: Timestamp = format!("{}Z", in_year(&text[..19], -shift)).parse().expect("times are valid");
+    let zone = TimeZoneDatabase::bundled().get(zone).expect("tests name real zones");
+    let local = zone.to_datetime(instant);
+    let first = if name == "HOUR" {
+        Timestamp::from_second(instant.as_second() - i64::from(local.minute()) * 60 - i64::from(local.second()))
+    } else {
+        let day: Date = bucket_start(&local.date().to_string(), name).parse().expect("dates are valid");
+        zone.to_timestamp(day.into())
+    };
+    in_year(&first.expect("it is in range").to_string(), shift).max("0001-01-01T00:00:00Z".to_owned())
 }

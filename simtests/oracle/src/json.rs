@@ -1,7 +1,8 @@
 //! Paths into JSON documents, and filter operators on them.
 
 use crate::logic::Truth;
-use crate::scalar::Scalar;
+use crate::operator::{self, Operator};
+use crate::scalar::{Comparable, Scalar};
 use serde_json::Value as Json;
 
 /// An operator on a part of a document. Only integers and strings are modelled as ordered.
@@ -14,6 +15,7 @@ pub enum JsonOperator {
     HasKey(String),
     /// `gt`, `gte`, `lt` or `lte`.
     Compare(&'static str, Scalar),
+    Text(Vec<Operator>),
     IsNull(bool),
 }
 
@@ -31,6 +33,9 @@ impl JsonOperator {
     pub(crate) fn evaluate(&self, found: &Json) -> Truth {
         if let JsonOperator::IsNull(wanted) = self {
             return Some(found.is_null() == *wanted);
+        }
+        if let (JsonOperator::Text(operators), Json::String(_) | Json::Null) = (self, found) {
+            return operator::all(operators, found.as_str().map(|text| Comparable::Text(text.to_owned())).as_ref());
         }
         if found.is_null() {
             return None;
@@ -55,6 +60,7 @@ impl JsonOperator {
                     _ => order.is_le(),
                 }
             }
+            JsonOperator::Text(_) => false,
             JsonOperator::IsNull(_) => unreachable!("handled above"),
         })
     }

@@ -1,6 +1,6 @@
 //! Filter operators on scalars and on lists of scalars. Every operator but `isNull` is unknown for null.
 
-use crate::logic::{Truth, and};
+use crate::logic::{Truth, and, or};
 use crate::record::{FieldValue, Record};
 use crate::scalar::{Comparable, Scalar};
 use regex::{Regex, RegexBuilder};
@@ -37,6 +37,7 @@ pub enum ListOperator {
     HasAny(Vec<Scalar>),
     HasAll(Vec<Scalar>),
     ContainedIn(Vec<Scalar>),
+    Some(Vec<Operator>),
     IsEmpty(bool),
     Length(Vec<Operator>),
     IsNull(bool),
@@ -106,6 +107,9 @@ impl ListOperator {
             ListOperator::HasAll(operands) => operands.iter().all(has),
             ListOperator::ContainedIn(operands) => {
                 items.iter().all(|item| operands.iter().any(|operand| equal(item, operand)))
+            }
+            ListOperator::Some(operators) => {
+                or(items.iter().map(|item| all(operators, item.scalar().map(|item| &item.comparable))))?
             }
             ListOperator::IsEmpty(wanted) => items.is_empty() == *wanted,
             ListOperator::Length(operators) => all_on_count(operators, items.len())?,

@@ -4,10 +4,13 @@ use crate::record::{FieldValue, Record};
 use crate::scalar::Comparable;
 use std::cmp::Ordering;
 
+/// The key that shuffles records.
+pub const RANDOM: &str = "_random";
+
 /// An element of `orderBy`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OrderKey {
-    /// Fields to follow; the last is a scalar, `id`, or `count` after a to-many relation.
+    /// Fields to follow; the last is a scalar, `id`, `count` after a to-many relation, or a seed after [`RANDOM`].
     pub path: Vec<String>,
     /// Its direction.
     pub direction: Direction,
@@ -102,6 +105,9 @@ fn value_at<R: Record>(record: R, path: &[String]) -> Option<Comparable> {
     if path == ["id"] {
         return Some(Comparable::Bytes(record.id_sort_key()));
     }
+    if path[0] == RANDOM {
+        return Some(Comparable::Int(shuffled(path[1].parse().expect("a seed is a number"), &record.id_sort_key())));
+    }
     match record.field(&path[0]) {
         FieldValue::Null => None,
         FieldValue::Scalar(scalar) => Some(scalar.comparable.clone()),
@@ -109,6 +115,19 @@ fn value_at<R: Record>(record: R, path: &[String]) -> Option<Comparable> {
         FieldValue::ToMany(targets) => Some(Comparable::count(targets.len())),
         FieldValue::List(_) => panic!("lists have no order"),
     }
+}
+
+/// The first output of SplitMix64 for the seed, then for that and each half of an id.
+fn shuffled(seed: i64, id: &[u8]) -> i64 {
+    let mut state = seed as u64;
+    for half in [&[0; 8][..], &id[..8], &id[8..16]] {
+        state ^= u64::from_be_bytes(half.try_into().expect("eight bytes"));
+        state = state.wrapping_add(0x9e3779b97f4a7c15);
+        for (shift, factor) in [(30, 0xbf58476d1ce4e5b9), (27, 0x94d049bb133111eb), (31, 1)] {
+            state = (state ^ (state >> shift)).wrapping_mul(factor);
+        }
+    }
+    state as i64
 }
 
 #[cfg(test)]

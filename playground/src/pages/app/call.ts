@@ -161,6 +161,7 @@ export function sortKeysOf(orderBy: Value | undefined): SortKey[] {
       path.push(name);
       rest = inner;
     }
+    if (path.at(-1) === '_random') throw new NoSnippet('A random order is not translated.');
     const direction = String(rest);
     return { path, descending: direction.startsWith('DESC'), nullsFirst: /^ASC$|FIRST$/.test(direction) };
   });

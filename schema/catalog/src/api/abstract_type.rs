@@ -26,6 +26,7 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
     }));
     let mut keys = vec![Member::new("id", "SortDirection")];
     keys.extend(shared(catalog, abstract_type, |field| field_order(catalog, field)));
+    keys.push(random_key());
     let mut edge = edge_members(&abstract_type.name);
     edge.extend(super::spatial::edge_field(catalog));
     vec![

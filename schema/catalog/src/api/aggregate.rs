@@ -3,7 +3,7 @@
 use super::collection::value_type;
 use super::definition::{Definition, Form, Member};
 use super::filter;
-use crate::catalog::limits::GROUPS_DEFAULT;
+use crate::catalog::limits::{GROUP_NODES_DEFAULT, GROUPS_DEFAULT};
 use crate::catalog::{Aggregation, Catalog, Collection, Field};
 
 /// A connection's `aggregate`, `groups` and `groupCount` fields.
@@ -17,8 +17,10 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
     if keys(collection).next().is_some() {
         let by = Member::new("by", format!("[{}!]!", collection.group_key_type()));
         let having = Member::new("having", collection.having_type());
+        let zone = Member::new("timeZone", "String");
         let arguments = vec![
             by.clone().described("What a group has in common."),
+            zone.clone().described("Of the buckets: an IANA name."),
             having.clone().described("Which groups: all when nothing is said."),
             Member::new("orderBy", format!("[{}!]", collection.group_order_type()))
                 .described("By their keys when nothing is said."),
@@ -30,7 +32,8 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
                 .with(arguments)
                 .described("The same records, folded in groups."),
         );
-        members.push(Member::new("groupCount", "Int!").with(vec![by, having]).described("The groups on all pages."));
+        let count = Member::new("groupCount", "Int!").with(vec![by, zone, having]);
+        members.push(count.described("The groups on all pages."));
     }
     members
 }
@@ -43,7 +46,12 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
     let by = |definition: Definition| definition.by(&collection.name);
     let aggregate = || Member::new("aggregate", format!("{}!", collection.aggregate_type()));
     let key = |field: &Field| Some(Member::of_field(field, field.key_form()?.type_name()));
-    let group = vec![Member::new("key", format!("{}!", collection.group_values_type())), aggregate()];
+    let mut group = vec![Member::new("key", format!("{}!", collection.group_values_type())), aggregate()];
+    if collection.operations.list {
+        let order = Member::new("orderBy", format!("[{}!]", collection.order_type()));
+        let first = Member::new("first", "Int").or(GROUP_NODES_DEFAULT.to_string());
+        group.push(Member::new("nodes", format!("[{}!]!", collection.name)).with(vec![order, first]));
+    }
     let value = |field: &Field| Member::of_field(field, value_type(catalog, field));
     let values = keys(collection).map(value).collect();
     let mut definitions = vec![
@@ -68,7 +76,7 @@ pub(super) fn types() -> Vec<Definition> {
     types.extend(Aggregation::ALL.into_iter().filter_map(filter_of));
     types.push(
         Definition::new(Form::Enum, "DateTimeBucket", values(&buckets)).described(
-            "A part of the calendar, in UTC. Weeks begin on Monday; a bucket is named by its first instant.",
+            "A part of the calendar, in UTC or `timeZone`. Weeks begin on Monday; a bucket is named by its first instant.",
         ),
     );
     types.push(
@@ -83,6 +91,7 @@ fn of_aggregation(aggregation: Aggregation) -> Definition {
     members.push(Member::new("countDistinct", "Int!"));
     members.extend(aggregation.sum().map(|sum| Member::new("sum", sum.name())));
     members.extend(aggregation.average().map(|average| Member::new("avg", average.name())));
+    members.extend(aggregation.is_number().then(|| Member::new("stddev", "Float").described("Of a sample.")));
     if let Some(extreme) = aggregation.extreme() {
         members.extend([Member::new("min", extreme.name()), Member::new("max", extreme.name())]);
     }

@@ -3,7 +3,7 @@
 use super::definition::{Definition, Form, Member};
 use super::{filter, search, spatial};
 use crate::catalog::limits::PAGE_DEFAULT;
-use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, Scalar};
+use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, RANDOM_KEY, Scalar};
 
 /// The arguments of every list of records.
 pub(super) fn page_arguments(target: &Collection) -> Vec<Member> {
@@ -248,9 +248,14 @@ fn order(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "SortDirection")];
     members.extend(order_keys(catalog, &collection.name, &collection.fields));
     members.extend(collection.derived.iter().filter_map(|field| field_order(catalog, field)));
+    members.push(random_key());
     Definition::new(Form::OneOf, collection.order_type(), members)
         .described("One key per list element, so the order of keys is never ambiguous.")
         .by(&collection.name)
+}
+
+pub(super) fn random_key() -> Member {
+    Member::new(RANDOM_KEY, "Int").described("A seed to shuffle by.")
 }
 
 fn order_keys(catalog: &Catalog, owner: &str, fields: &[Field]) -> Vec<Member> {

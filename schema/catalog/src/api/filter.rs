@@ -9,19 +9,25 @@ pub(super) fn definitions() -> Vec<Definition> {
     let mut filters = Vec::new();
     for scalar in Scalar::ALL {
         if scalar.filtered_as() == scalar && !scalar.is_spatial() {
-            filters.push(Definition::new(Form::Input, single_type(scalar), single(scalar)));
-            filters.push(Definition::new(Form::Input, list_type(scalar), list(scalar.name())));
+            let (mut single, mut list) = (single(scalar), list(scalar.name()));
+            if scalar == Scalar::Json {
+                single.push(Member::new("text", single_type(Scalar::String)).described("False for other JSON types."));
+            } else {
+                list.push(Member::new("some", single_type(scalar)));
+            }
+            filters.push(Definition::new(Form::Input, single_type(scalar), single));
+            filters.push(Definition::new(Form::Input, list_type(scalar), list));
         }
     }
     filters
 }
 
-/// The names of the operators that filter a scalar. An enum has those of `ID`.
+/// The names of the operators that filter a scalar, without the `text` of JSON. An enum has those of `ID`.
 pub fn operators(scalar: Scalar) -> Vec<String> {
     single(scalar).into_iter().map(|member| member.name).collect()
 }
 
-/// The names of the operators that filter a list of scalars or enums.
+/// The names of the operators that filter a list of scalars or enums, without `some`.
 pub fn list_operators() -> Vec<String> {
     list("").into_iter().map(|member| member.name).collect()
 }
@@ -56,9 +62,11 @@ pub(super) fn list_type(scalar: Scalar) -> String {
 pub(super) fn of_enum(each: &EnumType) -> [Definition; 2] {
     let mut members = equality(&each.name);
     members.push(is_null());
+    let mut list = list(&each.name);
+    list.push(Member::new("some", each.filter_type()));
     [
         Definition::new(Form::Input, each.filter_type(), members).by(&each.name),
-        Definition::new(Form::Input, each.list_filter_type(), list(&each.name)).by(&each.name),
+        Definition::new(Form::Input, each.list_filter_type(), list).by(&each.name),
     ]
 }
 

@@ -44,7 +44,7 @@ pub use foreign_key::{ForeignKey, foreign_keys, key_values};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
 pub use logic::{Argument, ArgumentKind, Hook, InputType, Logic, Module, RootFunction, Trigger};
-pub use names::is_create_input;
+pub use names::{RANDOM_KEY, is_create_input};
 pub use names::{capitalize, snake_case};
 pub use natural_key::natural_key;
 pub(crate) use schedule::time_zone;

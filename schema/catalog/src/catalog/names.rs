@@ -51,6 +51,9 @@ fn enum_names<T>(names: impl Iterator<Item = (String, T)>) -> Vec<(String, T)> {
     names.map(distinct).collect()
 }
 
+/// The sort key that shuffles records. No declared name begins with an underscore.
+pub const RANDOM_KEY: &str = "_random";
+
 /// Whether an input type creates a record or embedded value. The writer applies those defaults itself, because it must
 /// know which fields were given.
 pub fn is_create_input(type_name: &str) -> bool {

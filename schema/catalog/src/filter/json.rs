@@ -22,6 +22,8 @@ pub enum JsonTest {
     HasKey(String),
     /// Order, among numbers or among strings.
     Compare(Test),
+    /// It is a string that passes the test.
+    Text(Test),
     /// It is (not) null.
     IsNull(bool),
 }
@@ -32,6 +34,9 @@ impl JsonTest {
         let found = walk(document, path);
         if let JsonTest::IsNull(wanted) = self {
             return Truth::of(found.is_null() == *wanted);
+        }
+        if let (JsonTest::Text(test), ValueRef::String(_) | ValueRef::Null) = (self, found) {
+            return test.truth(found);
         }
         if found.is_null() {
             return Truth::Unknown;
@@ -44,7 +49,7 @@ impl JsonTest {
             JsonTest::Compare(test) if test.operators.iter().all(|operator| have_order(operator, found)) => {
                 test.truth(found)
             }
-            JsonTest::Compare(_) => Truth::False,
+            JsonTest::Compare(_) | JsonTest::Text(_) => Truth::False,
             JsonTest::IsNull(_) => unreachable!("answered above"),
         }
     }

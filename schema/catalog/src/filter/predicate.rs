@@ -115,6 +115,8 @@ pub enum ListTest {
     HasAny(Vec<Value>),
     /// Every element is one of these, ascending.
     ContainedIn(Vec<Value>),
+    /// An element passes the test.
+    Some(Test),
     /// The list is (not) empty.
     IsEmpty(bool),
     /// Its length passes the test.
@@ -390,6 +392,7 @@ impl ListTest {
                 pass();
                 Truth::of(list.iter().all(|element| super::comparison::contains(allowed, &element)))
             }
+            ListTest::Some(test) => Quantifier::Some.over(list.iter().map(|element| test.truth(element))),
             ListTest::IsEmpty(wanted) => Truth::of(list.is_empty() == *wanted),
             ListTest::Length(test) => test.truth(ValueRef::Int(i64::try_from(list.len()).unwrap_or(i64::MAX))),
             ListTest::IsNull(_) => unreachable!("answered above"),

@@ -32,7 +32,7 @@ impl Predicate {
                 | Predicate::Embedded { predicate, .. }
                 | Predicate::Elements { predicate, .. } => predicate.bytes(),
                 Predicate::Id { ids, .. } => size_of_val(ids.as_slice()),
-                Predicate::Value { test, .. } | Predicate::List { test: ListTest::Length(test), .. } => of_test(test),
+                Predicate::Value { test, .. } | Predicate::List { test: ListTest::Length(test) | ListTest::Some(test), .. } => of_test(test),
                 Predicate::List {
                     test: ListTest::HasAll(values) | ListTest::HasAny(values) | ListTest::ContainedIn(values),
                     ..
@@ -58,7 +58,7 @@ fn of_json_test(test: &JsonTest) -> usize {
     match test {
         JsonTest::Equal(value) | JsonTest::NotEqual(value) | JsonTest::Contains(value) => of_value(value),
         JsonTest::HasKey(key) => key.len(),
-        JsonTest::Compare(test) => of_test(test),
+        JsonTest::Compare(test) | JsonTest::Text(test) => of_test(test),
         JsonTest::IsNull(_) => 0,
     }
 }

@@ -1,7 +1,10 @@
-//! Calendar buckets in UTC. Weeks begin on Monday.
+//! Calendar buckets, in UTC or in a time zone. Weeks begin on Monday.
 
-use super::time::{MICROS_PER_DAY, calendar, days_since_1970};
+use super::time::{DATE_TIME_MIN, MICROS_PER_DAY, MICROS_PER_SECOND, calendar, days_since_1970};
+use jiff::Timestamp;
+use jiff::tz::{TimeZone, TimeZoneTransition};
 use std::ops::Range;
+use vivarium_storage::runtime::mutant;
 
 const MICROS_PER_HOUR: i64 = MICROS_PER_DAY / 24;
 
@@ -63,6 +66,58 @@ impl Bucket {
         let first = year * 12 + (month - 1) / months * months;
         let start_of = |month: i64| i64::from(days_since_1970(month.div_euclid(12), month.rem_euclid(12) + 1, 1));
         start_of(first)..start_of(first + months)
+    }
+}
+
+/// A time zone of the data that is built in.
+#[derive(Clone, Debug)]
+pub struct Zone(TimeZone);
+
+impl Zone {
+    /// The zone with this IANA name.
+    pub fn named(name: &str) -> Option<Zone> {
+        crate::catalog::time_zone(name).map(Zone)
+    }
+
+    /// The first instant of the bucket that contains an instant, and instants around this one that are in it too.
+    ///
+    /// The bucket may have more: where clocks go back just after midnight, a day resumes after the next has begun.
+    pub fn bucket(&self, bucket: Bucket, micros: i64) -> (i64, Range<i64>) {
+        let (offset, span) = self.offset_at(micros);
+        let local = bucket.of_instant(micros + offset);
+        let around = (local.start - offset).max(span.start)..(local.end - offset).min(span.end);
+        let first = match bucket {
+            // An hour that the clocks repeat is a bucket of its own.
+            Bucket::Hour => around.start,
+            _ if mutant("day-always-has-24-hours") => local.start - offset,
+            _ => self.first_reaching(local.start),
+        };
+        (first.max(DATE_TIME_MIN), around)
+    }
+
+    /// The first instant at which the clocks show a local time, or have skipped it.
+    fn first_reaching(&self, local: i64) -> i64 {
+        // No offset is as great as this.
+        let mut instant = local - 2 * MICROS_PER_DAY;
+        loop {
+            let (offset, span) = self.offset_at(instant);
+            let first = (local - offset).max(span.start);
+            if first < span.end {
+                return first;
+            }
+            instant = span.end;
+        }
+    }
+
+    /// The offset from UTC at an instant, and the instants between the transitions around it.
+    fn offset_at(&self, micros: i64) -> (i64, Range<i64>) {
+        // A DateTime reaches a day further than a Timestamp.
+        let second = micros.div_euclid(MICROS_PER_SECOND).min(Timestamp::MAX.as_second() - 1);
+        let [now, next] = [second, second + 1].map(|it| Timestamp::from_second(it).unwrap_or(Timestamp::MIN));
+        let micros_of = |transition: TimeZoneTransition<'_>| transition.timestamp().as_microsecond();
+        let start = self.0.preceding(next).next().map_or(i64::MIN, micros_of);
+        let end = self.0.following(now).next().map_or(i64::MAX, micros_of);
+        (i64::from(self.0.to_offset(now).seconds()) * MICROS_PER_SECOND, start..end)
     }
 }
 

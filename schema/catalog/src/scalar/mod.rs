@@ -17,7 +17,7 @@ use crate::search::point::Point;
 use std::sync::Arc;
 use vivarium_storage::{Value, ValueRef, Version};
 
-pub use bucket::Bucket;
+pub use bucket::{Bucket, Zone};
 pub(crate) use json::coerce_exact_json;
 pub use json::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
 pub use json::{json_null, json_text};

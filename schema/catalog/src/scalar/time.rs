@@ -6,7 +6,7 @@ use super::{found, number::write_int, number::write_padded};
 use crate::Input;
 use vivarium_storage::Value;
 
-const MICROS_PER_SECOND: i64 = 1_000_000;
+pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
 pub(super) const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 
 pub(super) fn coerce_date_time(input: &Input) -> Result<Value, String> {
@@ -61,7 +61,7 @@ fn date_time(text: &str) -> Result<i64, &'static str> {
 }
 
 /// 0001-01-01T00:00:00Z.
-const DATE_TIME_MIN: i64 = -719_162 * MICROS_PER_DAY;
+pub(super) const DATE_TIME_MIN: i64 = -719_162 * MICROS_PER_DAY;
 /// 9999-12-31T23:59:59.999999Z.
 const DATE_TIME_MAX: i64 = 2_932_897 * MICROS_PER_DAY - 1;
 

@@ -5,7 +5,7 @@ use super::optimizer::Requirements;
 use super::{Planner, SelectPlan};
 use crate::catalog::{Collection, Field, Index};
 use crate::filter::{Filter, Operator, Predicate, Test};
-use crate::query::aggregate::{Aggregate, FieldAggregate, GroupKey, Grouping};
+use crate::query::aggregate::{Aggregate, FieldAggregate, GroupKey, GroupNodes, Grouping};
 use crate::query::{Order, RequiredStatistics, Select, Window};
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
@@ -51,6 +51,9 @@ impl AggregatePlan {
         let Aggregate { aggregations, keys, groups, is_uncounted } = aggregate;
         let planner =
             &Planner { policy: planner.policy.filter(|_| !mutant("aggregate-plan-ignores-rules")), ..*planner };
+        let has_nodes = groups.as_ref().is_some_and(|groups| !groups.nodes.is_empty());
+        let filter = requirements.filter.filter(|_| !(has_nodes && mutant("group-nodes-ignore-where")));
+        let requirements = &Requirements { filter, ..*requirements };
         let fields = fields_to_read(&keys, &aggregations);
         // An index entry does not show whether the record that it refers to is hidden or erased.
         let is_masked = |id: &FieldId| {
@@ -59,7 +62,7 @@ impl AggregatePlan {
         let covering =
             AccessPath::covering(planner, collection, requirements, &fields).filter(|_| !fields.iter().any(is_masked));
         let fetching = AccessPath::of(planner, collection, requirements);
-        let covering = covering.filter(|covering| covering.cost <= fetching.cost);
+        let covering = covering.filter(|covering| covering.cost <= fetching.cost && !has_nodes);
         let columns = covering.as_ref().map(|covering| columns(collection, covering, &keys, &aggregations));
         let access_path = covering.unwrap_or(fetching);
         let of_field = |aggregation| ends(planner, collection, requirements, aggregation);
@@ -73,6 +76,11 @@ impl AggregatePlan {
             return AggregatePlan { access_path, columns: None, ends, aggregations, keys, groups };
         }
         AggregatePlan { access_path, columns, ends: Vec::new(), aggregations, keys, groups }
+    }
+
+    /// The selections of each group's records. They need a pass over the records.
+    pub(crate) fn nodes(&self) -> &[GroupNodes] {
+        self.groups.as_ref().map_or(&[], |groups| &groups.nodes)
     }
 
     /// Whether it needs no pass over the records.

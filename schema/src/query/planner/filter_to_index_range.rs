@@ -70,16 +70,12 @@ pub(super) fn extract_indexable(
         }
         Predicate::Words { field, test } => indexable.extend(text::of_words(test, &path(*field), conjunct)),
         Predicate::List { field, test } => {
-            let (values, whole) = match test {
-                ListTest::HasAll(values) if !values.is_empty() => (vec![values[0].clone()], values.len() == 1),
-                ListTest::HasAny(values) => (values.clone(), true),
-                _ => return,
-            };
+            let Some((bound, whole)) = bound_of_elements(test) else { return };
             indexable.push(IndexablePredicate {
                 path: path(*field),
                 json: Vec::new(),
                 each: true,
-                bound: ElementBound::Values(values),
+                bound,
                 kind: ElementKind::Value,
                 conjunct,
                 whole,
@@ -189,6 +185,17 @@ fn bound_of(test: &Test) -> Option<(ElementBound, bool)> {
     (lower.is_some() || upper.is_some() || rejects_null).then_some((ElementBound::Range { lower, upper }, !others))
 }
 
+/// As [`bound_of`], for one element of a list.
+fn bound_of_elements(test: &ListTest) -> Option<(ElementBound, bool)> {
+    match test {
+        ListTest::HasAll(values) => Some((ElementBound::Values(vec![values.first()?.clone()]), values.len() == 1)),
+        ListTest::HasAny(values) => Some((ElementBound::Values(values.clone()), true)),
+        // An index does not tell a null element from a list without elements.
+        ListTest::Some(test) if !test.operators.iter().any(|it| matches!(it, Operator::IsNull(true))) => bound_of(test),
+        _ => None,
+    }
+}
+
 /// As [`bound_of`], for a part of JSON: numbers are ordered among numbers and strings among strings.
 fn bound_of_json(test: &JsonTest) -> Option<(ElementBound, bool)> {
     let container = || Value::Bytes(JSON_CONTAINER.to_vec());
@@ -196,6 +203,8 @@ fn bound_of_json(test: &JsonTest) -> Option<(ElementBound, bool)> {
         JsonTest::IsNull(true) => Some((ElementBound::Values(vec![Value::Null]), true)),
         JsonTest::Equal(Value::Map(_) | Value::List(_)) => Some((ElementBound::Values(vec![container()]), false)),
         JsonTest::Equal(value) => Some((ElementBound::Values(vec![value.clone()]), true)),
+        // A range of strings may reach into other types.
+        JsonTest::Text(test) => bound_of(test).map(|(bound, _)| (bound, false)),
         JsonTest::Compare(Test { operators, .. }) => {
             let [operator] = operators.as_slice() else { return None };
             let (Operator::Less(value)

@@ -1,5 +1,6 @@
 //! Accumulators: count, distinct count, sum, minimum and maximum of one field's values.
 
+use super::deviation::Moments;
 use crate::catalog::{Aggregation, Scalar};
 use crate::exact_sum::{DecimalSum, FloatSum};
 use crate::query::aggregate::FieldAggregate;
@@ -62,6 +63,7 @@ pub(super) struct Accumulator {
     pub(super) count: u64,
     distinct: Distinct,
     sum: Sum,
+    moments: Option<Box<Moments>>,
     /// The minimum and maximum, in key encoding.
     extremes: Option<(Vec<u8>, Vec<u8>)>,
 }
@@ -153,7 +155,9 @@ impl Accumulator {
             Aggregation::Float => Sum::Float(FloatSum::new()),
             _ => Sum::Whole(0),
         };
-        Accumulator { count: 0, distinct, sum, extremes: None }
+        let is_float = plan.aggregation == Aggregation::Float;
+        let moments = plan.wants.deviation.then(if is_float { Moments::binary } else { Moments::decimal });
+        Accumulator { count: 0, distinct, sum, moments: moments.map(Box::new), extremes: None }
     }
 
     /// Adds an encoded, non-null value to the distinct count.
@@ -249,6 +253,21 @@ impl Accumulator {
             (Sum::Float(sum), value) => sum.add(float(value)),
             (sum, value) => unreachable!("{value:?} is nothing to add to {sum:?}"),
         }
+    }
+
+    /// Adds a value that is not null to the standard deviation.
+    pub(super) fn spread(&mut self, plan: &FieldAggregate, value: &ValueRef<'_>) {
+        let Some(moments) = &mut self.moments else { return };
+        match value {
+            _ if plan.aggregation == Aggregation::Float => moments.add_float(float(value)),
+            ValueRef::Int(value) => moments.add(i128::from(*value), 0),
+            ValueRef::Decimal(value) => moments.add(value.mantissa(), -value.scale().cast_signed()),
+            other => unreachable!("{other:?} is no number"),
+        }
+    }
+
+    pub(super) fn deviation(&self) -> Total {
+        self.moments.as_ref().and_then(|moments| moments.deviation(self.count)).map_or(Total::Nothing, finite)
     }
 
     /// Adds `mantissa / 10^scale`, a sum of integers or decimals.

@@ -16,7 +16,7 @@ use crate::view::{Record, ScanSource};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::{self, successor};
 use vivarium_storage::runtime::sometimes;
-use vivarium_storage::{Document, DocumentId, FieldId, KeyRange};
+use vivarium_storage::{DocumentId, FieldId, KeyRange};
 
 /// Entries that are aggregated between deadline checks: about two milliseconds of work.
 const ENTRIES: usize = 5_000;
@@ -99,7 +99,7 @@ impl Reader<'_> {
         };
         for (page, aggregator) in found.pages.iter().zip(aggregators) {
             for record in &found.records[page.start..page.start + page.count] {
-                aggregator.document(record.document(), budget)?;
+                aggregator.record(record, budget)?;
             }
         }
         Ok(())
@@ -257,8 +257,9 @@ impl Reader<'_> {
                 self.check_deadline()?;
                 let found = self.records(access_path.collection, ids).await?;
                 for record in self.aggregate_inputs(access_path, fields, None, found).await? {
-                    aggregates.iter_mut().try_for_each(|each| each[parent].document(record.document(), budget))?;
+                    aggregates.iter_mut().try_for_each(|each| each[parent].record(&record, budget))?;
                 }
+                self.rank_nodes(aggregates).await?;
             }
         }
         Ok(())
@@ -275,12 +276,12 @@ impl Reader<'_> {
         fn add(
             aggregates: &mut [Vec<Aggregator<'_>>],
             at: usize,
-            document: Document<'_>,
+            record: &Record,
             budget: &mut AggregateBudget,
         ) -> Result<(), TransactionError> {
             let mut aggregates =
                 aggregates.iter_mut().map(|aggregates| &mut aggregates[at]).filter(|aggregate| !aggregate.is_covered());
-            aggregates.try_for_each(|aggregate| aggregate.document(document, budget))
+            aggregates.try_for_each(|aggregate| aggregate.record(record, budget))
         }
         if let Some(parents) = parents {
             let elements = match &access_path.access {
@@ -296,15 +297,18 @@ impl Reader<'_> {
                 let matched = self.aggregate_inputs(access_path, fields, access_path.residual.as_ref(), found).await?;
                 for (id, parent) in pairs {
                     if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
-                        add(aggregates, *parent, matched[at].document(), budget)?;
+                        add(aggregates, *parent, &matched[at], budget)?;
                     }
                 }
+                self.rank_nodes(aggregates).await?;
             }
             return Ok(());
         }
         if let Access::Documents { .. } = access_path.access {
             let mut uncovered = Vec::from_iter(aggregates.iter_mut().flatten().filter(|each| !each.is_covered()));
-            if Box::pin(self.aggregate_columns((access_path, fields), &mut uncovered, budget)).await? {
+            if uncovered.iter().all(|each| each.bound.nodes().is_empty())
+                && Box::pin(self.aggregate_columns((access_path, fields), &mut uncovered, budget)).await?
+            {
                 return Ok(());
             }
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
@@ -316,8 +320,9 @@ impl Reader<'_> {
                 }
                 let found = rows.records(&mut self.view).await?;
                 for record in self.aggregate_inputs(access_path, fields, access_path.residual.as_ref(), found).await? {
-                    add(aggregates, 0, record.document(), budget)?;
+                    add(aggregates, 0, &record, budget)?;
                 }
+                self.rank_nodes(aggregates).await?;
             }
         }
         let CandidateIds { ids, complete } = self.all_candidate_ids(access_path).await?;
@@ -327,8 +332,9 @@ impl Reader<'_> {
             for record in
                 self.aggregate_inputs(access_path, fields, access_path.remaining_filter(complete), found).await?
             {
-                add(aggregates, 0, record.document(), budget)?;
+                add(aggregates, 0, &record, budget)?;
             }
+            self.rank_nodes(aggregates).await?;
         }
         Ok(())
     }

@@ -92,10 +92,13 @@ impl Aggregator<'_> {
             }
         }
         let adds_each = wants.sum && origin.is_none();
-        for (code, group) in values.take_while(|_| adds_each || ranks_each) {
+        for (code, group) in values.take_while(|_| adds_each || ranks_each || wants.deviation) {
             let accumulator = &mut self.groups[groups.places[*group as usize]].accumulators[nth];
             if adds_each {
                 accumulator.add(&column.value(code));
+            }
+            if wants.deviation {
+                accumulator.spread(plan, &column.value(code));
             }
             if ranks_each {
                 accumulator.rank(plan, column.value(code), &mut self.encoded, budget)?;

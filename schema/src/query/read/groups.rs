@@ -1,6 +1,7 @@
 //! The aggregator: assigns records to groups, accumulates them, then filters, sorts and pages the groups.
 
 use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
+use super::group_nodes::Leaders;
 use crate::TransactionError;
 use crate::catalog::Statistic;
 use crate::filter::{GroupValues, Truth};
@@ -8,12 +9,13 @@ use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey
 use crate::query::order::ReorderedEnum;
 use crate::query::planner::access_path::Access;
 use crate::query::planner::aggregate::{AggregatePlan, Column};
+use crate::view::Record;
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::ops::Range;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{Document, Value, ValueRef};
+use vivarium_storage::{DocumentId, Value, ValueRef};
 
 /// The length of the prefix of every index entry.
 const INDEX_BYTES: usize = 8;
@@ -27,6 +29,8 @@ pub struct AggregateRow {
     pub count: u64,
     /// The statistics of each aggregated field.
     pub aggregations: Vec<AggregationResult>,
+    /// The records of each selection of the group's nodes, in its order.
+    pub(crate) nodes: Vec<Vec<DocumentId>>,
     encoded: Vec<u8>,
 }
 
@@ -39,6 +43,7 @@ pub struct AggregationResult {
     pub distinct: u64,
     pub(crate) sum: Total,
     pub(crate) average: Total,
+    pub(crate) deviation: Total,
     /// The minimum and the maximum.
     pub extremes: Option<(Value, Value)>,
 }
@@ -52,6 +57,11 @@ impl AggregationResult {
     /// The average: null without values, `None` if it overflows its type.
     pub fn average(&self) -> Option<ValueRef<'_>> {
         self.average.exact()
+    }
+
+    /// The standard deviation of a sample: null with fewer than two values, `None` if it overflows a double.
+    pub fn deviation(&self) -> Option<ValueRef<'_>> {
+        self.deviation.exact()
     }
 }
 
@@ -90,12 +100,18 @@ pub(super) struct Aggregator<'b> {
     /// Which column of the covering index each key is.
     key_columns: Vec<usize>,
     ends: Vec<usize>,
+    /// If the groups' nodes are wanted: the latest records, each with the position of its group.
+    pub(super) unranked: Vec<(usize, Record)>,
+    /// The memory of the groups' leaders.
+    pub(super) leader_bytes: usize,
 }
 
 pub(super) struct Group {
     key: Box<[u8]>,
     pub(super) count: u64,
     pub(super) accumulators: Vec<Accumulator>,
+    /// One for each selection of nodes.
+    pub(super) leaders: Vec<Leaders>,
 }
 
 impl<'b> Aggregator<'b> {
@@ -120,6 +136,8 @@ impl<'b> Aggregator<'b> {
             // Only used if an index covers every key.
             key_columns: (0..bound.keys.len()).map(|at| place(at).unwrap_or_default()).collect(),
             ends: Vec::new(),
+            unranked: Vec::new(),
+            leader_bytes: 0,
         };
         if bound.groups.is_none() {
             aggregate.groups.push(aggregate.group());
@@ -135,7 +153,8 @@ impl<'b> Aggregator<'b> {
     fn group(&self) -> Group {
         let accumulator = |(plan, sorted): (_, &bool)| Accumulator::new(plan, *sorted);
         let accumulators = self.bound.aggregations.iter().zip(&self.sorted).map(accumulator).collect();
-        Group { key: self.key.as_slice().into(), count: 0, accumulators }
+        let leaders = vec![Leaders::default(); self.bound.nodes().len()];
+        Group { key: self.key.as_slice().into(), count: 0, accumulators, leaders }
     }
 
     /// The position of the current key's group, which is added if it is new.
@@ -169,14 +188,13 @@ impl<'b> Aggregator<'b> {
     }
 
     /// Adds a record.
-    pub(super) fn document(
-        &mut self,
-        document: Document<'_>,
-        budget: &mut AggregateBudget,
-    ) -> Result<(), TransactionError> {
-        let bound = self.bound;
+    pub(super) fn record(&mut self, record: &Record, budget: &mut AggregateBudget) -> Result<(), TransactionError> {
+        let (bound, document) = (self.bound, record.document());
         let place = self.place_of(bound.keys.iter().map(|key| document.field(key.field)), budget)?;
         self.groups[place].count += 1;
+        if !bound.nodes().is_empty() {
+            self.unranked.push((place, record.clone()));
+        }
         for (plan, accumulator) in bound.aggregations.iter().zip(&mut self.groups[place].accumulators) {
             let Some(field) = plan.field_to_read() else { continue };
             let value = document.field(field);
@@ -186,6 +204,9 @@ impl<'b> Aggregator<'b> {
             accumulator.count += 1;
             if plan.wants.sum {
                 accumulator.add(&value);
+            }
+            if plan.wants.deviation {
+                accumulator.spread(plan, &value);
             }
             if plan.wants.distinct || plan.wants.extremes {
                 accumulator.rank(plan, value, &mut self.encoded, budget)?;
@@ -240,6 +261,10 @@ impl<'b> Aggregator<'b> {
             if plan.wants.sum {
                 accumulator.add_encoded(found, column.direction())?;
             }
+            if plan.wants.deviation {
+                let value = key::decode(&mut element(at), column.direction())?;
+                accumulator.spread(plan, &value.scalar().expect("numbers are scalars"));
+            }
         }
         self.ends = ends;
         Ok(())
@@ -254,8 +279,12 @@ impl<'b> Aggregator<'b> {
             other => return key::encode(other, Direction::Ascending, &mut self.key),
         };
         if !self.buckets[at].as_ref().is_some_and(|(range, _)| range.contains(&number)) {
-            let (range, first) = match value {
-                ValueRef::DateTime(_) => {
+            let (range, first) = match (value, &key.zone) {
+                (ValueRef::DateTime(_), Some(zone)) => {
+                    let (first, around) = zone.bucket(bucket, number);
+                    (around, Value::DateTime(first))
+                }
+                (ValueRef::DateTime(_), None) => {
                     let range = bucket.of_instant(number);
                     (range.clone(), Value::DateTime(range.start))
                 }
@@ -321,12 +350,14 @@ fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, TransactionE
         let count = if fields_to_read { accumulator.count } else { group.count };
         // Ids are unique.
         let distinct = if fields_to_read { accumulator.distinct() } else { group.count };
-        let (sum, average) = (accumulator.sum(plan), accumulator.average());
-        Ok(AggregationResult { count, distinct, sum, average, extremes: accumulator.extremes(plan, direction)? })
+        let (sum, average, deviation) = (accumulator.sum(plan), accumulator.average(), accumulator.deviation());
+        let extremes = accumulator.extremes(plan, direction)?;
+        Ok(AggregationResult { count, distinct, sum, average, deviation, extremes })
     };
     let accumulators = bound.aggregations.iter().zip(group.accumulators).enumerate();
     let aggregations = accumulators.map(result).collect::<Result<Vec<AggregationResult>, TransactionError>>()?;
-    Ok(AggregateRow { keys, count: group.count, aggregations, encoded: group.key.into_vec() })
+    let nodes = group.leaders.into_iter().map(Leaders::into_ids).collect();
+    Ok(AggregateRow { keys, count: group.count, aggregations, nodes, encoded: group.key.into_vec() })
 }
 
 /// The requested page of groups, in order.

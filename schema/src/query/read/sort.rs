@@ -3,7 +3,7 @@
 use super::Reader;
 use crate::TransactionError;
 use crate::filter::Route;
-use crate::query::order::{DerivedKey, DerivedValue, Order, OrderKey, OrderLeaf, OrderStep};
+use crate::query::order::{DerivedKey, DerivedValue, Order, OrderKey, OrderLeaf, OrderStep, shuffled};
 use crate::view::{IndexRef, Record};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
@@ -82,9 +82,13 @@ impl Reader<'_> {
             }
             return Ok(());
         }
-        for (record, bytes) in at.iter().zip(keys) {
+        for (position, (record, bytes)) in (0..).zip(at.iter().zip(keys)) {
             let value = record.as_ref().map_or(ValueRef::Null, |record| match key.leaf {
                 OrderLeaf::Id => ValueRef::Uuid(record.id),
+                OrderLeaf::Random(seed) => {
+                    let drift = if mutant("random-order-follows-the-scan") { position } else { 0 };
+                    ValueRef::Int(shuffled(seed + drift, record.id))
+                }
                 OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
                     own_value(record.document(), &embedded, field)
                 }
@@ -184,7 +188,7 @@ fn own_steps(key: &OrderKey) -> Option<(Vec<FieldId>, FieldId)> {
         OrderLeaf::Field(field) | OrderLeaf::Distance(field, _) => {
             Some((key.steps.iter().map(embedded).collect::<Option<_>>()?, field))
         }
-        OrderLeaf::Id | OrderLeaf::Count(_) | OrderLeaf::Derived(_) => None,
+        OrderLeaf::Id | OrderLeaf::Random(_) | OrderLeaf::Count(_) | OrderLeaf::Derived(_) => None,
         OrderLeaf::Score | OrderLeaf::Depth => unreachable!("a record has neither its score nor its depth"),
     }
 }

@@ -2,12 +2,14 @@
 
 use super::query::QueryGenerator;
 use super::scalar::random_scalar;
-use crate::query::{Groups, Selection, leaf, select};
+use crate::query::{Arguments, Groups, List, Selection, leaf, select};
 use crate::schema::{Kind, Object, aggregate_type};
 use vivarium_oracle::group::{GroupBy, GroupOrder, Having};
 use vivarium_oracle::operator::Operator;
 use vivarium_oracle::order::Direction;
 use vivarium_oracle::scalar;
+
+const ZONES: [&str; 5] = ["UTC", "Europe/Berlin", "America/Sao_Paulo", "Asia/Kathmandu", "Pacific/Kiritimati"];
 
 impl QueryGenerator<'_> {
     /// Selections of an aggregate; of `names` only, if there are any.
@@ -45,7 +47,7 @@ impl QueryGenerator<'_> {
         }
         // An overflowing sum is a field error, which the model does not predict for payloads.
         if is_number(of) && self.cursors {
-            parts.extend(["sum", "avg"]);
+            parts.extend(["sum", "avg", "stddev"]);
         }
         let mut selections: Vec<Selection> = self.rng.some(&parts, 5).into_iter().map(leaf).collect();
         if selections.is_empty() {
@@ -91,7 +93,10 @@ impl QueryGenerator<'_> {
         let order = (0..*self.rng.pick(&[0, 0, 1, 1, 2])).map(|_| self.group_order(object, &by)).collect();
         let first = self.rng.percent(50).then(|| *self.rng.pick(&[0, 1, 2, 5, 1_000]));
         let offset = self.rng.percent(20).then(|| *self.rng.pick(&[0, 1, 2, 50]));
-        Groups { number, collection: object.name.clone(), group_by: GroupBy { by, having, order, first, offset } }
+        let has_buckets = by.iter().any(|(_, bucket)| bucket.is_some());
+        let time_zone = (has_buckets && self.rng.percent(60)).then(|| *self.rng.pick(&ZONES));
+        let group_by = GroupBy { by, time_zone, having, order, first, offset };
+        Groups { number, collection: object.name.clone(), group_by }
     }
 
     fn group_order(&mut self, object: &Object, by: &[(String, Option<&'static str>)]) -> (GroupOrder, Direction) {
@@ -180,7 +185,16 @@ impl QueryGenerator<'_> {
             let below = self.aggregate(object, &names);
             selections.push(select("aggregate", below));
         }
-        self.varied(&format!("{}Group", object.name), selections)
+        let of = format!("{}Group", object.name);
+        while self.rng.percent(35) {
+            self.counter += 1;
+            let order = self.generator.order(object, &mut self.rng);
+            let first = self.rng.percent(60).then(|| *self.rng.pick(&[0, 1, 2, 5]));
+            let list = List { number: self.counter, collection: object.name.clone(), order, first, ..List::default() };
+            let below = if depth > 0 { self.record(object, depth - 1) } else { vec![leaf("id")] };
+            selections.push(self.with_arguments(&of, "nodes", Arguments::GroupNodes(Box::new(list)), below));
+        }
+        self.varied(&of, selections)
     }
 }
 

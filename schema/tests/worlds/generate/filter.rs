@@ -8,7 +8,7 @@ use crate::value::{Id, Value, field};
 use vivarium_oracle::filter::{Predicate, Quantifier, Where};
 use vivarium_oracle::json::{JsonOperator, at_path};
 use vivarium_oracle::operator::{ListOperator, Operator};
-use vivarium_oracle::order::{Direction, OrderKey};
+use vivarium_oracle::order::{Direction, OrderKey, RANDOM};
 use vivarium_oracle::scalar::{self, Comparable, Scalar};
 
 /// Generates inputs, mostly from values that the world contains.
@@ -249,7 +249,8 @@ impl Generator<'_> {
     }
 
     fn list_operators(self, object: &Object, declared: &Field, rng: &mut Rng) -> Vec<ListOperator> {
-        let operator = |rng: &mut Rng| match rng.below(9) {
+        let operator = |rng: &mut Rng| match rng.below(11) {
+            9.. if declared.of != "JSON" => ListOperator::Some(self.operators(object, declared, rng)),
             0..3 => ListOperator::Has(self.operand(object, declared, rng)),
             3 => ListOperator::HasAny(self.operands(object, declared, rng)),
             4 => ListOperator::HasAll(self.operands(object, declared, rng)),
@@ -287,7 +288,11 @@ impl Generator<'_> {
             // No operand is null.
             if inner.is_null() || rng.percent(30) { drawn } else { scalar::json(&inner) }
         };
-        let operator = match rng.below(9) {
+        let operator = match rng.below(11) {
+            9.. => {
+                let text = scalar(rng).json.as_str().map_or_else(|| random_text(rng), str::to_owned);
+                JsonOperator::Text(vec![text_operator(&text, rng)])
+            }
             2..9 if equal => JsonOperator::Eq(scalar(rng)),
             6.. => JsonOperator::Compare(*rng.pick(&["gt", "gte", "lt", "lte"]), scalar(rng)),
             0 => JsonOperator::Eq(scalar(rng)),
@@ -326,6 +331,10 @@ impl Generator<'_> {
             true => *rng.pick(&[Direction::Asc, Direction::Desc]),
             false => *rng.pick(&Direction::ALL),
         };
+        if rng.percent(6) {
+            let seed = *rng.pick(&["0", "7", "-2147483648"]);
+            return OrderKey { path: vec![RANDOM.to_owned(), seed.to_owned()], direction: Direction::Asc };
+        }
         if object.fields.is_empty() {
             return OrderKey { path: vec!["id".to_owned()], direction };
         }
@@ -364,6 +373,19 @@ impl Generator<'_> {
             _ => self.sorted_by(declared.target(), depth - 1, rng)?,
         };
         Some([vec![name], rest].concat())
+    }
+}
+
+/// An operator on strings that tends to hold for this one.
+fn text_operator(text: &str, rng: &mut Rng) -> Operator {
+    match rng.below(7) {
+        0 => Operator::Eq(scalar::text(text)),
+        1 => Operator::Gte(scalar::text(text)),
+        2 => Operator::Lt(scalar::text(text)),
+        3 => Operator::Contains(part(text, rng)),
+        4 => Operator::StartsWith(part(text, rng)),
+        5 => Operator::Regex(pattern(text, rng)),
+        _ => Operator::IsNull(rng.percent(50)),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::rule::{Right, Rule};
 use crate::schema::{Field, Kind, Object, SCHEMA};
 use vivarium_oracle::filter::{Predicate, Quantifier, Where};
 use vivarium_oracle::group::{GroupBy, GroupOrder, Having};
+use vivarium_oracle::order::RANDOM;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exposure {
@@ -105,6 +106,9 @@ impl Policy {
     fn accepts_group(&self, object: &Object, selections: &[Selection]) -> bool {
         selections.iter().all(|selection| match selection {
             Selection::Fragment(fragment) => self.accepts_group(object, &fragment.selections),
+            Selection::Field(field) if field.name == "nodes" => {
+                self.accepts_arguments(object, &field.arguments) && self.accepts_selections(object, &field.selections)
+            }
             Selection::Field(field) => self.accepts_at(Exposure::Open, object, &field.selections),
         })
     }
@@ -112,7 +116,7 @@ impl Policy {
     fn accepts_arguments(&self, object: &Object, arguments: &Arguments) -> bool {
         match arguments {
             Arguments::By(key) => self.accepts_key(object, key),
-            Arguments::List(list) => self.accepts_list(object, list),
+            Arguments::List(list) | Arguments::GroupNodes(list) => self.accepts_list(object, list),
             Arguments::Groups(groups) => {
                 let GroupBy { by, having, order, .. } = &groups.group_by;
                 by.iter().all(|(name, _)| self.is_open(object, name))
@@ -135,7 +139,7 @@ impl Policy {
 
     fn accepts_path(&self, object: &Object, path: &[String]) -> bool {
         self.is_open(object, &path[0])
-            && (path.len() == 1 || self.accepts_path(object.field(&path[0]).target(), &path[1..]))
+            && (path.len() == 1 || path[0] == RANDOM || self.accepts_path(object.field(&path[0]).target(), &path[1..]))
     }
 
     fn accepts_having(&self, object: &Object, having: &Having) -> bool {

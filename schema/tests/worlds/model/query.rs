@@ -205,6 +205,11 @@ impl<'a> Evaluator<'a> {
     fn group(self, object: &'a Object, group: &Group<RecordRef<'_>>, merged: &FieldSet<'_>) -> Json {
         self.object(&format!("{}Group", object.name), &merged.below(), |merged| match merged.name() {
             "aggregate" => self.aggregate(object, &group.records, merged),
+            "nodes" => {
+                let Arguments::GroupNodes(list) = &merged.fields[0].arguments else { panic!("nodes have an order") };
+                let first = sort(group.records.iter().copied(), &list.order).into_iter().take(list.first.unwrap_or(1));
+                first.map(|(_, record)| self.record(object, &record.id().to_owned(), &merged.below())).collect()
+            }
             _ => self.object(&format!("{}GroupValues", object.name), &merged.below(), |merged| {
                 let Some(GroupKey { field: name, json: value, .. }) =
                     group.keys.iter().find(|key| key.field == merged.name())

@@ -142,7 +142,7 @@ impl<'a> Printer<'a> {
     fn cached_arguments(&mut self, field: &Field) -> String {
         let key = match &field.arguments {
             Arguments::None => return String::new(),
-            Arguments::List(list) => list.number.to_string(),
+            Arguments::List(list) | Arguments::GroupNodes(list) => list.number.to_string(),
             Arguments::Groups(groups) => groups.number.to_string(),
             _ => field.alias.as_ref().unwrap_or(&field.name).clone(),
         };
@@ -169,6 +169,14 @@ impl<'a> Printer<'a> {
             }
             Arguments::List(list) => self.list(list),
             Arguments::Groups(groups) => self.groups(groups),
+            Arguments::GroupNodes(list) => {
+                let keys = list.order.iter().map(|key| order_literal(&list.collection, key)).collect();
+                let order = self.value(&Literal::typed(format!("[{}Order!]", list.collection), Literal::List(keys)));
+                match list.first.map(|first| Literal::typed("Int", Literal::number(first))) {
+                    Some(first) => format!("(orderBy: {order}, first: {})", self.value(&first)),
+                    None => format!("(orderBy: {order})"),
+                }
+            }
         }
     }
 
@@ -183,6 +191,7 @@ impl<'a> Printer<'a> {
         };
         let by = Literal::List(groups.by.iter().map(key).collect());
         let mut parts = vec![("by", Literal::typed(format!("[{collection}GroupKey!]!"), by))];
+        parts.extend(groups.time_zone.map(|zone| ("timeZone", Literal::typed("String", Literal::text(zone)))));
         if let Some(having) = &groups.having {
             parts.push((
                 "having",

@@ -8,7 +8,7 @@ use vivarium_oracle::group::Having;
 use vivarium_oracle::json::JsonOperator;
 use vivarium_oracle::literal::Literal;
 use vivarium_oracle::operator::{ListOperator, Operator};
-use vivarium_oracle::order::OrderKey;
+use vivarium_oracle::order::{OrderKey, RANDOM};
 use vivarium_oracle::scalar::Scalar;
 
 /// The key of a record, as `by` and `connect` take it.
@@ -35,8 +35,11 @@ pub fn key_literal(key: &Key) -> Literal {
 
 /// A key of an order.
 pub fn order_literal(collection: &str, key: &OrderKey) -> Literal {
-    let direction = Literal::typed("SortDirection!!", Literal::Enum(key.direction.name().to_owned()));
-    let nested = key.path.iter().rev().fold(direction, |inner, name| Literal::Object(vec![(name.clone(), inner)]));
+    let (path, last) = match key.path.as_slice() {
+        [name, seed] if name == RANDOM => (&key.path[..1], Literal::typed("Int!!", Literal::number(seed))),
+        path => (path, Literal::typed("SortDirection!!", Literal::Enum(key.direction.name().to_owned()))),
+    };
+    let nested = path.iter().rev().fold(last, |inner, name| Literal::Object(vec![(name.clone(), inner)]));
     Literal::typed(format!("{collection}Order!"), nested)
 }
 
@@ -184,6 +187,7 @@ fn list_operator(element: &str, operator: &ListOperator) -> (String, Literal) {
         ListOperator::HasAny(many) => ("hasAny", operands(many, element)),
         ListOperator::HasAll(many) => ("hasAll", operands(many, element)),
         ListOperator::ContainedIn(many) => ("containedIn", operands(many, element)),
+        ListOperator::Some(operators) => ("some", scalar_filter(element, operators, None)),
         ListOperator::IsEmpty(wanted) => ("isEmpty", boolean(*wanted)),
         ListOperator::Length(operators) => ("length", scalar_filter("Int", operators, None)),
         ListOperator::IsNull(wanted) => ("isNull", boolean(*wanted)),
@@ -199,6 +203,7 @@ fn json_operator(operator: &JsonOperator) -> (String, Literal) {
         JsonOperator::Contains(scalar) => ("contains", typed(scalar)),
         JsonOperator::HasKey(key) => ("hasKey", Literal::typed("String", Literal::text(key))),
         JsonOperator::Compare(name, scalar) => (*name, typed(scalar)),
+        JsonOperator::Text(operators) => ("text", scalar_filter("String", operators, None)),
         JsonOperator::IsNull(wanted) => ("isNull", boolean(*wanted)),
     };
     (name.to_owned(), value)

@@ -124,6 +124,7 @@ fn aggregate_json(of: Table, records: &[RowRef<'_>], fields: &[String]) -> Value
 fn group_by(groups: &Groups) -> GroupBy {
     GroupBy {
         by: groups.by.iter().map(|field| (field.clone(), None)).collect(),
+        time_zone: None,
         having: Some(Having::Count(vec![Operator::Gte(scalar::int(groups.least as i64))])),
         order: Vec::from_iter(groups.largest_first.then_some((GroupOrder::Count, Direction::Desc))),
         first: Some(groups.first as usize),

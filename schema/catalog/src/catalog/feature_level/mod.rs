@@ -95,6 +95,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand a comment on a constraint.",
     },
     Feature {
+        is_used: |catalog| checks_have(catalog, tests_a_part) || rules_have(catalog, tests_a_part),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand text in a filter of JSON, or some in that of a list of scalars.",
+    },
+    Feature {
         is_used: measures_bytes,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand the length of Bytes.",
@@ -240,6 +245,11 @@ fn has_wider_operands(catalog: &Catalog) -> bool {
         is_wider
     };
     catalog.collections.iter().any(|collection| collection.fields.iter().any(|field| has(collection, field)))
+}
+
+fn tests_a_part(field: &Field, operators: &Input) -> bool {
+    let is_plain = matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_));
+    is_plain && operators.field(if field.list.is_some() { "some" } else { "text" }).is_some()
 }
 
 /// Recognises a test by its field and its operators.

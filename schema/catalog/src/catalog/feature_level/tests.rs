@@ -97,6 +97,11 @@ const BY_VALUE: &[(&str, &str)] = &[
         r#"{ a: E b: Boolean @hidden @computed(expr: "a == 'A'", stored: true) } enum E { A }"#,
     ),
     (NONE, "{ a: [Bytes!] @check(expr: { length: { gt: 1 } }) }"),
+    ("`text` or `some` on a value", r#"{ a: JSON @check(expr: { text: { contains: "a" } }) }"#),
+    (
+        "`text` or `some` on a value",
+        r#"{ a: [Int!] } extend type T @access(to: READ, role: "a", where: { a: { some: { gt: 1 } } })"#,
+    ),
     ("a check of a reference", "{ up: T } extend type T @check(expr: { up: { isNull: true } })"),
     ("a check of a reference", "{ a: P } type P @check(expr: { not: { up: { isNull: true } } }) { up: T }"),
     (SQL, r#"{ a: Int b: Int @computed(expr: "a", stored: true, sql: "a") }"#),

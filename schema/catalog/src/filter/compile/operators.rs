@@ -154,6 +154,10 @@ impl Compiler<'_> {
                 "hasAny" => ListTest::HasAny(sorted(compiler.values(&operand, value)?)),
                 "hasAll" => ListTest::HasAll(compiler.values(&operand, value)?),
                 "containedIn" => ListTest::ContainedIn(sorted(compiler.values(&operand, value)?)),
+                "some" if field.kind != FieldKind::Scalar(Scalar::Json) => {
+                    let test = compiler.test_of_part(&operand, value)?;
+                    return Ok(test.map(|test| Predicate::List { field: id, test: ListTest::Some(test) }));
+                }
                 "isEmpty" => ListTest::IsEmpty(compiler.boolean(value)?),
                 "length" => return compiler.length(id, value),
                 "isNull" => ListTest::IsNull(compiler.boolean(value)?),
@@ -162,6 +166,15 @@ impl Compiler<'_> {
             Ok(Some(Predicate::List { field: id, test }))
         })?;
         Ok(all(parts))
+    }
+
+    /// As [`Compiler::test`], for an element of a list or a string in JSON.
+    fn test_of_part(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Option<Test>> {
+        if input.field("matches").is_some_and(|words| *words != Input::Null) {
+            let message = "matches searches a whole field with @search: use contains or regex for a part of one.";
+            return self.within_name("matches", |compiler| Err(compiler.failure(message)));
+        }
+        self.test(operand, input)
     }
 
     pub(super) fn length(&mut self, field: FieldId, input: &Input) -> Part {
@@ -189,6 +202,7 @@ impl Compiler<'_> {
                     }
                     JsonTest::Contains(compiler.operand(&operand, value)?)
                 }
+                "text" => return Ok(compiler.test_of_part(&Operand::Scalar(Scalar::String), value)?.map(JsonTest::Text)),
                 "hasKey" => match value {
                     Input::String(key) => JsonTest::HasKey(key.clone()),
                     other => return Err(compiler.failure(format!("Expected a String, found {}.", kind(other)))),
@@ -363,8 +377,10 @@ pub(super) enum Operand<'a> {
 impl Operand<'_> {
     fn has_length(&self) -> bool {
         match self {
-            Operand::Field(field) => field.is_text() || field.is_bytes(),
-            Operand::Scalar(scalar) => matches!(scalar.filtered_as(), Scalar::String | Scalar::Bytes),
+            Operand::Field(Field { kind: FieldKind::Scalar(scalar), .. }) | Operand::Scalar(scalar) => {
+                matches!(scalar.filtered_as(), Scalar::String | Scalar::Bytes)
+            }
+            Operand::Field(_) => false,
         }
     }
 

@@ -192,6 +192,10 @@ impl<'a> Resolver<'a> {
         self.path.push(&field.name);
         let scalar = filtered_as(field);
         match Shape::of(self.catalog, field) {
+            Shape::Plain if field.list.is_some() && scalar != Scalar::Json && self.steps.as_slice().starts_with(&["some"]) => {
+                self.path.extend(self.steps.next());
+                self.operator(scalar, &operators(scalar))
+            }
             Shape::Plain => self.operator(scalar, &operators_of(field)),
             shape if field.list.is_none() && !field.is_to_many() => self.object(shape),
             shape => match self.steps.next() {
@@ -255,7 +259,10 @@ impl<'a> Resolver<'a> {
         if let Some(last) =
             path.last().filter(|last| operator.is_none() && is_operator(operators(Scalar::String), last))
         {
-            let predicate = format!("uses {last}, which is not a JSON operator. For a member of that name, add .eq.");
+            let predicate = format!(
+                "uses {last}, which is not a JSON operator. For a member of that name, add .eq. For a string, use text in \
+                 the parameter where."
+            );
             return Err(invalid(self.parameter, &predicate));
         }
         let operator = operator.unwrap_or("eq");
