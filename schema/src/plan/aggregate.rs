@@ -257,7 +257,8 @@ impl<'d> Builder<'d> {
     pub(super) fn group_count(&mut self, field: &CollectedField<'d>, list: usize) -> AggregateNode {
         let [by, time_zone, having] = ["by", "timeZone", "having"].map(|name| self.argument(field.field(), name));
         let (by, nodes) = (by.expect("by is required"), Vec::new());
-        let groups = GroupTemplates { by, time_zone, having, order: None, first: None, offset: None, is_count: true, nodes };
+        let groups =
+            GroupTemplates { by, time_zone, having, order: None, first: None, offset: None, is_count: true, nodes };
         let place = (field.key, location(self.lines, field));
         AggregateNode::new(self.aggregate_slot(list, place, Vec::new(), Some(groups)))
     }

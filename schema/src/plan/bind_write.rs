@@ -58,6 +58,7 @@ pub(crate) fn bind<'a>(
         Action::Update | Action::UpdateMany => Edit {
             data: given(&plan.data),
             increment: given(&edits.increment),
+            multiply: given(&edits.multiply),
             push: given(&edits.push),
             pull: given(&edits.pull),
             merge: given(&edits.merge),
@@ -68,6 +69,7 @@ pub(crate) fn bind<'a>(
             argument: "update",
             data: given(&edits.update),
             increment: given(&edits.increment),
+            multiply: given(&edits.multiply),
             supplied: supplied("update", &edits.update),
             ..Edit::default()
         },

@@ -1,15 +1,17 @@
 //! Binds the arguments of `groups`: keys, time zone, `having`, order, page and nodes.
 
-use super::{Limits, order_by};
 use super::aggregate::{AggregateSlot, GroupTemplates, NodesTemplates};
 use super::template::Template;
 use super::variables::Variables;
+use super::{Limits, order_by};
 use crate::catalog::limits::GROUP_NODES_DEFAULT;
 use crate::catalog::{Catalog, Collection, Field, KeyForm, Statistic};
 use crate::error::bad_input;
 use crate::filter::Having;
 use crate::query::RequiredStatistics;
-use crate::query::aggregate::{FieldAggregate, GroupKey, GroupNodes, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
+use crate::query::aggregate::{
+    FieldAggregate, GroupKey, GroupNodes, GroupOrder, GroupSortKey, Grouping, add_field_aggregate,
+};
 use crate::query::order::ReorderedEnum;
 use crate::scalar::{Bucket, Zone};
 use crate::{ApiError, Code, Input, PathItem};
@@ -92,7 +94,9 @@ impl GroupBinder<'_> {
         let limit = self.limits.page_max;
         if first > limit {
             let message = format!("A group lists at most {limit} nodes (limits.page_max): ask for fewer.");
-            return Err(ApiError::new(Code::PageTooLarge, message).with("limit", limit).with("inputPath", vec!["first"]));
+            return Err(ApiError::new(Code::PageTooLarge, message)
+                .with("limit", limit)
+                .with("inputPath", vec!["first"]));
         }
         let order = templates.order.as_ref().and_then(|order| order.bind(self.variables));
         Ok(GroupNodes { order: order_by::compile(self.catalog, self.collection, order.as_deref())?, first })

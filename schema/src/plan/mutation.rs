@@ -50,6 +50,7 @@ impl<'d> Builder<'d> {
         let edits = EditTemplates {
             update: argument("update"),
             increment: argument("increment"),
+            multiply: argument("multiply"),
             push: argument("push"),
             pull: argument("pull"),
             merge: argument("merge"),

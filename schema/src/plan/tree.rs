@@ -428,6 +428,7 @@ pub(crate) struct EditTemplates {
     /// What an upsert sets on an existing record.
     pub(crate) update: Option<Template>,
     pub(crate) increment: Option<Template>,
+    pub(crate) multiply: Option<Template>,
     pub(crate) push: Option<Template>,
     pub(crate) pull: Option<Template>,
     pub(crate) merge: Option<Template>,

@@ -7,6 +7,7 @@ use super::edit::Changes;
 use super::links::{LINKS_EACH_MAX, Removal, RemovalPlanner};
 use super::relation::{Action, Change, Many, One};
 use super::update::update_one;
+use super::upsert::Upsert;
 use super::working_set::{WorkingSet, holder};
 use super::{create, delete, links, violation};
 use crate::catalog::{Collection, Field, FieldKind};
@@ -164,6 +165,19 @@ impl<'m> ResolvedTargets<'m> {
         Ok(wanted)
     }
 
+    /// Connects one record, and does nothing else.
+    fn connecting(many: &'m Many, other: DocumentId) -> ResolvedTargets<'m> {
+        ResolvedTargets {
+            many,
+            update: Vec::new(),
+            delete: Vec::new(),
+            set: None,
+            disconnect: Vec::new(),
+            connect: BTreeSet::from([other]),
+            connect_targets: Vec::new(),
+        }
+    }
+
     /// Refuses contradictory actions on one record.
     fn check_consistent(&self, working_set: &WorkingSet<'_>) -> Result<(), ApiError> {
         let refuse = |what: &str, id: DocumentId, target: &Target| {
@@ -227,6 +241,7 @@ async fn change_one(
             Some(id) => Some(id),
             None => return Ok(()),
         },
+        One::Upsert(upsert) => Box::pin(upsert.find(working_set)).await?,
         _ => None,
     };
     let there = working_set.view.relatives(inverse_side.index, &[id], 1).await?.concat();
@@ -248,7 +263,7 @@ async fn change_one(
     }
     // A required reference cannot be cleared. Its record shares the unique key with the new one until it is pointed
     // elsewhere.
-    let stays = inverse_side.reference.required && (wanted.is_some() || matches!(one, One::Create(_)));
+    let stays = inverse_side.reference.required && (wanted.is_some() || matches!(one, One::Create(_) | One::Upsert(_)));
     let left = there.first().filter(|_| stays).copied();
     for holder in there.into_iter().filter(|_| !stays) {
         working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, None, place).await?;
@@ -256,9 +271,11 @@ async fn change_one(
     if let Some(holder) = wanted {
         working_set.set_reference(inverse_side.collection, holder, inverse_side.reference, Some(id), place).await?;
     }
+    let link = Some(Link::Reference(inverse_side.reference.id, id));
     if let One::Create(nested) = one {
-        let link = Link::Reference(inverse_side.reference.id, id);
-        create::create_nested(working_set, inverse_side.collection, nested.as_ref().clone(), Some(link)).await?;
+        create::create_nested(working_set, inverse_side.collection, nested.as_ref().clone(), link).await?;
+    } else if let (One::Upsert(upsert), None) = (one, wanted) {
+        Box::pin(upsert.create(working_set, link)).await?;
     }
     if let Some(left) = left {
         let failure =
@@ -278,28 +295,34 @@ fn change_many<'f>(
 ) -> BoxFuture<'f, Result<ChangeEffect, TransactionError>> {
     Box::pin(async move {
         let mut touched = ChangeEffect::Links;
-        let wanted = ResolvedTargets::of(working_set, many)?;
+        let mut wanted = ResolvedTargets::of(working_set, many)?;
         if !many.update.is_empty() || !many.delete.is_empty() || many.delete_many.is_some() {
             change_related(working_set, side, id, &wanted, at).await?;
             ensure_not_deleted(working_set, at.0, id, at.2).await?;
             wanted.ensure_targets_exist(working_set).await?;
             touched = ChangeEffect::Records;
         }
-        match side {
-            Side::Holders(inverse_side) => {
-                change_holders(working_set, inverse_side, id, &wanted, at).await?;
-                touched = ChangeEffect::Records;
+        // What is found counts as connected, so `set` does not disconnect it first.
+        let mut missing: Vec<&Upsert> = Vec::new();
+        for upsert in &many.upsert {
+            match Box::pin(upsert.find(working_set)).await? {
+                Some(other) => wanted.connect.extend((!mutant("found-record-not-linked")).then_some(other)),
+                None => missing.push(upsert),
             }
-            Side::Links(indexes) => change_links(working_set, *indexes, id, &wanted, at).await?,
         }
+        side.relink(working_set, id, &wanted, at).await?;
+        let link = Some(side.link(id));
         for nested in &many.create {
-            let (target, link) = match side {
-                Side::Holders(inverse_side) => {
-                    (inverse_side.collection, Link::Reference(inverse_side.reference.id, id))
-                }
-                Side::Links(indexes) => (indexes.forward.target, Link::Pair(*indexes, id)),
-            };
-            create::create_nested(working_set, target, nested.clone(), Some(link)).await?;
+            create::create_nested(working_set, side.index().target, nested.clone(), link).await?;
+        }
+        for upsert in missing {
+            // An earlier element may have created it meanwhile.
+            match Box::pin(upsert.find(working_set)).await? {
+                Some(other) => side.relink(working_set, id, &ResolvedTargets::connecting(many, other), at).await?,
+                None => drop(Box::pin(upsert.create(working_set, link)).await?),
+            }
+        }
+        if matches!(side, Side::Holders(_)) || !many.create.is_empty() || !many.upsert.is_empty() {
             touched = ChangeEffect::Records;
         }
         Ok(touched)
@@ -358,6 +381,28 @@ impl Side<'_> {
         match self {
             Side::Holders(inverse_side) => inverse_side.index,
             Side::Links(indexes) => indexes.forward,
+        }
+    }
+
+    /// How a record that is created through `parent` is related to it.
+    fn link(&self, parent: DocumentId) -> Link {
+        match self {
+            Side::Holders(inverse_side) => Link::Reference(inverse_side.reference.id, parent),
+            Side::Links(indexes) => Link::Pair(*indexes, parent),
+        }
+    }
+
+    /// Connects and disconnects existing records.
+    async fn relink(
+        &self,
+        working_set: &mut WorkingSet<'_>,
+        id: DocumentId,
+        wanted: &ResolvedTargets<'_>,
+        at: At<'_, '_>,
+    ) -> Result<(), TransactionError> {
+        match self {
+            Side::Holders(inverse_side) => change_holders(working_set, inverse_side, id, wanted, at).await,
+            Side::Links(indexes) => change_links(working_set, *indexes, id, wanted, at).await,
         }
     }
 }

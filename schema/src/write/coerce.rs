@@ -4,6 +4,7 @@
 
 use super::file::GivenFile;
 use super::relation::{self, Action, One, Related};
+use super::upsert::Upsert;
 use super::{Origin, hidden};
 use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
@@ -44,10 +45,20 @@ pub(super) struct Draft {
     pub(super) numbered: Vec<FieldId>,
     /// References of this record to records that are created before it.
     pub(super) creates: Vec<(FieldId, Box<relation::Nested>)>,
+    /// References of this record to records that are found or created before it.
+    pub(super) upserts: Vec<(FieldId, Box<Upsert>)>,
     /// Changes to relations stored in other records or links, and to the records that this one refers to.
     pub(super) changes: Vec<relation::Change>,
     /// The errors of invalid fields. The others are still coerced, so that all errors are reported at once.
     pub(super) errors: Option<Box<ApiError>>,
+}
+
+impl Draft {
+    /// The record's own references whose targets are given by key.
+    pub(super) fn keyed_references(&self) -> impl Iterator<Item = (FieldId, &Target)> {
+        let upserts = self.upserts.iter().map(|(field, upsert)| (*field, &upsert.target));
+        self.connects.iter().map(|(field, target)| (*field, target)).chain(upserts)
+    }
 }
 
 /// The input of a field, for an update to compare with what its caller reads.
@@ -94,6 +105,8 @@ pub(super) struct Coercer<'a> {
     pub(super) supplied: &'a [Vec<PathItem>],
     /// The current depth of nested writes.
     pub(super) depth: usize,
+    /// False within the update of an [`Upsert`].
+    pub(super) may_delete: bool,
 }
 
 impl<'a> Coercer<'a> {
@@ -211,6 +224,7 @@ impl<'a> Coercer<'a> {
                     One::To(target) => draft.connects.push((field.id, *target)),
                     One::Nothing => draft.values.push((field.id, null(&collection.name, field, path)?)),
                     One::Create(nested) => draft.creates.push((field.id, nested)),
+                    One::Upsert(upsert) => draft.upserts.push((field.id, upsert)),
                     One::Delete => {
                         draft.values.push((field.id, Value::Null));
                         draft.changes.push(change(One::Delete));

@@ -65,7 +65,7 @@ impl Conflict {
         let found = if self.key.is_none() {
             (pending.draft.id.is_some() && working_set.exists(pending.collection.id, pending.id)).then_some(pending.id)
         } else {
-            working_set.load_targets(pending.draft.connects.iter().map(|(_, target)| target)).await?;
+            working_set.load_targets(pending.draft.keyed_references().map(|(_, target)| target)).await?;
             let keys = self.keys(working_set, pending)?;
             working_set.load_entries(keys.clone()).await?;
             keys.iter().find_map(|entry| working_set.entry(&entry.key))
@@ -88,8 +88,8 @@ impl Conflict {
         for (field, value) in &pending.draft.values {
             fields.set(*field, value.clone());
         }
-        for (field, target) in &pending.draft.connects {
-            fields.set(*field, working_set.find(target).map_or(Value::Null, Value::Uuid));
+        for (field, target) in pending.draft.keyed_references() {
+            fields.set(field, working_set.find(target).map_or(Value::Null, Value::Uuid));
         }
         // A login matches as it is spelled, and else in its normal form.
         let as_given = working_set.catalog.login_of(pending.collection.id).map(|_| fields.clone());
@@ -144,7 +144,7 @@ impl Overwrite {
                     .as_ref()
                     .is_none_or(|fields| fields.contains(&id) || mutant("on-conflict-overwrites-all-fields"))
         };
-        let Draft { given, values, files, sources, connects, references, creates, changes, .. } = draft;
+        let Draft { given, values, files, sources, connects, references, creates, upserts, changes, .. } = draft;
         Draft {
             given: given.into_iter().filter(|field| is_given(*field)).collect(),
             values: values.into_iter().filter(|(field, _)| is_given(*field)).collect(),
@@ -152,6 +152,7 @@ impl Overwrite {
             sources: sources.into_iter().filter(|source| is_given(source.field)).collect(),
             connects: connects.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             creates: creates.into_iter().filter(|(field, _)| is_given(*field)).collect(),
+            upserts: upserts.into_iter().filter(|(field, _)| is_given(*field)).collect(),
             references,
             changes: if self.fields.is_none() { changes } else { Vec::new() },
             ..Draft::default()

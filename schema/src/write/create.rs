@@ -223,6 +223,10 @@ fn write<'f>(
         if matches!(at, InputLocation::Nested(_)) {
             sometimes("a record is created through a relation");
         }
+        let has_upserts = !draft.upserts.is_empty();
+        for (field, upsert) in std::mem::take(&mut draft.upserts) {
+            draft.values.push((field, Value::Uuid(Box::pin(upsert.record(working_set)).await?)));
+        }
         let permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
         if let Some((_, path)) = &draft.id {
             working_set.check_chosen_id(collection, id, &InputPath::Root(path))?;
@@ -268,7 +272,8 @@ fn write<'f>(
         }
         let changed = draft.changes.iter().flat_map(|change| change.action.targets());
         working_set.load_targets(changed).await?;
-        change::apply(working_set, collection, id, &draft.changes).await
+        let effect = change::apply(working_set, collection, id, &draft.changes).await?;
+        Ok(if has_upserts { change::ChangeEffect::Records } else { effect })
     })
 }
 
@@ -409,7 +414,7 @@ async fn fetch(
     let references = references.map(|reference| (reference.target, reference.id));
     let documents: Vec<_> = chosen.chain(references).collect();
     working_set.load(documents).await?;
-    let connected = pending.iter().flat_map(|each| &each.draft.connects).map(|(_, target)| target);
+    let connected = pending.iter().flat_map(|each| each.draft.keyed_references()).map(|(_, target)| target);
     let changed = pending.iter().flat_map(|each| &each.draft.changes).flat_map(|change| change.action.targets());
     working_set.load_targets(connected.chain(changed)).await?;
     let mut changes: Vec<(&Collection, &relation::Change)> = Vec::new();
@@ -421,7 +426,7 @@ async fn fetch(
     let mut bytes = 0;
     for each in pending {
         let there = each.draft.connects.iter().all(|(_, target)| working_set.find(target).is_some());
-        if there && bytes < PREPARED_BYTES_MAX {
+        if there && each.draft.upserts.is_empty() && bytes < PREPARED_BYTES_MAX {
             let revision = revise(working_set, each.collection, each.id, &each.draft, &each.at.place())?;
             keys.extend(revision.unique_keys());
             let added = revision.bytes();

@@ -1,7 +1,8 @@
-//! Update operators other than setting fields: increments, list changes and merges.
+//! Update operators other than setting fields: arithmetic, list changes and merges.
 //!
 //! Invariant: only one argument may change a field, except that `pull` may be followed by `push`.
 
+use super::arithmetic::Arithmetic;
 use super::coerce::{self, Coercer, Draft, Source, fields_of, refuse_unknown};
 use super::hidden::Hidden;
 use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
@@ -24,6 +25,8 @@ pub struct Edit<'a> {
     pub data: Option<Cow<'a, Input>>,
     /// An input of its Increment type: amounts to add.
     pub increment: Option<Cow<'a, Input>>,
+    /// An input of its Increment type: factors.
+    pub multiply: Option<Cow<'a, Input>>,
     /// An input of its ListChange type: elements to append.
     pub push: Option<Cow<'a, Input>>,
     /// An input of its ListChange type: elements whose occurrences are all removed.
@@ -40,6 +43,7 @@ impl Default for Edit<'_> {
             argument: "data",
             data: None,
             increment: None,
+            multiply: None,
             push: None,
             pull: None,
             merge: None,
@@ -56,8 +60,9 @@ impl Edit<'_> {
 
     /// Whether both only set fields, and to the same values. Embedded values differ if a member has a random default.
     pub(super) fn repeats(&self, other: &Edit<'_>, collection: &Collection) -> bool {
-        let only_sets =
-            |edit: &Edit<'_>| [&edit.increment, &edit.push, &edit.pull, &edit.merge].into_iter().all(Option::is_none);
+        let only_sets = |edit: &Edit<'_>| {
+            [&edit.increment, &edit.multiply, &edit.push, &edit.pull, &edit.merge].into_iter().all(Option::is_none)
+        };
         let is_embedded = |(name, _): &(String, Input)| {
             collection.field_named(name).is_some_and(|field| matches!(field.kind, FieldKind::Embedded(_)))
         };
@@ -75,7 +80,7 @@ pub(super) struct Changes {
     base: Vec<PathItem>,
     /// What `data` sets, and the references of all parts.
     pub(super) draft: Draft,
-    increments: Vec<(FieldId, Value)>,
+    arithmetic: Vec<(FieldId, Arithmetic, Value)>,
     pushes: BTreeMap<FieldId, Vec<Value>>,
     pulls: BTreeMap<FieldId, Vec<Value>>,
     merges: Vec<(Source, Merge)>,
@@ -111,6 +116,7 @@ impl Changes {
         let given = [
             (edit.argument, &edit.data),
             ("increment", &edit.increment),
+            ("multiply", &edit.multiply),
             ("push", &edit.push),
             ("pull", &edit.pull),
             ("merge", &edit.merge),
@@ -150,7 +156,7 @@ impl Changes {
         Changes {
             base,
             draft,
-            increments: Vec::new(),
+            arithmetic: Vec::new(),
             pushes: BTreeMap::new(),
             pulls: BTreeMap::new(),
             merges: Vec::new(),
@@ -180,7 +186,7 @@ impl Changes {
             return Ok(());
         }
         let (type_name, takes): (String, fn(&Field) -> bool) = match part {
-            "increment" => (collection.increment_type(), Field::takes_increments),
+            "increment" | "multiply" => (collection.increment_type(), Field::takes_increments),
             "merge" => (collection.merge_type(), Field::takes_merges),
             _ => (collection.list_change_type(), Field::takes_list_changes),
         };
@@ -209,7 +215,10 @@ impl Changes {
         self.claim(collection, field, part, path)?;
         self.draft.given.extend(coercer.caller.map(|_| field.id));
         match part {
-            "increment" => self.increments.push((field.id, operand(collection, field, input, path)?)),
+            "increment" | "multiply" => {
+                let operation = if part == "increment" { Arithmetic::Increment } else { Arithmetic::Multiply };
+                self.arithmetic.push((field.id, operation, operation.operand(collection, field, input, path)?));
+            }
             "merge" if *input == Input::Null => {
                 coercer.given((collection, field), false, input, path, &mut self.draft)?;
             }
@@ -300,7 +309,7 @@ impl Changes {
     /// Applies the operators to the fields of one record.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath` if an increment overflows, or if a merge into null lacks required fields;
+    /// `BAD_USER_INPUT` with `inputPath` if a sum or a product overflows, or if a merge into null lacks required fields;
     /// `FORBIDDEN` for a merge into a value that rules hide.
     pub(super) fn apply(
         &self,
@@ -310,14 +319,14 @@ impl Changes {
         fields: &mut DocumentBuilder,
     ) -> Result<(), ApiError> {
         let field_of = |id| collection.field(id).expect("a change is of one of the collection's fields");
-        for (id, by) in &self.increments {
+        for (id, operation, by) in &self.arithmetic {
             let field = field_of(*id);
-            let sum = sum(field, before.field(*id).to_value(), by).map_err(|reason| {
-                let path = [PathItem::Name("increment".into()), PathItem::Name(field.name.clone())];
+            let result = operation.apply(field, before.field(*id).to_value(), by).map_err(|reason| {
+                let path = [PathItem::Name(operation.argument().into()), PathItem::Name(field.name.clone())];
                 let message = format!("{}.{}: {reason}", collection.name, field.name);
                 InputPath::Root(&path).fail(Code::BadUserInput, message)
             })?;
-            fields.set(*id, sum);
+            fields.set(*id, result);
         }
         let lists: BTreeSet<FieldId> = self.pulls.keys().chain(self.pushes.keys()).copied().collect();
         for id in lists {
@@ -351,10 +360,10 @@ impl Changes {
 
     /// True for a field that the input specifies.
     fn changes(&self, field: FieldId) -> bool {
-        let Draft { values, connects, creates, changes, .. } = &self.draft;
+        let Draft { values, creates, changes, .. } = &self.draft;
         self.parts.contains_key(&field)
             || values.iter().any(|(changed, _)| *changed == field)
-            || connects.iter().any(|(changed, _)| *changed == field)
+            || self.draft.keyed_references().any(|(changed, _)| changed == field)
             || creates.iter().any(|(changed, _)| *changed == field)
             || changes.iter().any(|change| change.field == field)
     }
@@ -480,37 +489,4 @@ fn patched(there: Value, patch: &Value) -> Value {
         }
     }
     Value::Map(members)
-}
-
-/// An increment's amount, in the field's own type.
-fn operand(collection: &Collection, field: &Field, input: &Input, path: &InputPath<'_>) -> Result<Value, ApiError> {
-    let FieldKind::Scalar(scalar) = field.kind else { unreachable!("only numbers take increments") };
-    if *input == Input::Null {
-        return Err(path.fail(Code::BadUserInput, "increment takes a number, not null: leave the field out."));
-    }
-    let named = |message| path.fail(Code::BadUserInput, format!("{}.{}: {message}", collection.name, field.name));
-    scalar::coerce(scalar, None, input).map_err(named)
-}
-
-/// The exact sum, as the field stores it.
-fn sum(field: &Field, there: Value, by: &Value) -> Result<Value, String> {
-    let FieldKind::Scalar(scalar) = field.kind else { unreachable!("only numbers take increments") };
-    let sum = match (there, by) {
-        (Value::Null, _) => return Err("there is no number to add to: set one with data.".into()),
-        (Value::Int(there), Value::Int(by)) => there.checked_add(*by).map(Input::Int),
-        (Value::Float(there), Value::Float(by)) => {
-            let sum = there + by;
-            sum.is_finite().then(|| Input::Number(format!("{sum:e}")))
-        }
-        (Value::Decimal(there), Value::Decimal(by)) => {
-            // A sum with more digits than a Decimal holds would be rounded.
-            let exact = |sum: &vivarium_storage::value::Decimal| {
-                sum.checked_sub(there) == Some(*by) && sum.checked_sub(*by) == Some(there)
-            };
-            there.checked_add(*by).filter(exact).map(|sum| Input::String(sum.to_string()))
-        }
-        (there, by) => unreachable!("a field has one type of number, not {there:?} and {by:?}"),
-    };
-    let sum = sum.ok_or("the sum does not fit.")?;
-    field.fit(scalar::coerce(scalar, field.precision, &sum)?)
 }

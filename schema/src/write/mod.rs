@@ -4,6 +4,7 @@
 //! that are [`Deferred`].
 
 mod account;
+mod arithmetic;
 mod authorize;
 mod change;
 mod checks;
@@ -28,6 +29,7 @@ mod restore_deleted;
 mod revision;
 mod revive;
 mod update;
+mod upsert;
 pub(crate) mod violation;
 mod working_set;
 

@@ -1,9 +1,10 @@
-//! Coerces the relation fields of inputs: connect, disconnect, and nested create, update and delete.
+//! Coerces the relation fields of inputs: connect, disconnect, and nested create, upsert, update and delete.
 //!
 //! Nothing is read here. Nested inputs are coerced completely, at any depth.
 
 use super::coerce::{Coercer, Draft, Target, fields_of, refuse_unknown};
 use super::edit::Changes;
+use super::upsert::{self, Upsert};
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind};
 use crate::error::ApiErrorCollector;
 use crate::filter::Filter;
@@ -28,6 +29,8 @@ pub(super) enum One {
     Nothing,
     /// Points it to a new record.
     Create(Box<Nested>),
+    /// Points it to the record with a key, which is created if it is missing.
+    Upsert(Box<Upsert>),
     /// Updates the related record.
     Update(Box<Changes>),
     /// Clears it, and deletes the related record.
@@ -45,6 +48,8 @@ pub(super) struct Many {
     pub(super) disconnect: Vec<Target>,
     pub(super) connect: Vec<Target>,
     pub(super) create: Vec<Nested>,
+    /// Those that are there are connected with `connect`, and the others created last.
+    pub(super) upsert: Vec<Upsert>,
 }
 
 /// A change to a relation stored in other records or links, or to the record that this one refers to.
@@ -70,11 +75,13 @@ impl Action {
     pub(super) fn targets(&self) -> impl Iterator<Item = &Target> {
         let (one, many) = match self {
             Action::One(One::To(target)) => (Some(target.as_ref()), None),
+            Action::One(One::Upsert(upsert)) => (Some(&upsert.target), None),
             Action::One(_) => (None, None),
             Action::Many(many) => {
                 let updated = many.update.iter().map(|(target, _)| target);
                 let gone = many.delete.iter().chain(&many.disconnect);
-                (None, Some(updated.chain(gone).chain(many.set.iter().flatten()).chain(&many.connect)))
+                let added = many.connect.iter().chain(many.upsert.iter().map(|upsert| &upsert.target));
+                (None, Some(updated.chain(gone).chain(many.set.iter().flatten()).chain(added)))
             }
         };
         one.into_iter().chain(many.into_iter().flatten())
@@ -112,13 +119,13 @@ impl<'c> Related<'c> {
         Related { target, inverse, is_new, can_be_empty: !field.required }
     }
 
-    fn nested(&self, coercer: Coercer<'_>, input: &Input, path: &InputPath<'_>) -> Result<Nested, ApiError> {
+    pub(super) fn nested(&self, coercer: Coercer<'_>, input: &Input, path: &InputPath<'_>) -> Result<Nested, ApiError> {
         let draft = coercer.below(path)?.create(self.target, input, path, self.inverse)?;
         Ok(Nested { draft, path: path.items() })
     }
 }
 
-/// Coerces null, or an object with exactly one of `create`, `connect`, `disconnect`, `update`, `delete`.
+/// Coerces null, or an object with exactly one of `create`, `connect`, `connectOrCreate`, `disconnect`, `update`, `delete`.
 pub(super) fn one(
     coercer: Coercer<'_>,
     related: Related<'_>,
@@ -134,11 +141,11 @@ pub(super) fn one(
         }
     };
     let takes = |name: &str| match name {
-        "connect" | "create" | "disconnect" => true,
+        "connect" | "create" | upsert::MEMBER | "disconnect" => true,
         "update" | "delete" => !related.is_new,
         _ => false,
     };
-    let names = || ["connect", "create", "disconnect", "update", "delete"].into_iter();
+    let names = || ["connect", "create", upsert::MEMBER, "disconnect", "update", "delete"].into_iter();
     refuse_unknown("This relation", fields, takes, names, path)?;
     let said = |(_, input): &&(String, Input)| !matches!(input, Input::Null | Input::Bool(false));
     let mut said = fields.iter().filter(said);
@@ -154,6 +161,8 @@ pub(super) fn one(
     match name.as_str() {
         "connect" => coercer.target(related.target.id, input, &path).map(|target| One::To(Box::new(target))),
         "create" => related.nested(coercer, input, &path).map(|nested| One::Create(Box::new(nested))),
+        upsert::MEMBER => Upsert::read(coercer, related, input, &path).map(|upsert| One::Upsert(Box::new(upsert))),
+        "delete" if !coercer.may_delete => Err(deletes_in_upsert(&path)),
         "update" => {
             let changes = Changes::of(coercer.below(&path)?, related.target, input, &path)?;
             Ok(One::Update(Box::new(changes)))
@@ -200,11 +209,12 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, path: &InputP
         return Err(path.fail(Code::BadUserInput, message));
     };
     let takes = |name: &str| match name {
-        "connect" | "create" | "disconnect" | "set" => true,
+        "connect" | "create" | upsert::MEMBER | "disconnect" | "set" => true,
         "update" | "delete" | "deleteMany" => !related.is_new,
         _ => false,
     };
-    let names = || ["connect", "create", "disconnect", "set", "update", "delete", "deleteMany"].into_iter();
+    let names =
+        || ["connect", "create", upsert::MEMBER, "disconnect", "set", "update", "delete", "deleteMany"].into_iter();
     refuse_unknown("This relation", fields, takes, names, path)?;
     let mut many = Many::default();
     for (name, input) in fields {
@@ -214,6 +224,8 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, path: &InputP
             "connect" => many.connect = each(input, &path, target)?,
             "disconnect" => many.disconnect = each(input, &path, target)?,
             "set" => many.set = Some(each(input, &path, target)?),
+            upsert::MEMBER => many.upsert = each(input, &path, |it, path| Upsert::read(coercer, related, it, path))?,
+            "delete" | "deleteMany" if !coercer.may_delete => return Err(deletes_in_upsert(&path)),
             "delete" => many.delete = each(input, &path, target)?,
             "create" => {
                 many.create = each(input, &path, |record, path| related.nested(coercer, record, path))?;
@@ -226,6 +238,12 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, path: &InputP
         }
     }
     Ok(many)
+}
+
+fn deletes_in_upsert(path: &InputPath<'_>) -> ApiError {
+    let message =
+        "The update of connectOrCreate cannot delete records: delete them in a further field of the mutation.";
+    path.fail(Code::BadUserInput, message)
 }
 
 /// Coerces `{ by, data }`.

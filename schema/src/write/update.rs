@@ -101,6 +101,9 @@ pub(super) fn update_one<'f>(
                 collection.field(*field).and_then(|field| field.relation()).expect("a reference leads on");
             made.push((*field, create::create_nested(working_set, target, nested.as_ref().clone(), None).await?));
         }
+        for (field, upsert) in &draft.upserts {
+            made.push((*field, Box::pin(upsert.record(working_set)).await?));
+        }
 
         let Some(cell) = working_set.document(collection.id, id).await? else {
             let key = violation::id_key(collection, id);

@@ -99,6 +99,7 @@ impl<'a> WorkingSet<'a> {
             caller: self.view.policy().map(Policy::arguments),
             supplied: &[],
             depth: 0,
+            may_delete: true,
         }
     }
 
@@ -205,7 +206,8 @@ impl<'a> WorkingSet<'a> {
         alive.filter(|id| is_exempt || self.visible.contains(&(target.collection, *id)))
     }
 
-    fn resolve(&self, target: &Target) -> Option<DocumentId> {
+    /// The record that a loaded target identifies, whether or not it is visible.
+    pub(super) fn resolve(&self, target: &Target) -> Option<DocumentId> {
         match &target.record {
             RecordKey::Id(id) => (self.exists(target.collection, *id)
                 || self.deferred.is_placeholder(target.collection, *id))
@@ -222,7 +224,7 @@ impl<'a> WorkingSet<'a> {
             None => {
                 let failure = InputPath::Root(&target.path)
                     .blame(violation::not_found(collection, violation::input_json(&target.key)));
-                let verbs = ["connect", "disconnect", "set", "update", "delete", "by"];
+                let verbs = ["connect", "disconnect", "set", "update", "delete", "by", super::upsert::MEMBER];
                 let field = target.path.iter().rev().find_map(|item| match item {
                     PathItem::Name(name) if !verbs.contains(&name.as_str()) => Some(name.as_str()),
                     _ => None,

@@ -73,6 +73,15 @@ pub struct ToMany {
     pub disconnect: Vec<Id>,
     pub connect: Vec<Id>,
     pub create: Vec<(Id, WriteInput)>,
+    pub connect_or_create: Vec<ConnectOrCreate>,
+}
+
+/// An element of `connectOrCreate`, by id.
+#[derive(Clone, Debug)]
+pub struct ConnectOrCreate {
+    pub id: Id,
+    pub create: WriteInput,
+    pub update: Option<WriteInput>,
 }
 
 /// The `data` of a create or an update.
@@ -84,10 +93,11 @@ pub struct WriteInput {
     pub relations: Vec<(String, RelationWrite)>,
 }
 
-/// `increment`, `push` and `pull`.
+/// `increment`, `multiply`, `push` and `pull`.
 #[derive(Clone, Debug, Default)]
 pub struct UpdateOperators {
     pub increments: Vec<(String, i64)>,
+    pub factors: Vec<(String, i64)>,
     pub pushes: Vec<(String, Vec<Value>)>,
     pub pulls: Vec<(String, Vec<Value>)>,
 }
@@ -101,7 +111,7 @@ impl WriteInput {
 impl UpdateOperators {
     pub fn fields(&self) -> impl Iterator<Item = &str> {
         let lists = self.pushes.iter().chain(&self.pulls).map(|(name, _)| name.as_str());
-        self.increments.iter().map(|(name, _)| name.as_str()).chain(lists)
+        self.increments.iter().chain(&self.factors).map(|(name, _)| name.as_str()).chain(lists)
     }
 }
 

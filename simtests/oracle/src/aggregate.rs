@@ -73,7 +73,9 @@ impl Column {
                 Sum::Float(sum) => float_json(self.average(sum)),
                 Sum::Decimal(sum) => decimal_json(&decimal::divide(&sum, self.values.len() as u64), None),
             }),
-            "stddev" => self.deviation().map(|it| json!(if it.is_finite() { format!("{ABOUT}{it:e}") } else { OVERFLOW.into() })),
+            "stddev" => self
+                .deviation()
+                .map(|it| json!(if it.is_finite() { format!("{ABOUT}{it:e}") } else { OVERFLOW.into() })),
             _ => panic!("{function} is not an aggregate function"),
         };
         result.unwrap_or(Json::Null)
@@ -133,7 +135,8 @@ impl Column {
         // They are `count` times too great, and may exceed a double.
         let scaled = |digits: &str, exponent: i32| format!("{digits}e{exponent}").parse::<f64>().expect("a number");
         let shift = if distances.iter().any(|(digits, _)| scaled(digits, 0).abs() > 1e280) { 20 } else { 0 };
-        let length = distances.iter().fold(0.0, |all, (digits, times)| libm::hypot(all, scaled(digits, -shift) * times.sqrt()));
+        let length =
+            distances.iter().fold(0.0, |all, (digits, times)| libm::hypot(all, scaled(digits, -shift) * times.sqrt()));
         (count > 1).then(|| length / (count as f64 * (count as f64 - 1.0).sqrt()) * scaled("1", shift))
     }
 

@@ -81,7 +81,9 @@ impl GroupBy {
     pub fn groups<R: Record>(&self, records: &[R]) -> Vec<Group<R>> {
         let mut groups: Vec<Group<R>> = Vec::new();
         for &record in records {
-            let keys = Vec::from_iter(self.by.iter().map(|(field, bucket)| GroupKey::new(record, field, *bucket, self.time_zone)));
+            let keys = Vec::from_iter(
+                self.by.iter().map(|(field, bucket)| GroupKey::new(record, field, *bucket, self.time_zone)),
+            );
             match groups.iter_mut().find(|group| compare_keys(&group.keys, &keys).is_eq()) {
                 Some(group) => group.records.push(record),
                 None => groups.push(Group { keys, records: vec![record] }),
@@ -170,7 +172,8 @@ fn bucket_start(text: &str, name: &str) -> String {
 
 /// As [`bucket_start`], for a UTC time and the calendar of a zone.
 fn bucket_start_in(zone: &str, text: &str, name: &str) -> String {
-    let in_year = |text: &str, later: i32| format!("{:04}{}", text[..4].parse::<i32>().expect("a year") + later, &text[4..]);
+    let in_year =
+        |text: &str, later: i32| format!("{:04}{}", text[..4].parse::<i32>().expect("a year") + later, &text[4..]);
     // The library's years end too early. The calendar and the rules of summer time repeat after 400 years.
     let shift = if text >= "9000" { 400 } else { 0 };
     let instant: Timestamp = format!("{}Z", in_year(&text[..19], -shift)).parse().expect("times are valid");

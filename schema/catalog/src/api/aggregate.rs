@@ -74,11 +74,9 @@ pub(super) fn types() -> Vec<Definition> {
     let buckets = ["HOUR", "DAY", "WEEK", "MONTH", "QUARTER", "YEAR"];
     let mut types: Vec<Definition> = Aggregation::ALL.into_iter().map(of_aggregation).collect();
     types.extend(Aggregation::ALL.into_iter().filter_map(filter_of));
-    types.push(
-        Definition::new(Form::Enum, "DateTimeBucket", values(&buckets)).described(
-            "A part of the calendar, in UTC or `timeZone`. Weeks begin on Monday; a bucket is named by its first instant.",
-        ),
-    );
+    types.push(Definition::new(Form::Enum, "DateTimeBucket", values(&buckets)).described(
+        "A part of the calendar, in UTC or `timeZone`. Weeks begin on Monday; a bucket is named by its first instant.",
+    ));
     types.push(
         Definition::new(Form::Enum, "DateBucket", values(&buckets[1..]))
             .described("A part of the calendar. Weeks begin on Monday; a bucket is named by its first day."),

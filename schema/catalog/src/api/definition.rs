@@ -68,6 +68,12 @@ impl TypeNames {
         }
         name
     }
+    /// As [`TypeNames::unused`], for a name that later ones must avoid too.
+    pub(super) fn claim(&mut self, name: &str) -> String {
+        let name = self.unused(name);
+        self.0.insert(name.clone());
+        name
+    }
 }
 
 impl Definition {

@@ -42,6 +42,7 @@ pub(super) fn edits(collection: &Collection) -> Vec<Member> {
     let mut members = Vec::new();
     if any(Field::takes_increments) {
         members.push(Member::new("increment", collection.increment_type()).described("Adds to numbers."));
+        members.push(Member::new("multiply", collection.increment_type()));
     }
     if any(Field::takes_list_changes) {
         members.push(Member::new("push", collection.list_change_type()).described("Adds to the ends of lists."));

@@ -19,6 +19,7 @@ mod search;
 mod shared;
 mod spatial;
 mod typescript;
+mod upsert;
 
 use crate::Catalog;
 use crate::catalog::FILE_TYPE;
@@ -189,7 +190,7 @@ fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
 }
 
 fn definitions(catalog: &Catalog) -> Vec<Definition> {
-    relatives::add(catalog, search::add(catalog, without_search(catalog)))
+    upsert::add(catalog, relatives::add(catalog, search::add(catalog, without_search(catalog))))
 }
 
 fn without_search(catalog: &Catalog) -> Vec<Definition> {

@@ -122,7 +122,7 @@ fn mutations(collection: &Collection) -> Vec<Member> {
         if input::can_be_updated(collection) {
             arguments.push(Member::new("update", collection.update_type()).described("If it is there."));
         }
-        arguments.extend(input::edits(collection).into_iter().filter(|edit| edit.name == "increment"));
+        arguments.extend(input::edits(collection).into_iter().filter(|edit| edit.of == collection.increment_type()));
         let description = format!("Makes one {name}, or changes it if it is there.");
         add(collection.upsert_field(), collection.upsert_payload_type(), arguments, description);
     }

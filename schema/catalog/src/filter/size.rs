@@ -32,7 +32,8 @@ impl Predicate {
                 | Predicate::Embedded { predicate, .. }
                 | Predicate::Elements { predicate, .. } => predicate.bytes(),
                 Predicate::Id { ids, .. } => size_of_val(ids.as_slice()),
-                Predicate::Value { test, .. } | Predicate::List { test: ListTest::Length(test) | ListTest::Some(test), .. } => of_test(test),
+                Predicate::Value { test, .. }
+                | Predicate::List { test: ListTest::Length(test) | ListTest::Some(test), .. } => of_test(test),
                 Predicate::List {
                     test: ListTest::HasAll(values) | ListTest::HasAny(values) | ListTest::ContainedIn(values),
                     ..

@@ -3,7 +3,8 @@
 use crate::access::fixture::{App, INVALID};
 use crate::live::fixture::{Host, Session, TASKS, ask, create, subscribe, update, values};
 
-const EVENTS: &str = "type Event @collection { id: ID! at: DateTime @index on: Date whole: BigInt exact: Decimal real: Float @index }";
+const EVENTS: &str =
+    "type Event @collection { id: ID! at: DateTime @index on: Date whole: BigInt exact: Decimal real: Float @index }";
 
 /// Replaces all events by one for each value of a field.
 fn replace(app: &App, field: &str, values: &str) {
@@ -17,28 +18,59 @@ fn a_bucket_begins_at_its_first_instant_in_the_zone() {
     let app = App::open(EVENTS);
     let cases = [
         // That day has no midnight.
-        ("America/Sao_Paulo", "DAY", "2018-11-04T02:59 2018-11-04T03:00 2018-11-05T01:59 2018-11-05T02:00",
-         "2018-11-03T03:00:00Z 1 2018-11-04T03:00:00Z 2 2018-11-05T02:00:00Z 1"),
-        ("Asia/Kathmandu", "HOUR", "2026-01-01T00:14 2026-01-01T00:15", "2025-12-31T23:15:00Z 1 2026-01-01T00:15:00Z 1"),
-        ("Asia/Kathmandu", "YEAR", "2025-12-31T18:14 2025-12-31T18:15", "2024-12-31T18:15:00Z 1 2025-12-31T18:15:00Z 1"),
+        (
+            "America/Sao_Paulo",
+            "DAY",
+            "2018-11-04T02:59 2018-11-04T03:00 2018-11-05T01:59 2018-11-05T02:00",
+            "2018-11-03T03:00:00Z 1 2018-11-04T03:00:00Z 2 2018-11-05T02:00:00Z 1",
+        ),
+        (
+            "Asia/Kathmandu",
+            "HOUR",
+            "2026-01-01T00:14 2026-01-01T00:15",
+            "2025-12-31T23:15:00Z 1 2026-01-01T00:15:00Z 1",
+        ),
+        (
+            "Asia/Kathmandu",
+            "YEAR",
+            "2025-12-31T18:14 2025-12-31T18:15",
+            "2024-12-31T18:15:00Z 1 2025-12-31T18:15:00Z 1",
+        ),
         // Both are 02:30 there, and the day has 25 hours.
         ("Europe/Berlin", "HOUR", "2025-10-26T00:30 2025-10-26T01:30", "2025-10-26T00:00:00Z 1 2025-10-26T01:00:00Z 1"),
         ("Europe/Berlin", "DAY", "2025-10-25T22:00 2025-10-26T22:59", "2025-10-25T22:00:00Z 2"),
-        ("Europe/Berlin", "MONTH", "2025-10-31T22:59 2025-10-31T23:00", "2025-09-30T22:00:00Z 1 2025-10-31T23:00:00Z 1"),
+        (
+            "Europe/Berlin",
+            "MONTH",
+            "2025-10-31T22:59 2025-10-31T23:00",
+            "2025-09-30T22:00:00Z 1 2025-10-31T23:00:00Z 1",
+        ),
         // The clocks went from 00:01 back to 23:01, so the first day resumed.
-        ("America/St_Johns", "DAY", "2006-10-29T02:29 2006-10-29T02:30 2006-10-29T02:31 2006-10-29T03:30",
-         "2006-10-28T02:30:00Z 2 2006-10-29T02:30:00Z 2"),
-        ("America/New_York", "YEAR", "0001-01-01T00:00 9999-12-31T23:59", "0001-01-01T00:00:00Z 1 9999-01-01T05:00:00Z 1"),
+        (
+            "America/St_Johns",
+            "DAY",
+            "2006-10-29T02:29 2006-10-29T02:30 2006-10-29T02:31 2006-10-29T03:30",
+            "2006-10-28T02:30:00Z 2 2006-10-29T02:30:00Z 2",
+        ),
+        (
+            "America/New_York",
+            "YEAR",
+            "0001-01-01T00:00 9999-12-31T23:59",
+            "0001-01-01T00:00:00Z 1 9999-01-01T05:00:00Z 1",
+        ),
         ("Pacific/Kiritimati", "DAY", "9999-12-31T23:59", "9999-12-31T10:00:00Z 1"),
     ];
     for (zone, bucket, times, expected) in cases {
         replace(&app, "at", &Vec::from_iter(times.split(' ').map(|time| format!("\"{time}:00Z\""))).join(" "));
         let arguments = format!(r#"(by: {{ at: {bucket} }}, timeZone: "{zone}")"#);
-        let query = format!("{{ events {{ groups{arguments} {{ key {{ at }} aggregate {{ count }} }} groupCount{arguments} }} }}");
+        let query = format!(
+            "{{ events {{ groups{arguments} {{ key {{ at }} aggregate {{ count }} }} groupCount{arguments} }} }}"
+        );
         assert_eq!(app.admin().values(&query), format!("{expected} {}", expected.split(' ').count() / 2), "{zone}");
     }
     replace(&app, "on", r#""2026-01-01""#);
-    let dates = |zone| format!(r#"{{ events {{ groups(by: {{ on: MONTH }}, timeZone: "{zone}") {{ key {{ on }} }} }} }}"#);
+    let dates =
+        |zone| format!(r#"{{ events {{ groups(by: {{ on: MONTH }}, timeZone: "{zone}") {{ key {{ on }} }} }} }}"#);
     assert_eq!(app.admin().values(&dates("America/New_York")), "2026-01-01");
     for unknown in ["Mars/Olympus", "Etc/Unknown", "+02:00", ""] {
         let error = &app.admin().ask(&dates(unknown))["errors"][0];
@@ -53,7 +85,11 @@ fn a_deviation_is_the_nearest_double_whatever_the_mean() {
         ("whole", "2 4 4 4 5 5 7 9 null", Some(2.138089935299395)),
         ("whole", "5 null", None),
         ("whole", r#""9223372036854775805" "9223372036854775806" "9223372036854775807""#, Some(1.0)),
-        ("exact", r#""1000000000000000000000000.001" "1000000000000000000000000.003" "1000000000000000000000000.0020""#, Some(0.001)),
+        (
+            "exact",
+            r#""1000000000000000000000000.001" "1000000000000000000000000.003" "1000000000000000000000000.0020""#,
+            Some(0.001),
+        ),
         ("exact", r#""-1.5" "-1.50""#, Some(0.0)),
         ("real", "1000000000.25 1000000000.5 1000000000.75", Some(0.25)),
         ("real", "-1e308 0 1e308", Some(1e308)),
@@ -81,14 +117,17 @@ fn nodes_are_the_first_visible_records_of_each_group() {
     assert_eq!(app.admin().values(&best("")), "secret 1 draft secret news 0 hello news");
     assert_eq!(app.admin().values(&best("(where: { views: { lt: 25 } })")), "draft 0 draft hello 2 hello");
     assert_eq!(app.user("ann").values(&best("")), "draft 0 draft news 0 hello news");
-    let of_each = "{ users(orderBy: { name: ASC }) { nodes { posts { groups(by: { published: true }) { nodes { title } } } } } }";
+    let of_each =
+        "{ users(orderBy: { name: ASC }) { nodes { posts { groups(by: { published: true }) { nodes { title } } } } } }";
     assert_eq!(app.user("ann").values(of_each), "draft hello news");
 }
 
 #[test]
 fn nodes_count_for_the_cost_and_need_list() {
     let app = App::open(EVENTS);
-    let query = |first| format!("{{ events {{ groups(by: {{ whole: true }}, first: 10) {{ nodes(first: {first}) {{ id }} }} }} }}");
+    let query = |first| {
+        format!("{{ events {{ groups(by: {{ whole: true }}, first: 10) {{ nodes(first: {first}) {{ id }} }} }} }}")
+    };
     let plan = |first| app.runtime.block_on(app.server.explain(&query(first), serde_json::Value::Null));
     assert!(plan(3).contains("first 3 of each group by id asc"), "{}", plan(3));
     assert_ne!(plan(3).lines().next(), plan(0).lines().next());

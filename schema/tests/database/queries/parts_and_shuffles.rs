@@ -29,7 +29,8 @@ fn notes() -> App {
 #[test]
 fn text_and_some_test_a_part_of_a_value() {
     let app = notes();
-    let query = |filter| format!("{{ notes(where: {{ {filter} }}, orderBy: {{ number: ASC }}) {{ nodes {{ number }} }} }}");
+    let query =
+        |filter| format!("{{ notes(where: {{ {filter} }}, orderBy: {{ number: ASC }}) {{ nodes {{ number }} }} }}");
     for (filter, numbers) in [
         (r#"extra: { path: ["to"], text: { contains: "neigh", ignoreCase: true } }"#, "1"),
         (r#"extra: { path: ["to"], contains: "neighbour" }"#, "2"),
@@ -54,16 +55,20 @@ fn text_and_some_test_a_part_of_a_value() {
 #[test]
 fn a_seed_gives_one_order_on_all_pages_and_to_all_callers() {
     let app = notes();
-    let data = Vec::from_iter((6..30).map(|number| format!(r#"{{ number: {number}, tags: ["{}"] }}"#, ["pub", "own"][number % 2])));
+    let data = Vec::from_iter(
+        (6..30).map(|number| format!(r#"{{ number: {number}, tags: ["{}"] }}"#, ["pub", "own"][number % 2])),
+    );
     app.admin().write(&format!("createNotes(data: [{}])", data.join(" ")));
     let all = |seed| format!("{{ notes(orderBy: {{ _random: {seed} }}, first: 50) {{ nodes {{ number }} }} }}");
     let shuffled = app.admin().values(&all(7));
     assert_ne!(app.admin().values(&all(8)), shuffled);
     let is_visible = |number: &&str| number.parse::<u32>().is_ok_and(|it| it == 2 || it == 3 || it > 5 && it % 2 == 0);
     assert_eq!(app.key(&["reader"]).values(&all(7)), Vec::from_iter(shuffled.split(' ').filter(is_visible)).join(" "));
-    let first = app.admin().values("{ notes(orderBy: { _random: 7 }, first: 10) { nodes { number } pageInfo { endCursor } } }");
+    let first =
+        app.admin().values("{ notes(orderBy: { _random: 7 }, first: 10) { nodes { number } pageInfo { endCursor } } }");
     let (first, cursor) = first.rsplit_once(' ').unwrap();
-    let rest = |seed| format!(r#"{{ notes(orderBy: {{ _random: {seed} }}, after: "{cursor}") {{ nodes {{ number }} }} }}"#);
+    let rest =
+        |seed| format!(r#"{{ notes(orderBy: {{ _random: {seed} }}, after: "{cursor}") {{ nodes {{ number }} }} }}"#);
     assert_eq!(format!("{first} {}", app.admin().values(&rest(7))), shuffled);
     assert_eq!(app.admin().codes(&rest(8)), "INVALID_CURSOR");
 }

@@ -4,7 +4,7 @@ use super::filter::Generator;
 use super::query::QueryGenerator;
 use super::scalar::{random_precise, random_scalar, random_text};
 use crate::model::world::World;
-use crate::mutation::{Action, OnConflict, RelationWrite, ToMany, UpdateOperators, Write, WriteInput};
+use crate::mutation::{Action, ConnectOrCreate, OnConflict, RelationWrite, ToMany, UpdateOperators, Write, WriteInput};
 use crate::query::{Key, KeyPart, List, Selection, leaf};
 use crate::rng::Rng;
 use crate::schema::{Field, Kind, Object, SCHEMA};
@@ -188,7 +188,8 @@ fn edits(generator: Generator<'_>, object: &Object, change: &WriteInput, rng: &m
         let element = |rng: &mut Rng| one(generator, object, declared, rng);
         match declared.of.as_str() {
             "Int" | "BigInt" if !declared.list => {
-                edits.increments.push((name, *rng.pick(&[-3, -1, 0, 1, 2, 100, i64::from(i32::MAX)])));
+                let operands = if rng.percent(40) { &mut edits.factors } else { &mut edits.increments };
+                operands.push((name, *rng.pick(&[-3, -1, 0, 1, 2, 100, i64::from(i32::MAX)])));
             }
             of if declared.list && of != "JSON" => {
                 if rng.percent(70) {
@@ -277,6 +278,19 @@ fn nested(
         change.relations.retain(|(name, _)| *name != inverse);
     }
     Some((id, change))
+}
+
+/// Half of the records exist.
+fn connect_or_create(
+    generator: Generator<'_>,
+    object: &Object,
+    declared: &Field,
+    rng: &mut Rng,
+) -> Option<ConnectOrCreate> {
+    let (fresh, create) = nested(generator, object, declared, 1, rng)?;
+    let id = generator.id(declared.target(), rng).filter(|_| rng.percent(50)).unwrap_or(fresh);
+    let update = change(generator, declared.target(), Some(UpdateTarget::Several), 0, rng).filter(|_| rng.percent(50));
+    Some(ConnectOrCreate { id, create, update: update.map(|update| WriteInput { relations: Vec::new(), ..update }) })
 }
 
 /// Sometimes a nested create, update or delete of a to-one relation.
@@ -383,6 +397,11 @@ fn relate(
     let mut many = ToMany { set, disconnect, connect: ids(rng, 3), ..ToMany::default() };
     if depth > 0 && rng.percent(25) {
         many.create.extend((0..rng.between(1, 2)).filter_map(|_| nested(generator, object, declared, depth, rng)));
+    }
+    if depth > 0 && rng.percent(20) {
+        many.connect_or_create.extend(connect_or_create(generator, object, declared, rng));
+        // The same key again finds what the first has created.
+        many.connect_or_create.extend(many.connect_or_create.first().cloned().filter(|_| rng.percent(30)));
     }
     let Some(of) = of.filter(|_| depth > 0) else { return Some(RelationWrite::ToMany(Box::new(many))) };
     // Mostly related records: nested writes reject all others.

@@ -121,6 +121,7 @@ impl<'a> Restricted<'a> {
     fn fit_update(&mut self, object: &Object, input: &mut WriteInput, edits: &mut UpdateOperators) -> bool {
         let is_editable = |name: &str| self.policy.is_open(object, name) && self.has_input(Update, object, name);
         edits.increments.retain(|(name, _)| is_editable(name));
+        edits.factors.retain(|(name, _)| is_editable(name));
         edits.pushes.retain(|(name, _)| is_editable(name));
         edits.pulls.retain(|(name, _)| is_editable(name));
         self.fit_input(Update, object, input)
@@ -181,6 +182,10 @@ impl<'a> Restricted<'a> {
     fn fit_many(&mut self, declared: &Field, many: &mut ToMany) {
         let (target, policy) = (declared.target(), self.policy);
         many.create.retain_mut(|(_, input)| self.fit_input(Create, target, input));
+        many.connect_or_create.retain_mut(|each| {
+            each.update.take_if(|input| !self.fit_input(Update, target, input));
+            self.fit_input(Create, target, &mut each.create)
+        });
         many.update.retain_mut(|(_, input)| self.fit_input(Update, target, input));
         many.delete.retain(|_| policy.offers(Delete, target));
         many.delete_many.take_if(|filter| !policy.offers(Delete, target) || !policy.accepts_filter(target, filter));

@@ -4,7 +4,7 @@
 
 use super::access::Permit;
 use super::world::{ErrorCode, Link, World};
-use crate::mutation::{RelationWrite, ToMany, UpdateOperators, WriteInput};
+use crate::mutation::{ConnectOrCreate, RelationWrite, ToMany, UpdateOperators, WriteInput};
 use crate::rule::Right;
 use crate::schema::{Field, Kind, Object, SCHEMA};
 use crate::value::{Document, Id, Value, field};
@@ -51,8 +51,9 @@ impl World {
         }
         // Connects run before nested creates.
         for (name, relate) in &change.relations {
-            if let Kind::Links { .. } = object.field(name).kind {
-                self.reconfirm(object, id)?;
+            if let (Kind::Links { .. }, RelationWrite::ToMany(many)) = (&object.field(name).kind, relate) {
+                let rest = ToMany { connect_or_create: many.connect_or_create.clone(), ..ToMany::default() };
+                self.relate_many(object, id, name, &rest)?;
             } else if let RelationWrite::ToMany(many) = relate {
                 let connects = ToMany { create: Vec::new(), ..many.as_ref().clone() };
                 self.relate_many(object, id, name, &connects)?;
@@ -292,11 +293,34 @@ impl World {
         for other in added() {
             self.get(&target.name, other).ok_or("NOT_FOUND")?;
         }
-        self.connect((object, declared, id), many)?;
+        let (parent, mut with_found, mut missing) = ((object, declared, id), many.clone(), Vec::new());
+        for each in &many.connect_or_create {
+            if self.update_if_found(target, each)? {
+                with_found.connect.push(each.id.clone())
+            } else {
+                missing.push(each)
+            }
+        }
+        self.connect(parent, &with_found)?;
         for (new, change) in &many.create {
-            self.create(target, new, change, Some((object, declared, id)))?;
+            self.create(target, new, change, Some(parent))?;
+        }
+        for each in missing {
+            if self.update_if_found(target, each)? {
+                self.connect(parent, &ToMany { connect: vec![each.id.clone()], ..ToMany::default() })?;
+            } else {
+                self.create(target, &each.id, &each.create, Some(parent))?;
+            }
         }
         Ok(())
+    }
+
+    fn update_if_found(&mut self, target: &Object, wanted: &ConnectOrCreate) -> Result<bool, ErrorCode> {
+        let is_found = self.is_visible(target, &wanted.id);
+        if let Some(update) = wanted.update.as_ref().filter(|_| is_found) {
+            self.update(target, &wanted.id, update, &UpdateOperators::default())?;
+        }
+        Ok(is_found)
     }
 
     /// Applies `set`, `disconnect` and `connect`.

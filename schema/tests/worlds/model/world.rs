@@ -224,10 +224,12 @@ impl World {
 
 impl UpdateOperators {
     pub fn apply(&self, object: &Object, record: &mut Document) -> Result<(), ErrorCode> {
-        for (name, by) in &self.increments {
+        for (name, by) in self.increments.iter().chain(&self.factors) {
             let Value::Scalar(scalar) = field(record, name) else { return Err("BAD_USER_INPUT") };
             let Comparable::Int(existing) = scalar.comparable else { panic!("{name} is a whole number") };
-            let sum = existing.checked_add(*by).ok_or("BAD_USER_INPUT")?;
+            let is_factor = self.factors.iter().any(|(field, _)| field == name);
+            let sum = if is_factor { existing.checked_mul(*by) } else { existing.checked_add(*by) };
+            let sum = sum.ok_or("BAD_USER_INPUT")?;
             let is_big = object.field(name).of == "BigInt";
             if !is_big && i32::try_from(sum).is_err() {
                 return Err("BAD_USER_INPUT");

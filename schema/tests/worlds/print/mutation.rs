@@ -2,7 +2,7 @@
 
 use super::document::{Printer, RequestText};
 use super::input::{key_literal, where_literal};
-use crate::mutation::{Action, OnConflict, RelationWrite, UpdateOperators, Write, WriteInput};
+use crate::mutation::{Action, ConnectOrCreate, OnConflict, RelationWrite, UpdateOperators, Write, WriteInput};
 use crate::query::{Key, List};
 use crate::schema::{Object, SCHEMA};
 use crate::value::{Id, Value};
@@ -107,9 +107,11 @@ impl UpdateOperators {
             Literal::typed(format!("{name}ListChange"), lists)
         };
         let mut arguments = Vec::new();
-        if !self.increments.is_empty() {
-            let increments = self.increments.iter().map(|(name, by)| (name.clone(), Literal::number(by))).collect();
-            arguments.push(("increment", Literal::typed(format!("{name}Increment"), Literal::Object(increments))));
+        for (argument, operands) in [("increment", &self.increments), ("multiply", &self.factors)] {
+            if !operands.is_empty() {
+                let operands = operands.iter().map(|(name, by)| (name.clone(), Literal::number(by))).collect();
+                arguments.push((argument, Literal::typed(format!("{name}Increment"), Literal::Object(operands))));
+            }
         }
         if !self.pushes.is_empty() {
             arguments.push(("push", lists(&self.pushes)));
@@ -158,6 +160,8 @@ fn data(object: &Object, id: Option<&Id>, change: &WriteInput) -> Literal {
                 parts.push(("connect".to_owned(), keys(&many.connect)));
                 let created = many.create.iter().map(|(id, change)| data(target, Some(id), change)).collect::<Vec<_>>();
                 parts.extend((!created.is_empty()).then(|| ("create".to_owned(), Literal::List(created))));
+                let upserts = Vec::from_iter(many.connect_or_create.iter().map(|each| each.literal(target)));
+                parts.extend((!upserts.is_empty()).then(|| ("connectOrCreate".to_owned(), Literal::List(upserts))));
                 let updated = |(id, change): &(Id, WriteInput)| {
                     Literal::object([("by", key(id)), ("data", data(target, None, change))])
                 };
@@ -185,6 +189,15 @@ fn literal(value: &Value) -> Literal {
             Literal::Object(values.iter().map(|(name, value)| (name.clone(), literal(value))).collect())
         }
         Value::Reference(id) => Literal::text(id),
+    }
+}
+
+impl ConnectOrCreate {
+    fn literal(&self, object: &Object) -> Literal {
+        let mut parts =
+            vec![("by", key_literal(&Key::Id(self.id.clone()))), ("create", data(object, None, &self.create))];
+        parts.extend(self.update.as_ref().map(|update| ("update", data(object, None, update))));
+        Literal::Object(parts.into_iter().map(|(name, part)| (name.to_owned(), part)).collect())
     }
 }
 

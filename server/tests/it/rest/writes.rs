@@ -74,6 +74,11 @@ fn relations_are_written_by_id_by_key_and_nested() {
     assert_eq!(coupons(json!({ "disconnect": [a] })), "B C");
     assert_eq!(coupons(json!([a, b])), "A B");
     assert_eq!(coupons(json!([])), "");
+    let found = json!({ "by": a, "create": { "code": "A" }, "update": { "code": "A2" } });
+    let missing = json!({ "by": { "code": "D" }, "create": { "code": "D" } });
+    assert_eq!(coupons(json!({ "connectOrCreate": [found, missing] })), "A2 D");
+    let flo = json!({ "by": { "email": "flo@example.com" }, "create": { "email": "flo@example.com", "name": "Flo" } });
+    assert_eq!(patch(json!({ "customer": { "connectOrCreate": flo } }))["customer"]["name"], "Flo");
     let cy = admin.column("/rest/customers?name=Cy", "id");
     assert_eq!(patch(json!({ "customer": cy }))["customer"]["name"], "Cy");
     let orders = json!({ "connect": [{ "region_slot": { "region": "n", "slot": 1 } }], "create": [{ "total": 2, "coupons": [b] }] });

@@ -202,7 +202,9 @@ impl Compiler<'_> {
                     }
                     JsonTest::Contains(compiler.operand(&operand, value)?)
                 }
-                "text" => return Ok(compiler.test_of_part(&Operand::Scalar(Scalar::String), value)?.map(JsonTest::Text)),
+                "text" => {
+                    return Ok(compiler.test_of_part(&Operand::Scalar(Scalar::String), value)?.map(JsonTest::Text));
+                }
                 "hasKey" => match value {
                     Input::String(key) => JsonTest::HasKey(key.clone()),
                     other => return Err(compiler.failure(format!("Expected a String, found {}.", kind(other)))),

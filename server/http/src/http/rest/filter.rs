@@ -192,7 +192,9 @@ impl<'a> Resolver<'a> {
         self.path.push(&field.name);
         let scalar = filtered_as(field);
         match Shape::of(self.catalog, field) {
-            Shape::Plain if field.list.is_some() && scalar != Scalar::Json && self.steps.as_slice().starts_with(&["some"]) => {
+            Shape::Plain
+                if field.list.is_some() && scalar != Scalar::Json && self.steps.as_slice().starts_with(&["some"]) =>
+            {
                 self.path.extend(self.steps.next());
                 self.operator(scalar, &operators(scalar))
             }

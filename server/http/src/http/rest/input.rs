@@ -10,6 +10,9 @@ use vivarium_schema::{Catalog, Code, Input};
 
 type Object = Map<String, Value>;
 
+/// The operator of a relation that finds a record or creates it.
+pub const UPSERT: &str = "connectOrCreate";
+
 /// Which input a record is written with.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Write {
@@ -146,8 +149,32 @@ impl Converter<'_> {
     fn one(self, value: &mut Value) -> Result<(), HttpError> {
         if let Some(created) = value.get_mut("create").filter(|created| created.is_object()) {
             self.create(created).map_err(|refusal| within("create", refusal))?;
+        } else if let Some(upsert) = value.get_mut(UPSERT).filter(|upsert| upsert.is_object()) {
+            self.upsert(upsert).map_err(|refusal| within(UPSERT, refusal))?;
         } else if !value.is_null() {
             *value = json!({ "connect": key(value.take()) });
+        }
+        Ok(())
+    }
+
+    /// Converts `{ by, create, update }`, or each of a list.
+    fn upsert(self, value: &mut Value) -> Result<(), HttpError> {
+        if let Value::Array(elements) = value {
+            return elements.iter_mut().enumerate().try_for_each(|(position, element)| {
+                self.upsert(element).map_err(|refusal| within(&position.to_string(), refusal))
+            });
+        }
+        for (part, operand) in value.as_object_mut().into_iter().flatten() {
+            let converted = match (part.as_str(), operand) {
+                ("create", Value::Object(record)) => self.record(record, Write::Create),
+                ("update", Value::Object(record)) => self.record(record, Write::Update),
+                ("by", name) => {
+                    *name = key(name.take());
+                    Ok(())
+                }
+                _ => Ok(()),
+            };
+            converted.map_err(|refusal| within(part, refusal))?;
         }
         Ok(())
     }
@@ -162,8 +189,10 @@ impl Converter<'_> {
             match operator.as_str() {
                 "connect" | "disconnect" => *operand = keys(operand.take()),
                 "create" => self.create(operand).map_err(|refusal| within(operator, refusal))?,
+                UPSERT => self.upsert(operand).map_err(|refusal| within(operator, refusal))?,
                 _ => {
-                    let message = "A to-many relation takes a list, or an object with connect, disconnect and create.";
+                    let message = "A to-many relation takes a list, or an object with connect, disconnect, create and \
+                                   connectOrCreate.";
                     return Err(invalid(operator, message.to_owned()));
                 }
             }

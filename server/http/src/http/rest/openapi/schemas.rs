@@ -2,7 +2,7 @@
 //! GraphQL lacks has a `-`, which no declared name has.
 
 use super::{deprecated, described};
-use crate::http::rest::input::{Write, is_reset};
+use crate::http::rest::input::{UPSERT, Write, is_reset};
 use crate::http::rest::shape::{Shape, is_server_set, served_fields};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -20,6 +20,8 @@ pub enum Component<'a> {
     Create(&'a Collection, Option<&'a Field>),
     Patch(&'a Collection),
     Replacement(&'a Collection),
+    /// Some fields, each with its whole new value.
+    Changes(&'a Collection),
     Value(&'a Embedded),
     ValueInput(&'a Embedded),
     ValuePatch(&'a Embedded),
@@ -56,6 +58,7 @@ impl<'a> Schemas<'a> {
             Component::Create(collection, Some(field)) => collection.create_without_type(field),
             Component::Patch(collection) => collection.update_type(),
             Component::Replacement(collection) => format!("{}-Replacement", collection.name),
+            Component::Changes(collection) => format!("{}-Changes", collection.name),
             Component::Value(embedded) => embedded.name.clone(),
             Component::ValueInput(embedded) => embedded.input_type(),
             Component::ValuePatch(embedded) => embedded.patch_type(),
@@ -117,6 +120,13 @@ impl<'a> Schemas<'a> {
             Component::Create(collection, without) => self.create(collection, without),
             Component::Patch(collection) => self.patch(collection),
             Component::Replacement(collection) => self.replacement(collection),
+            Component::Changes(collection) => {
+                let mut changes = Object::default();
+                for field in collection.fields.iter().filter(|field| field.is_updated()) {
+                    changes.add(field, self.input(field, Write::Update));
+                }
+                changes.closed()
+            }
             Component::ValueInput(embedded) | Component::ValuePatch(embedded) => {
                 self.embedded_input(embedded, component)
             }
@@ -233,17 +243,32 @@ impl<'a> Schemas<'a> {
         let names = [scalar(Scalar::Id), self.refer(Component::Key(target))];
         let inverse = field.relation().and_then(|(_, inverse)| target.field(inverse?));
         let created = target.operations.create.then(|| self.refer(Component::Create(target, inverse)));
-        let mut operators = Object::default();
+        let upsert = created.clone().map(|created| self.upsert(target, &names, created));
+        let nested =
+            created.map(|created| ("create", created)).into_iter().chain(upsert.map(|upsert| (UPSERT, upsert)));
         if !field.is_to_many() {
-            operators.properties.extend(created.map(|created| ("create".to_owned(), created)));
-            let create = (!operators.properties.is_empty()).then(|| operators.requiring("create").closed());
-            return json!({ "anyOf": Vec::from_iter(names.into_iter().chain(create)) });
+            let alone = |(name, schema): (&str, Value)| {
+                let properties = Map::from_iter([(name.to_owned(), schema)]);
+                Object { properties, required: Vec::new() }.requiring(name).closed()
+            };
+            return json!({ "anyOf": Vec::from_iter(names.into_iter().chain(nested.map(alone))) });
         }
+        let mut operators = Object::default();
         let names = list(json!({ "anyOf": names }));
         operators.properties.insert("connect".into(), names.clone());
         operators.properties.extend((write == Write::Update).then(|| ("disconnect".to_owned(), names.clone())));
-        operators.properties.extend(created.map(|created| ("create".to_owned(), list(created))));
+        operators.properties.extend(nested.map(|(name, schema)| (name.to_owned(), list(schema))));
         json!({ "anyOf": [names, operators.closed()] })
+    }
+
+    fn upsert(&mut self, target: &'a Collection, names: &[Value], created: Value) -> Value {
+        let mut upsert = Object::default().requiring("by").requiring("create");
+        upsert.properties.insert("by".into(), json!({ "anyOf": names }));
+        upsert.properties.insert("create".into(), created);
+        if target.operations.update && target.fields.iter().any(Field::is_updated) {
+            upsert.properties.insert("update".into(), self.refer(Component::Changes(target)));
+        }
+        upsert.closed()
     }
 
     fn key(&mut self, collection: &'a Collection) -> Value {
