@@ -19,6 +19,8 @@ import {
 } from 'graphql';
 import type { ChangeList, Collection, Field, FieldKind, Input } from './collection';
 
+const FILE_MEMBERS = 'url,name,type,size,sha256';
+
 /** The first half of reading a schema. Nobody asks where something stands in it: places are half of the memory. */
 export const parseSdl = (sdl: string): DocumentNode => parse(sdl, { noLocation: true });
 
@@ -162,8 +164,12 @@ export function fieldOf(field: GraphQLField<unknown, unknown>): Field {
     list,
     required: isNonNullType(field.type),
     description: field.description ?? undefined,
+    ...(isFile(named) && { isFile: true }),
   };
 }
+
+const isFile = (type: GraphQLOutputType): boolean =>
+  /^File_*$/.test(String(type)) && isObjectType(type) && Object.keys(type.getFields()).join() === FILE_MEMBERS;
 
 function kindOf(type: GraphQLOutputType): FieldKind {
   const named = getNamedType(type);

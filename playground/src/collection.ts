@@ -11,6 +11,8 @@ export interface Field {
   list: boolean;
   required: boolean;
   description?: string;
+  /** A value of the type `File`, and not of a declared type with that name. */
+  isFile?: true;
 }
 
 export interface Collection {
@@ -64,6 +66,9 @@ export interface Input {
 
 export const fieldNamed = ({ fields }: Collection, name: string): Field | undefined =>
   fields.find(one => one.name === name);
+
+/** A schema declares no scalars, so the name is never the user's. */
+export const isUpload = ({ kind, type }: Input): boolean => kind === 'scalar' && /^Upload_*$/.test(type);
 
 export const isNumeric = ({ type, list }: Pick<Field, 'type' | 'list'>): boolean =>
   !list && ['Int', 'Float', 'BigInt', 'Decimal'].includes(type);

@@ -6,6 +6,7 @@ import { viewAs } from './connection';
 import { type GraphQLFault, StrangeAnswer } from './errors';
 import type { Preview } from './preview';
 import { received, request } from './request';
+import { formOf } from './uploads';
 
 /** A step of a plan, as `extensions.plan` has it. */
 export interface PlanNode {
@@ -98,17 +99,19 @@ export async function execute(
   options: { explain?: Explain; signal?: AbortSignal; ignoreView?: boolean } = {},
 ): Promise<Reply> {
   const began = performance.now();
+  const json = bodyOf(operation);
+  const form = formOf(json);
   const response = await request('/graphql', {
     view: options.ignoreView ? undefined : viewAs,
     method: 'POST',
     signal: options.signal,
     headers: {
       ...operation.headers,
-      'content-type': 'application/json',
+      ...(form ? { 'apollo-require-preflight': 'true' } : { 'content-type': 'application/json' }),
       accept: 'application/graphql-response+json, application/json;q=0.9',
       ...(options.explain && { 'x-explain': options.explain }),
     },
-    body: bodyOf(operation),
+    body: form ?? json,
   });
   const raw = await received(response.text());
   const millis = performance.now() - began;

@@ -238,7 +238,8 @@ export const DIRECTIVES: Directive[] = [
 
 const SCALAR_NAMES =
   'ID String Int Float Boolean BigInt Decimal DateTime Date Duration UUID Bytes JSON Email CountryCode GeoPoint Vector';
-export const SCALARS = SCALAR_NAMES.split(' ');
+/** `File` is an embedded type, but needs no declaration either. */
+export const SCALARS = [...SCALAR_NAMES.split(' '), 'File'];
 const METRICS = ['COSINE', 'EUCLIDEAN', 'DOT'];
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const EVENTS = ['CREATED', 'UPDATED', 'DELETED'];

@@ -1,6 +1,8 @@
 //! The fields in which two versions of a record differ.
 
+import type { FileValue } from '../api/uploads';
 import type { Field } from '../collection';
+import { size } from '../words';
 import { type Row, summary, textOfValue } from './Grid';
 
 export interface Difference {
@@ -25,18 +27,24 @@ export function differencesOf(
     .filter(one => identityOf(one.before, one.field) !== identityOf(one.after, one.field));
 }
 
-/** A related record that was renamed is still the same reference. */
-const identityOf = (value: unknown, field?: Field): string =>
-  JSON.stringify(isRecord(value, field) ? { id: value.id } : (value ?? null));
+/** A related record that was renamed is still the same reference. The URL of an earlier file also names a version. */
+function identityOf(value: unknown, field?: Field): string {
+  if (isFile(value, field) && value.url) return value.url.replace(/\?.*/, '');
+  return JSON.stringify(isRecord(value, field) ? { id: value.id } : (value ?? null));
+}
+
+const isFile = (value: unknown, field?: Field): value is FileValue => Boolean(field?.isFile && value);
 
 const INLINE_CHARS_MAX = 120;
 
 const isRecord = (value: unknown, field?: Field): value is Row =>
   field?.kind === 'reference' && typeof value === 'object' && value !== null && 'id' in value;
 
-/** Like `textOfValue`, but a related record is its name. */
-export const labelOfValue = (value: unknown, field?: Field): string =>
-  isRecord(value, field) ? summary(value) : textOfValue(value, field);
+/** Like `textOfValue`, but a related record or a file is its name. */
+export function labelOfValue(value: unknown, field?: Field): string {
+  if (isFile(value, field) && value.name) return `${value.name} (${size(value.size ?? 0)})`;
+  return isRecord(value, field) ? summary(value) : textOfValue(value, field);
+}
 
 /** Both sides as text. Two related records of the same name are told apart by their ids. */
 export function labelsOf({ before, after, field }: Difference): (string | undefined)[] {

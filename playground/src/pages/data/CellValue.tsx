@@ -1,5 +1,6 @@
 //! What a cell of the grid shows: the stored value by its type, or what is pending in its place.
 
+import type { FileValue } from '../../api/uploads';
 import { type Collection, type Field, isNumeric } from '../../collection';
 import { href } from '../../router';
 import { collections, hidden } from '../../state/server';
@@ -8,6 +9,7 @@ import { HiddenMark } from '../Hidden';
 import { found, inverses } from './browse';
 import { conflicts } from './conflicts';
 import { type Edit, edits, editsById, refused } from './edits';
+import { FileView } from './Files';
 import { linksOf, nameOfKey, names } from './linking';
 import { type Highlight, highlightsOf } from './range';
 import { filterBack } from './read';
@@ -67,6 +69,7 @@ export function cellValue({ collection, field, row }: Props) {
 }
 
 function typed(field: Field, value: unknown) {
+  if (value && field.isFile) return <FileView file={value as FileValue} tabIndex={-1} />;
   if (value && field.kind === 'value') return <Value value={inWords(value) || value} />;
   if (value === '' || (field.list && Array.isArray(value) && value.length === 0))
     return <span class="muted">{JSON.stringify(value)}</span>;
@@ -138,6 +141,7 @@ export function fittingWidth(field: Field, rows: readonly Row[]): number {
   const lengthOf = (value: unknown): number => {
     if (value === null || value === undefined || field.kind === 'many') return 4;
     if (field.kind === 'reference') return summary(value as Row).length;
+    if (field.isFile) return (value as FileValue).name.length + 18;
     if (field.kind === 'value') return inWords(value).length;
     if (field.list && Array.isArray(value)) return value.reduce((sum, one) => sum + String(one).length + 2, 0);
     if (field.type === 'DateTime') return 19;

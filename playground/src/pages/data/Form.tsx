@@ -2,7 +2,7 @@
 //! when it is added.
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Collection, Input } from '../../collection';
+import { type Collection, type Input, isUpload } from '../../collection';
 import { parseJson } from '../../json';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
@@ -172,7 +172,8 @@ function FieldInput(props: FieldInputProps) {
 export function Field(props: FieldInputProps) {
   const { input, cell, fault, of, target, hint, isOptional, isFixed, isEncrypted, isLocked, onChange } = props;
   const id = idOf(input);
-  const named = target?.name ?? (input.kind === 'value' ? input.type.replace(/Input$/, '') : input.type);
+  const own = input.kind === 'value' ? input.type.replace(/Input$/, '') : input.type;
+  const named = target?.name ?? (isUpload(input) ? 'File' : own);
   const type = `${input.list || input.many ? `[${named}]` : named}${input.required ? '!' : ''}`;
   return (
     <div class="form-row">

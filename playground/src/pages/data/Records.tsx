@@ -7,7 +7,7 @@ import { asOf } from '../../state/past';
 import { type Column, Grid, type Row } from '../../ui/Grid';
 import { type Anchor, Menu, type MenuGroups } from '../../ui/Popover';
 import { hiddenColumns } from '../Hidden';
-import { cellsText, clear, edit, paste, recordsText, type Sheet } from './actions';
+import { cellsText, clear, edit, paste, recordsText, type Sheet, setFile } from './actions';
 import { declared, found, more, sight, type View } from './browse';
 import { CellEditor } from './Cell';
 import { cellMark, cellValue, fittingWidth, pendingOf, rowMark } from './CellValue';
@@ -16,6 +16,7 @@ import { focusRecords } from './commit';
 import { subjectsOf } from './conditions';
 import { close, draft } from './draft';
 import { EDITS_MAX, edits } from './edits';
+import { dropHandlers } from './Files';
 import { Head, MenuButton } from './Head';
 import { layoutOf, shownFields } from './layout';
 import { followRows, fresh } from './live';
@@ -25,7 +26,7 @@ import { overlay } from './overlay';
 import { encryptedFields } from './rules';
 import { SelectionBar } from './Selection';
 import { fixed } from './typing';
-import { type Actions, useCells } from './useCells';
+import { type Actions, placeOf, useCells } from './useCells';
 import { useSelection } from './useSelection';
 
 interface Props {
@@ -175,7 +176,7 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
   const { selected } = selection;
   const canGrow = selected.length < EDITS_MAX && (found.value.more || selected.length < stored.length);
   return (
-    <div class="records grow column">
+    <div class="records grow column" {...fileDropOf(sheet)}>
       <Grid
         label={collection.name}
         question={question}
@@ -223,6 +224,16 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
     </div>
   );
 }
+
+/** A cell of a `File` field takes a file that is dropped on it. */
+const fileDropOf = ({ collection, rows, fields }: Sheet) =>
+  dropHandlers(target => {
+    const cell = target.closest('td[aria-colindex]');
+    if (!cell) return undefined;
+    const place = placeOf(cell);
+    const [row, field] = [rows[place.row], fields[place.column]];
+    return row && field?.isFile ? [cell, file => setFile(collection, field.name, row, file)] : undefined;
+  });
 
 /** Whether something has been true at any time. */
 function useHasHad(now: boolean): boolean {

@@ -2,11 +2,12 @@
 
 import type { TargetedKeyboardEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Input } from '../../collection';
+import { type Input, isUpload } from '../../collection';
 import { indent, parseJson } from '../../json';
 import { localTime, parseMoment } from '../../moment';
 import { TextArea } from '../../ui/TextArea';
 import { asStep, type Cell } from './edits';
+import { FileEditor } from './Files';
 import { isComposing } from './keys';
 import { isStructured, Structure } from './Structure';
 import { cellOf, EMPTY } from './typing';
@@ -39,6 +40,16 @@ function submit(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
 }
 
 export function ValueEditor(props: EditorProps) {
+  if (!isUpload(props.input)) return <TextEditor {...props} />;
+  return (
+    <div class="value-editor">
+      <FileEditor {...props} />
+      <span class="tools">{props.isOptional && <NullButton {...props} />}</span>
+    </div>
+  );
+}
+
+function TextEditor(props: EditorProps) {
   const { input, cell, hint, isOptional, isLocked, onChange } = props;
   const [isRaw, setRaw] = useState(false);
   // Deleting all that was typed over no value leaves no value. An empty string takes the button then.

@@ -1,6 +1,7 @@
 //! What can be done with cells and records of the grid, from a key, a menu or the bar of the selection.
 
 import { messageOf } from '../../api/errors';
+import type { FileValue } from '../../api/uploads';
 import type { Collection, Field } from '../../collection';
 import { asOf, READ_ONLY } from '../../state/past';
 import { atOnce } from '../../ui/atOnce';
@@ -10,8 +11,8 @@ import { toast } from '../../ui/Toast';
 import { found, listUpTo } from './browse';
 import { pendingOf } from './CellValue';
 import { readTable, type Table, textOfCell, writeTable } from './clipboard';
-import { editOf, inputOf, openCell, TO_BE_DELETED } from './draft';
-import { EDITS_MAX, putAll } from './edits';
+import { close, editOf, inputOf, openCell, TO_BE_DELETED } from './draft';
+import { EDITS_MAX, put, putAll } from './edits';
 import { linksOf, nameOfKey } from './linking';
 import { pasted, tellPasted } from './paste';
 import { cellOf, EMPTY, isNullable, type Typed, withCell } from './typing';
@@ -36,6 +37,16 @@ export function edit(collection: Collection, name: string, row: Row): void {
     const why = openCell(collection, name, row);
     if (why) toast(why);
   });
+}
+
+/** Makes a file the pending value of a cell. */
+export function setFile(collection: Collection, name: string, row: Row, file: FileValue): void {
+  close();
+  const begun = editOf(collection, row);
+  if (!begun) return toast(TO_BE_DELETED);
+  const input = inputOf(begun, name);
+  const why = typeof input === 'string' ? input : put(withCell(begun, input, cellOf(input, file)));
+  if (why) toast(why);
 }
 
 /** What the cell shows, be it pending. */

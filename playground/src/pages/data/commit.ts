@@ -1,6 +1,7 @@
 //! The commit of the pending changes as the user sees it: what is checked first, and what is said and offered afterwards.
 
 import { messageOf } from '../../api/errors';
+import { isUpload } from '../../collection';
 import { route } from '../../router';
 import { refreshCounts } from '../../state/counts';
 import { asOf } from '../../state/past';
@@ -62,9 +63,13 @@ export async function commitAndTell(): Promise<void> {
 
 type Update = Edit & { kind: 'update' };
 
-/** A link may have been taken from another record, and a delete may have taken others along. */
+/**
+ * A link may have been taken from another record, and a delete may have taken others along. Only a restore has the bytes
+ * of an old file.
+ */
 const isReversible = (edit: Edit): edit is Update =>
-  edit.kind === 'update' && !edit.collection.update.some(({ name, kind }) => kind === 'relation' && name in edit.data);
+  edit.kind === 'update' &&
+  !edit.collection.update.some(input => (input.kind === 'relation' || isUpload(input)) && input.name in edit.data);
 
 function undoOf(list: readonly Edit[]) {
   return list.every(isReversible) ? { name: 'Undo', act: () => void reverse(list) } : undefined;

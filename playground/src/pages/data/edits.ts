@@ -5,6 +5,7 @@ import { computed, signal } from '@preact/signals';
 import { type GraphQLFault, messageOf } from '../../api/errors';
 import { execute, type Operation } from '../../api/http';
 import { isStalePreview, NO_PREVIEW } from '../../api/preview';
+import { chosenOf } from '../../api/uploads';
 import type { Collection } from '../../collection';
 import { parseJson } from '../../json';
 import { isUnrestricted } from '../../state/session';
@@ -52,6 +53,8 @@ const ROOT_FIELDS_MAX = { admin: 1_000, others: 20 };
 let isLimitLowered = false;
 /** The server takes a body of 1 MiB. */
 const MUTATION_BYTES_MAX = 900_000;
+/** Beside it, it takes so many files with so many bytes. */
+const FILES_MAX = { count: 20, bytes: 15 << 20 };
 
 export const edits = signal<readonly Edit[]>([]);
 /** By the id of their records. */
@@ -206,11 +209,18 @@ const COMMIT = 'commit { version }';
 const parts = new WeakMap<readonly Edit[], (readonly Edit[])[]>();
 const sizes = new WeakMap<Edit, number>();
 
-/** What an edit adds to a request, about. */
+/** The files that an edit uploads. */
+export const filesOf = (edit: Edit): File[] =>
+  edit.kind === 'delete' ? [] : Object.values(edit.data).flatMap(value => chosenOf(value) ?? []);
+
+/** What an edit adds to a request, about. A file takes the share of it that it takes of the limits of files. */
 function bytesOf(edit: Edit): number {
-  const bytes =
-    sizes.get(edit) ??
-    350 + (edit.kind === 'delete' ? 0 : new TextEncoder().encode(JSON.stringify(edit.data, null, 4)).length);
+  const known = sizes.get(edit);
+  if (known !== undefined) return known;
+  const data = edit.kind === 'delete' ? {} : edit.data;
+  const shareOf = ({ size }: File) => Math.max(1 / FILES_MAX.count, size / FILES_MAX.bytes);
+  const share = filesOf(edit).reduce((sum, file) => sum + shareOf(file), 0);
+  const bytes = 350 + new TextEncoder().encode(JSON.stringify(data, null, 4)).length + share * MUTATION_BYTES_MAX;
   sizes.set(edit, bytes);
   return bytes;
 }

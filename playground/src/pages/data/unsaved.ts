@@ -1,10 +1,11 @@
 //! What is typed and not saved outlives a reload: the forms of new records, and the changes that wait for their
 //! commit. The next page of this browser tab has them, with the records as they were seen: so a save meets what others
-//! changed meanwhile, as it would have before. What may hold an encrypted value stays in memory, and the browser asks
-//! before it leaves the page.
+//! changed meanwhile, as it would have before. What may hold an encrypted value, or holds a chosen file, stays in
+//! memory, and the browser asks before it leaves the page.
 
 import { computed, effect } from '@preact/signals';
 import { credential, isCredentialChanged, viewAs } from '../../api/connection';
+import { mayHaveChosen } from '../../api/uploads';
 import { Leavings, whenLeaving } from '../../state/leaving';
 import { collections, health } from '../../state/server';
 import type { Stored } from '../../state/store';
@@ -13,7 +14,7 @@ import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { declared, loadDeclared } from './browse';
 import { close, draft, editOf } from './draft';
-import { type Cell, edits, pack, put, unpack } from './edits';
+import { type Cell, edits, filesOf, pack, put, unpack } from './edits';
 import { names } from './linking';
 import { touchesEncrypted } from './rules';
 import { isNullable, withCell } from './typing';
@@ -54,10 +55,15 @@ const leavings = new Leavings<Unsaved>('sessionStorage', ofCaller('cells'));
 const isSecret = (collection: string): boolean => declared.value === '' || touchesEncrypted(declared.value, collection);
 
 /** Pending changes are committed together, so they are stored together or not at all. */
-export const areEditsSecret = (): boolean => [...new Set(edits.value.map(edit => edit.collection.name))].some(isSecret);
+export const areEditsSecret = (): boolean =>
+  [...new Set(edits.value.map(edit => edit.collection.name))].some(isSecret) ||
+  edits.value.some(edit => filesOf(edit).length > 0);
+
+const isFormSecret = (id: string, cells: Record<string, Cell>): boolean =>
+  isSecret(id) || Object.values(cells).some(cell => mayHaveChosen(cell.text));
 
 const areFormsSecret = (): boolean =>
-  [...unfinished].some(([id, cells]) => Object.values(cells).some(cell => !cell.empty) && isSecret(id));
+  [...unfinished].some(([id, cells]) => Object.values(cells).some(cell => !cell.empty) && isFormSecret(id, cells));
 
 let isTakenUp = false;
 
@@ -95,7 +101,7 @@ export function takeUp(): void {
 function leaveAll(): boolean {
   let isKept = true;
   for (const [id, cells] of unfinished) {
-    if (isSecret(id)) forms.settle(id);
+    if (isFormSecret(id, cells)) forms.settle(id);
     else if (!forms.leave({ id, cells })) isKept = false;
   }
   if (areEditsSecret()) {

@@ -33,7 +33,7 @@ interface Held extends Place {
   name?: string;
 }
 
-const placeOf = (cell: Element): Place => ({
+export const placeOf = (cell: Element): Place => ({
   row: Number(cell.parentElement?.getAttribute('aria-rowindex')) - 2,
   column: Number(cell.getAttribute('aria-colindex')) - 1,
 });

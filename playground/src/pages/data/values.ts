@@ -2,7 +2,7 @@
 
 import { type GraphQLSchema, type GraphQLType, getNamedType, isInputObjectType } from 'graphql';
 import { inputsOf } from '../../catalog';
-import type { Input } from '../../collection';
+import { type Input, isUpload } from '../../collection';
 import { parseJson } from '../../json';
 import { isVersion, parseMoment } from '../../moment';
 import { schema } from '../../state/server';
@@ -47,7 +47,7 @@ export function inWords(value: unknown, name = ''): string {
 
 /** Whether a field is typed as JSON: objects, lists, and some scalars. */
 export const isJson = (input: Input): boolean =>
-  input.list || input.kind === 'value' || input.kind === 'relation' || input.type in JSON_SCALARS;
+  input.list || input.kind === 'value' || input.kind === 'relation' || input.type in JSON_SCALARS || isUpload(input);
 
 /**
  * A value that was read, as an input of this type takes it: a record in it is named by its id, and members that cannot be
@@ -97,6 +97,8 @@ export const elementOf = (input: Input): Input => ({ ...input, list: false, requ
 /** The value of a text. Fails with a sentence. */
 export function read(input: Input, text: string): unknown {
   if (!isJson(input)) return readScalar(input, text);
+  if (isUpload(input) && !text.startsWith('{"'))
+    throw new Error(`${input.name} is a file: choose one, or drop it here.`);
   let value: unknown;
   try {
     value = parseJson(text);
@@ -114,7 +116,7 @@ function checked(input: Input, value: unknown): unknown {
     if (!Array.isArray(value)) throw new Error(`${input.name} is a list, for example ["a", "b"].`);
     return value.map((one, at) => checked({ ...elementOf(input), name: `${input.name}[${at}]` }, one));
   }
-  if (input.type in JSON_SCALARS) return value;
+  if (input.type in JSON_SCALARS || isUpload(input)) return value;
   if (input.kind !== 'value') {
     if (isObject(value) || Array.isArray(value)) throw new Error(`${input.name} must be a single ${input.type}.`);
     return readScalar(input, write(input, value));

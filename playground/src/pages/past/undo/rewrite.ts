@@ -28,7 +28,8 @@ export function rewriteFault(declared: Declarations, { collection, records }: Wr
     if (!before || !after) continue;
     const newer = declared.restoredFields(collection).find(field => !(field.name in before));
     if (newer) return `its field ${newer.name} was added or renamed later`;
-    for (const { name } of restoredDifferences(declared, collection, after, before)) {
+    for (const { name, field, after: old } of restoredDifferences(declared, collection, after, before)) {
+      if (field?.isFile && old) return `only a restore can bring back the file of ${name}`;
       if (!collection.update.some(input => input.name === name)) return `its field ${name} cannot be written`;
       if (declared.isOneToOne(collection, name)) return `writing ${name} could take it from another record`;
     }
