@@ -1,13 +1,16 @@
 // A user's picture, or else the first letter of the name.
 
+import { useFileUrl } from '@vivarium-db/client/react';
+import { db } from './db';
+
 export interface Person {
   name: string;
-  /** `Bytes` are base64 in JSON. */
-  picture: string | null;
+  picture: { url: string } | null;
 }
 
 export function Avatar({ person: { name, picture } }: { person: Person }) {
-  if (picture) return <img className="avatar" src={`data:image/jpeg;base64,${picture}`} alt="" />;
+  const url = useFileUrl(db, picture);
+  if (url) return <img className="avatar" src={url} alt="" />;
   const letters = [...name];
   const hue = letters.reduce((sum, letter) => sum + 47 * letter.charCodeAt(0), 0) % 360;
   return (

@@ -11,7 +11,7 @@ const ChannelMessages = graphql(`
   subscription ChannelMessages($channel: String!, $first: Int!, $after: String, $before: String) {
     channel(by: { name: $channel }) {
       messages(orderBy: { sentAt: DESC }, first: $first, after: $after, before: $before) {
-        edges { cursor node { id text sentAt answer answerStatus author { name picture } } }
+        edges { cursor node { id text sentAt answer answerStatus author { name picture { url } } } }
       }
     }
   }

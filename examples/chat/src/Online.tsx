@@ -11,7 +11,7 @@ const BEAT_MS = 10_000;
 
 const Present = graphql(`
   subscription Present {
-    presences(first: 50) { nodes { id user { name picture } } }
+    presences(first: 50) { nodes { id user { name picture { url } } } }
   }
 `);
 

@@ -7,22 +7,22 @@ import { Avatar, type Person } from './Avatar';
 import { db } from './db';
 
 /** Small enough for the @check of `User.picture`. */
-const PICTURE_PIXELS = 64;
+const PICTURE_PIXELS = 128;
 
 const SetPicture = graphql(`
-  mutation SetPicture($picture: Bytes!) {
+  mutation SetPicture($picture: Upload!) {
     updateUser(by: { id: "$user.id" }, data: { picture: $picture }) { user { id } }
   }
 `);
 
-/** The middle square of an image, as a JPEG in base64. */
-async function thumbnail(file: File): Promise<string> {
+/** The middle square of an image, as a JPEG. */
+async function thumbnail(file: File): Promise<Blob> {
   const image = await createImageBitmap(file);
   const side = Math.min(image.width, image.height);
-  const canvas = Object.assign(document.createElement('canvas'), { width: PICTURE_PIXELS, height: PICTURE_PIXELS });
+  const canvas = new OffscreenCanvas(PICTURE_PIXELS, PICTURE_PIXELS);
   const middle = [(image.width - side) / 2, (image.height - side) / 2, side, side] as const;
   canvas.getContext('2d')?.drawImage(image, ...middle, 0, 0, PICTURE_PIXELS, PICTURE_PIXELS);
-  return canvas.toDataURL('image/jpeg', 0.8).replace(/^.*,/, '');
+  return canvas.convertToBlob({ type: 'image/jpeg', quality: 0.8 });
 }
 
 export function Profile({ me }: { me?: (Person & { email: string | null }) | null }) {

@@ -91,9 +91,37 @@ async function pictures({ ada, bob }) {
     return context.canvas.toDataURL().replace(/^.*,/, '');
   });
   await upload(Buffer.from(noise, 'base64'));
-  await bob.waitForFunction(() => document.querySelector('ol img')?.naturalWidth === 64);
+  await bob.waitForFunction(() => document.querySelector('ol img')?.naturalWidth === 128);
   await screenshot(ada, 'light');
   await screenshot(bob, 'dark');
+}
+
+async function attachments({ ada, bob }) {
+  await ada.getByLabel('New team').fill('Growers');
+  await ada.keyboard.press('Enter');
+  await ada.getByLabel('Add a member').selectOption({ label: 'Bob' });
+  await bob.getByRole('link', { name: 'Growers' }).click();
+  await ada.getByLabel('Attach files').setInputFiles([
+    { name: 'page.png', mimeType: 'image/png', buffer: await ada.screenshot() },
+    { name: 'plan.txt', mimeType: 'text/plain', buffer: Buffer.from('Water on Monday.') },
+  ]);
+  await bob.waitForFunction(() => document.querySelector('.attachments img')?.naturalWidth > 0);
+  const link = await bob.getByRole('link', { name: 'plan.txt' }).getAttribute('href');
+  // The browser keeps what it has downloaded for five minutes.
+  const download = () =>
+    bob.evaluate(url => fetch(url, { cache: 'no-store' }).then(it => (it.ok ? it.text() : it.status)), link);
+  assert.equal(await download(), 'Water on Monday.');
+  await screenshot(ada, 'team');
+
+  const [removal] = await Promise.all([
+    ada.waitForResponse(response => response.request().postData()?.includes('deleteMember')),
+    button(ada, 'Remove Bob').click(),
+  ]);
+  assert.ok(removal.ok());
+  assert.equal(await download(), 404);
+  await bob.getByText('You are not in this team.').waitFor();
+  assert.equal(await bob.locator('.attachments img').count(), 0);
+  for (const page of [ada, bob]) await page.getByRole('link', { name: '# general' }).click();
 }
 
 async function asking({ ada, bob }) {
@@ -252,6 +280,7 @@ test('the chat', async t => {
   const chat = await deploy(t);
   await t.test('two users sign up, see each other and talk, and a second tab follows', () => signingUp(chat));
   await t.test('any picture is made small enough, and reaches the other user', () => pictures(chat));
+  await t.test("a removed member loses a team's attachment at once", () => attachments(chat));
   await t.test('Gecko says that it has no model', () => asking(chat));
   await t.test('a refused write fails alone, and its text returns', () => refusals(chat));
   await t.test('a list of several pages loses no message to new ones', () => paging(chat));

@@ -12,16 +12,31 @@ const SCHEMA = 'vivarium/schema.graphql';
 const GENERATED = ['vivarium/api.graphql', 'vivarium/graphql.ts'];
 
 const beat = id => `mutation { createPresence(data: { user: { connect: { id: "${id}" } } }) { presence { id } } }`;
+const jpeg = bytes =>
+  `{ name: "a", type: "image/jpeg", base64: "${Buffer.alloc(bytes, 'ffd8ff', 'hex').toString('base64')}" }`;
 const setPicture = bytes =>
-  `mutation { updateUser(by: { id: "$user.id" }, data: { picture: "${Buffer.alloc(bytes).toString('base64')}" }) { user { id } } }`;
+  `mutation { updateUser(by: { id: "$user.id" }, data: { picture: ${jpeg(bytes)} }) { user { id } } }`;
+
+/** A team of Bob with one attachment, and a member. */
+async function teamOf(project, bob, member) {
+  const ask = async query => (await project.post('/graphql', { query }, bob.token)).data;
+  const { id } = (await ask('mutation { createTeam(data: { name: "Ferns" }) { team { id } } }')).createTeam.team;
+  const team = `team: { connect: { id: "${id}" } }`;
+  await ask(`mutation { createAttachment(data: { ${team}, file: ${jpeg(3)} }) { __typename } }`);
+  await ask(addMember(id, member));
+  return id;
+}
+const addMember = (team, { user }) => `mutation {
+  createMember(data: { team: { connect: { id: "${team}" } }, user: { connect: { id: "${user.id}" } } }) { __typename }
+}`;
 
 /** For each rule: an operation of Ada or of a visitor, what must come of it, and an edit of the schema that breaks it. */
-const rulesFor = (ada, bob) => [
+const rulesFor = (ada, bob, eve, team) => [
   {
     name: "no user reads another's address",
     caller: ada,
     query: '{ users { nodes { email } } }',
-    outcome: { users: { nodes: [{ email: null }, { email: emailOf('Ada') }, { email: null }] } },
+    outcome: { users: { nodes: [{ email: null }, { email: emailOf('Ada') }, { email: null }, { email: null }] } },
     bug: [' @access(to: [READ], where: { _is: "me" })', ''],
   },
   {
@@ -41,9 +56,23 @@ const rulesFor = (ada, bob) => [
   {
     name: 'a picture has a limit',
     caller: ada,
-    query: setPicture(5001),
+    query: setPicture(100_001),
     outcome: 'CHECK_VIOLATION',
-    bug: ['lte: 5000', 'lte: 5001'],
+    bug: ['lte: 100000 ', 'lte: 100001 '],
+  },
+  {
+    name: 'no outsider reads the attachments of a team',
+    caller: ada,
+    query: '{ attachments { totalCount } }',
+    outcome: { attachments: { totalCount: 0 } },
+    bug: ['[READ, CREATE, DELETE], where: { team: { _is: "joined" } }', '[READ, CREATE, DELETE], role: "user"'],
+  },
+  {
+    name: 'only the owner adds a member',
+    caller: eve,
+    query: addMember(team, ada),
+    outcome: 'FORBIDDEN',
+    bug: ['{ team: { _is: "owned" } }', '{ team: { _is: "joined" } }'],
   },
   {
     name: 'a visitor reads no channel',
@@ -150,7 +179,8 @@ test('npm run dev', async t => {
   const dev = await project.serve('npm', 'run', 'dev', '--', '--host', '127.0.0.1', '--port', '0');
   const site = await dev.printed(/Local: +(http:\S+)\/\n/);
   const ada = await project.signUp('Ada');
-  const rules = rulesFor(ada, await project.signUp('Bob'));
+  const [bob, eve] = [await project.signUp('Bob'), await project.signUp('Eve')];
+  const rules = rulesFor(ada, bob, eve, await teamOf(project, bob, eve));
 
   await t.test('the committed generated files are current', () => {
     for (const name of GENERATED) {
