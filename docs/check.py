@@ -250,8 +250,8 @@ def is_example(block: Block) -> bool:
 def check_operators(reader: Reader) -> None:
     """filters.md names every operator and sort direction that is generated for any kind of field."""
     scalars = re.findall(r"^\| `(\w+)`", (DOCS / "reference/scalars.md").read_text(), re.MULTILINE)
-    kinds = [*scalars, "Choice", "Inner"]
-    lists = [f"f{kind}List: [{kind}!]" for kind in kinds if kind not in ("GeoPoint", "Vector")]
+    kinds = [*scalars, "File", "Choice", "Inner"]
+    lists = [f"f{kind}List: [{kind}!]" for kind in kinds if kind not in ("GeoPoint", "Vector", "File")]
     fields = " ".join([*(f"f{kind}: {kind}" for kind in kinds), *lists, "fWords: String @search"])
     sdl = f"""type Thing @collection {{ id: ID! {fields} fOne: Thing fMany: [Thing!]! }}
         type Inner {{ fText: String }} enum Choice {{ A }}"""
