@@ -1,6 +1,7 @@
 //! The errors of this crate: one variant per way in which a caller reacts.
 
 use crate::disk_health::DiskSpace;
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use vivarium_storage::cipher::Fingerprint;
 use vivarium_storage::engine::ShardSet;
@@ -109,7 +110,33 @@ pub enum Error {
         /// What went wrong, and what to do about it.
         reason: String,
     },
+    /// A row lock was not granted, or was lost. Nothing was written.
+    #[error(transparent)]
+    Lock(#[from] LockFailure),
     /// A storage error.
     #[error(transparent)]
     Storage(#[from] vivarium_storage::Error),
+}
+
+/// Why a transaction does not have a row lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum LockFailure {
+    /// It would wait for a transaction that waits for it.
+    #[error("transactions wait for each other's row locks")]
+    Deadlock,
+    /// The leader has changed, or has given a row to another transaction because this one was idle or cut off.
+    #[error("the transaction has lost a row lock")]
+    Lost,
+    /// Another transaction has the row, and this one would not wait.
+    #[error("another transaction has locked the row")]
+    Busy,
+    /// It has waited for as long as it may.
+    #[error("the wait for a row lock has timed out")]
+    TimedOut,
+    /// It has [`crate::LOCKED_ROWS_MAX`] rows, or the leader has no room for more.
+    #[error("too many rows are locked")]
+    TooMany,
+    /// The leader runs a release without row locks.
+    #[error("the leader runs a release without row locks")]
+    OlderLeader,
 }

@@ -33,9 +33,9 @@ mod transport;
 mod watch;
 
 pub use clocks::{ClockAgreement, ClockStatus};
-pub use conflict_check::ReadSet;
+pub use conflict_check::{LOCKED_ROWS_MAX, LockMode, LockPolicy, ReadSet, RowLockCounts};
 pub use disk_health::{DiskSpace, DiskState, STALL_TIME};
-pub use error::{Error, Result};
+pub use error::{Error, LockFailure, Result};
 pub use events::RaftEvent;
 #[cfg(madsim)]
 pub use events::set_listener;
@@ -62,7 +62,7 @@ pub use running_node::{NodeStatus, Shortfall};
 pub use shard_rpc::ShardReport;
 pub use state_machine::{CommitOutcome, FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub use transaction::{
-    ClusterSnapshot, CommitOptions, Consistency, ReadLimit, RetryTicket, Savepoint, Subtransaction, TombstoneId,
+    ClusterSnapshot, CommitOptions, Consistency, LockMark, ReadLimit, RetryTicket, Savepoint, Subtransaction, TombstoneId,
     Transaction, tombstone_marker, tombstones,
 };
 pub use transport::{LinkDelay, PeerTls};

@@ -2,15 +2,22 @@
 //!
 //! A transaction commits only if nothing that it read was written after its snapshot, which makes commits serializable.
 //! The check is `find_conflict` in `window.rs`; `raft_loop/replica/proposals.rs` calls it before it proposes a commit.
+//! Retry queues and row locks only make conflicts rare.
 
 mod evicted;
+mod leader_locks;
+mod lock_table;
 mod read_set;
 mod retry_queue;
 mod window;
 mod write_log;
 mod write_set;
 
+pub use leader_locks::LockPolicy;
+pub(crate) use leader_locks::{Acquisition, Granted, LeaderLocks, LockRequest, TermLocks};
+pub(crate) use lock_table::{HolderId, LockClaim, Tenure};
+pub use lock_table::{LOCKED_ROWS_MAX, LockMode, RowLockCounts};
 pub use read_set::ReadSet;
 pub(crate) use retry_queue::{AccessMode, ContendedRange, Contender, RetryQueues};
-pub(crate) use window::{Conflict, ConflictWindow};
-pub(crate) use write_set::{UNCOMMITTED, WriteSet, uncommitted_cell};
+pub(crate) use window::{Conflict, ConflictWindow, SharedWindow};
+pub(crate) use write_set::{UNCOMMITTED, WriteSet, deletion_mark, uncommitted_cell};

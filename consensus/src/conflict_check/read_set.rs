@@ -20,6 +20,9 @@ const WATCH_BYTES: usize = 512;
 const WATCHED_KEY_BYTES: usize = 56;
 const WATCHED_RANGE_BYTES: usize = 400;
 
+/// The length of a document's key. A longer one is a deletion mark.
+const DOCUMENT_KEY_BYTES: usize = 24;
+
 /// The number of spaces.
 pub(crate) const SPACES: usize = 4;
 
@@ -73,21 +76,57 @@ impl ReadSet {
         }
     }
 
-    /// Records all reads of another set.
-    pub fn absorb(&mut self, other: ReadSet) {
-        for (space, reads) in SPACES_IN_ORDER.into_iter().zip(other.spaces) {
-            reads.keys.iter().for_each(|key| self.key(space, key));
-            reads.ranges.into_iter().for_each(|range| self.range(space, range));
-        }
-    }
-
     /// The keys that were looked up in a space, and the ranges that were scanned. Both may repeat.
     pub fn in_space(&self, space: Space) -> (&[Key], &[KeyRange]) {
         let reads = &self.spaces[space_index(space)];
         (&reads.keys, &reads.ranges)
     }
 
-    /// Drops point reads; used only by a planted bug.
+    /// Moves the reads of documents and index entries into a new set.
+    pub(crate) fn take_records(&mut self) -> ReadSet {
+        let mut taken = ReadSet::default();
+        for at in [Space::Document, Space::Index].map(space_index) {
+            taken.spaces[at] = std::mem::take(&mut self.spaces[at]);
+        }
+        taken
+    }
+
+    /// Adds the reads of another set, at the cost of the smaller one.
+    pub fn absorb(&mut self, other: ReadSet) {
+        for (space, mut added) in SPACES_IN_ORDER.into_iter().zip(other.spaces) {
+            let reads = &mut self.spaces[space_index(space)];
+            if added.keys.len() + added.ranges.len() > reads.keys.len() + reads.ranges.len() {
+                std::mem::swap(reads, &mut added);
+            }
+            added.keys.iter().for_each(|key| self.key(space, key));
+            added.ranges.into_iter().for_each(|range| self.range(space, range));
+        }
+    }
+
+    /// Removes the point reads of the documents in a range, and returns their keys.
+    pub fn take_documents(&mut self, range: &KeyRange) -> Vec<Key> {
+        let keys = &mut self.spaces[space_index(Space::Document)].keys;
+        keys.extract_if(.., |key| key.len() == DOCUMENT_KEY_BYTES && range.covers(key)).collect()
+    }
+
+    /// Depends on whole documents in place of their deletion marks, for a check that does not know those.
+    pub fn replace_deletion_marks(&mut self) {
+        let reads = &mut self.spaces[space_index(Space::Document)];
+        for key in reads.keys.iter_mut().chain(reads.ranges.iter_mut().map(|range| &mut range.start)) {
+            if key.len() > DOCUMENT_KEY_BYTES {
+                *key = key[..DOCUMENT_KEY_BYTES].into();
+            }
+        }
+    }
+
+    /// Whether a key in a range was read.
+    pub(crate) fn has_read(&self, space: Space, range: &KeyRange) -> bool {
+        let reads = &self.spaces[space_index(space)];
+        reads.keys.iter().any(|key| range.covers(key))
+            || reads.ranges.iter().any(|read| read.start < range.end && range.start < read.end)
+    }
+
+    /// Drops point reads.
     pub(crate) fn forget(&mut self, keys: &[(Space, Key)]) {
         for (space, key) in keys {
             self.spaces[space_index(*space)].keys.retain(|looked_up| looked_up != key);

@@ -8,6 +8,7 @@ use super::read_set::ReadSet;
 use super::retry_queue::ContendedRange;
 use super::write_log::{Geometry, WriteLog};
 use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vivarium_storage::{Key, Space, Version};
 
 /// How long writes are remembered. Longer than any request may take.
@@ -40,11 +41,25 @@ pub(crate) struct ConflictWindow {
     bytes_max: usize,
 }
 
+/// The window of a leader, which requests for row locks read too.
+#[derive(Clone)]
+pub(crate) struct SharedWindow(Arc<Mutex<ConflictWindow>>);
+
 struct Commit {
     version: Version,
     /// [`WriteLog::end`] before this commit.
     first_write: u64,
     bytes: usize,
+}
+
+impl SharedWindow {
+    pub fn new(window: ConflictWindow) -> SharedWindow {
+        SharedWindow(Arc::new(Mutex::new(window)))
+    }
+
+    pub fn lock(&self) -> MutexGuard<'_, ConflictWindow> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl ConflictWindow {

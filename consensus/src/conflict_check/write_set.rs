@@ -86,16 +86,20 @@ impl WriteSet {
         self.spaces[space_index(space)].iter().filter_map(|(key, value)| Some((key, value.as_deref()?)))
     }
 
-    /// The keys of all writes, by space and key.
+    /// The keys of all writes, by space and key, and then the [`deletion_mark`] of each deleted document.
     pub fn into_keys(self) -> Vec<(Space, Key)> {
+        let deleted = self.spaces[space_index(Space::Document)].iter().filter(|(_, value)| value.is_none());
+        let marks = Vec::from_iter(deleted.map(|(key, _)| (Space::Document, deletion_mark(key))));
         let spaces = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
         let all = spaces.into_iter().zip(self.spaces);
-        all.flat_map(|(space, writes)| writes.into_keys().map(move |key| (space, key))).collect()
+        let mut keys = Vec::from_iter(all.flat_map(|(space, writes)| writes.into_keys().map(move |key| (space, key))));
+        keys.extend(marks);
+        keys
     }
 
     /// Raises the limit of `scan` so that the store yields enough rows even if every buffered write hides one.
     pub fn widened(&self, space: Space, scan: &Scan) -> Scan {
-        let hidden = self.range(space, &scan.range).count();
+        let hidden = self.within(space, &scan.range).count();
         Scan { limit: scan.limit.saturating_add(hidden), ..scan.clone() }
     }
 
@@ -104,15 +108,21 @@ impl WriteSet {
     where
         I: Iterator<Item = Result<(Bytes, Cell), E>>,
     {
-        Merge { written: self.range(space, &scan.range), rows: rows.peekable(), reverse: scan.reverse, next: None }
+        Merge { written: self.within(space, &scan.range), rows: rows.peekable(), reverse: scan.reverse, next: None }
     }
 
-    fn range(&self, space: Space, range: &KeyRange) -> Rows<'_> {
+    /// The writes in a range, ascending.
+    pub fn within(&self, space: Space, range: &KeyRange) -> Rows<'_> {
         let writes = &self.spaces[space_index(space)];
         // An inverted range counts as empty, but `BTreeMap::range` would panic on it.
         let end = range.end.as_ref().max(&*range.start);
         writes.range::<[u8], _>((Bound::Included(&*range.start), Bound::Excluded(end)))
     }
+}
+
+/// A key that the conflict window sees written when a document is deleted, and not when it is updated. It is never stored.
+pub(crate) fn deletion_mark(document: &[u8]) -> Key {
+    [document, &[1]].concat().into()
 }
 
 fn size(value: &Option<Vec<u8>>) -> usize {

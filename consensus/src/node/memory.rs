@@ -1,8 +1,8 @@
 //! What a node holds in memory for its store, its log and its commits.
 
 use super::Node;
-use crate::Result;
 use crate::transport::Transport;
+use crate::{Result, RowLockCounts};
 use vivarium_storage::engine::StoreMemory;
 
 /// The bytes of a node's caches and buffers, as each of them counts for its own limit.
@@ -25,6 +25,11 @@ pub struct NodeMemory {
 }
 
 impl Node {
+    /// The row locks of the whole cluster if this node leads, and otherwise none.
+    pub fn row_locks(&self) -> RowLockCounts {
+        self.running().map(|running| running.leader.locks.granted.counts()).unwrap_or_default()
+    }
+
     /// Waits neither for a disk nor for the Raft loop.
     ///
     /// # Errors

@@ -91,14 +91,19 @@ impl InboundHandler for RpcServer {
         let (node, lifecycle, limiter) = (self.node(), self.lifecycle(), self.limiter.clone());
         Box::pin(async move {
             let response = match (node, Request::decode(&body)) {
-                (Ok(node), Ok((Request::Commit { snapshot, read_set, encoded, written, queue_position }, wait))) => {
+                (Ok(node), Ok((Request::Commit { snapshot, read_set, encoded, written, queue_position, claim }, wait))) => {
                     // Raft's threads must not be left to close the store.
                     let leader = node.leader.clone();
                     drop(node);
                     let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
                     let keyed = encoded.may_have_key();
-                    let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
+                    let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender, claim, lock_timeout: None, reads_existence: false };
                     leader.commit_forwarded(commit, queue_position, now() + wait.min(RESPONSE_TIME_MAX)).await
+                }
+                (Ok(node), Ok((request @ Request::Locks(_), wait))) => {
+                    let leader = node.leader.clone();
+                    drop(node);
+                    leader.execute_locally(&request, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
                 (Ok(node), Ok((Request::Snapshot(body), wait))) => {
                     // Do not keep the store open while waiting for bandwidth.
@@ -203,6 +208,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
         Request::Probe(address) => answer_probe(node, &address, deadline).await,
         Request::Standing(id) => answer_standing(node, id, deadline).await,
         Request::Commit { .. }
+        | Request::Locks(_)
         | Request::Snapshot(_)
         | Request::Shards(_)
         | Request::FeatureLevel

@@ -1,8 +1,9 @@
 //! The volatile state of a leader for one term: the newest version, the conflict window and the watermark schedule.
 
 use super::clock_steps::ClockSteps;
-use crate::conflict_check::ConflictWindow;
+use crate::conflict_check::{ConflictWindow, SharedWindow};
 use std::collections::VecDeque;
+use std::sync::MutexGuard;
 use std::time::Duration;
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{CLOCK_TOLERANCE_MICROS, Instant, Runtime, mutant, sometimes};
@@ -28,7 +29,7 @@ pub(super) struct LeaderState {
     pub clock_steps: ClockSteps,
     /// The newest version in the log.
     last: Version,
-    window: ConflictWindow,
+    window: SharedWindow,
     watermark_due: Instant,
     /// The newest version at each watermark check, by the monotonic clock. The front is the latest sample that is old
     /// enough.
@@ -47,7 +48,7 @@ impl LeaderState {
             alone_since: None,
             clock_steps: ClockSteps::default(),
             last,
-            window: ConflictWindow::new(floor),
+            window: SharedWindow::new(ConflictWindow::new(floor)),
             watermark_due: now + WATERMARK_FIRST,
             samples: VecDeque::from([(now, last)]),
             should_warn_of_skew: true,
@@ -60,8 +61,13 @@ impl LeaderState {
     }
 
     /// The conflict window.
-    pub fn window(&self) -> &ConflictWindow {
-        &self.window
+    pub fn window(&self) -> MutexGuard<'_, ConflictWindow> {
+        self.window.lock()
+    }
+
+    /// The window, for the row locks of the term.
+    pub fn shared_window(&self) -> SharedWindow {
+        self.window.clone()
     }
 
     /// The version of the next commit: the current time, unless the clock is behind the log.
@@ -74,7 +80,7 @@ impl LeaderState {
 
     /// Records a commit that was appended to the log.
     pub fn record_commit(&mut self, version: Version, keys: Vec<(vivarium_storage::Space, vivarium_storage::Key)>) {
-        self.window.add(version, keys);
+        self.window().add(version, keys);
         self.last = version;
     }
 
@@ -115,7 +121,7 @@ impl LeaderState {
     /// Forgets the writes whose history has ended. Otherwise only a commit ages the window, and an idle leader has none.
     fn age_window(&mut self, now: Instant) {
         if let Some((_, version)) = self.samples.front().filter(|(at, _)| *at + HISTORY <= now) {
-            self.window.forget_through(*version);
+            self.window().forget_through(*version);
         }
     }
 

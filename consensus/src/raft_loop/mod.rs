@@ -33,6 +33,7 @@ pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;
 use crate::clocks::Clocks;
+use crate::conflict_check::LeaderLocks;
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::{PanicGuard, Progress};
@@ -85,6 +86,7 @@ pub(crate) struct Driver {
     progress: Arc<Progress>,
     receiver: DriverReceiver,
     raft_status: Arc<ArcSwap<RaftStatus>>,
+    locks: Arc<LeaderLocks>,
     next_tick: Instant,
     /// When a closing node abandons its pending commits.
     close_by: Option<Instant>,
@@ -112,7 +114,9 @@ impl Driver {
         } = config;
         let raft_status = Arc::new(ArcSwap::from_pointee(RaftStatus::of(&group)));
         let installer = SnapshotInstaller::new(GROUP, fetcher, driver_handle.clone());
+        let locks = Arc::new(LeaderLocks::default());
         let context = ReplicaContext {
+            locks: locks.clone(),
             wal,
             store,
             runtime,
@@ -127,12 +131,17 @@ impl Driver {
             clocks,
         };
         let replicas = BTreeMap::from([(GROUP, Replica::new(GROUP, group, installer, context))]);
-        Driver { replicas, progress, receiver, raft_status, next_tick: now() + TICK, close_by: None }
+        Driver { replicas, progress, receiver, raft_status, locks, next_tick: now() + TICK, close_by: None }
     }
 
     /// The Raft status that the driver publishes.
     pub fn raft_status(&self) -> Arc<ArcSwap<RaftStatus>> {
         self.raft_status.clone()
+    }
+
+    /// The row locks that this node grants while it leads.
+    pub fn locks(&self) -> Arc<LeaderLocks> {
+        self.locks.clone()
     }
 
     /// Runs until the node closes, reopens or fails. Commits still pending then have an unknown outcome.

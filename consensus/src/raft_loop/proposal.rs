@@ -1,10 +1,11 @@
 //! A commit proposal, and the handshake that decides whether the driver took it or its caller abandoned it.
 
-use crate::conflict_check::{AccessMode, Conflict, Contender, ReadSet};
+use crate::conflict_check::{AccessMode, Conflict, Contender, LockClaim, ReadSet};
 use crate::state_machine::{CommitOutcome, EncodedCommit};
 use crate::{Error, Result};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Key, Space, Version};
@@ -20,6 +21,12 @@ pub(crate) struct CommitRequest {
     pub keyed: bool,
     /// Its identity in the retry queues; `None` for a commit that does not queue.
     pub contender: Option<Contender>,
+    /// The holder of its row locks. Such a commit has had its turn, and passes the retry queues.
+    pub claim: Option<LockClaim>,
+    /// How long it may wait for a row that another holder has locked.
+    pub lock_timeout: Option<Duration>,
+    /// Its read set has deletion marks, which leaders of earlier releases do not know.
+    pub reads_existence: bool,
 }
 
 /// A commit submitted to the leader.
@@ -61,6 +68,8 @@ pub(crate) enum CommitReply {
 pub(crate) enum CommitRejection {
     /// A conflict, and how the rejected transaction accesses the contended range.
     Conflict(Conflict, AccessMode),
+    /// Another holder has locked this row, which the commit writes. It can be submitted again.
+    Locked(Box<CommitRequest>, Key),
     Failed(Error),
 }
 

@@ -1,43 +1,108 @@
 //! Routes a commit to the leader, resends it where that is safe, and orders the retries of conflicting commits.
 
 use super::leader_client::{CallError, LEADER_POLL_INTERVAL, LEADER_WAIT_MAX, LeaderClient, LeaderLocation};
-use super::message::{QueuePosition, Request, Response, encode_commit};
-use crate::conflict_check::{AccessMode, Conflict, Contender};
+use super::message::{QueuePosition, Request, Response, encode_claiming_commit, encode_commit};
+use super::row_locks::{RowLocks, Wanted};
+use crate::conflict_check::{AccessMode, Conflict, ContendedRange, Contender, LockMode, LockPolicy};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest, ReplyAt};
 use crate::state_machine::CommitOutcome;
 use crate::transport::Lane;
-use crate::{Error, Result};
+use crate::{Error, LockFailure, Result};
+use std::sync::Arc;
 use std::time::Duration;
-use vivarium_storage::Version;
+use vivarium_storage::key::successor;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, now, sometimes};
+use vivarium_storage::{Key, KeyRange, Space, Version};
 
 /// How long a rejected operation waits for the conflicting commit to be applied before it retries.
 const CONFLICT_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl LeaderClient {
-    /// Commits through the leader, local or remote.
+    /// Commits through the leader, local or remote. If it has to wait for a locked row, it does so as `holder`, or as a
+    /// new one. After a conflict, that may keep the row for a retry.
     ///
     /// # Errors
     /// As [`crate::Transaction::commit`].
-    pub fn commit(&self, commit: CommitRequest, deadline: Instant) -> BoxFuture<'_, Result<CommitOutcome>> {
+    pub fn commit<'f>(
+        self: &'f Arc<Self>,
+        mut commit: CommitRequest,
+        holder: &'f mut Option<Arc<RowLocks>>,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<CommitOutcome>> {
         Box::pin(async move {
             let contender = commit.contender;
-            let outcome = match self.wait_if_contended(&commit, deadline).await {
-                Ok(()) => self.route_commit(commit, deadline).await,
-                Err(conflict) => return Err(conflict),
-            };
-            match outcome {
-                Ok(outcome) => {
-                    contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
-                    Ok(outcome)
-                }
-                Err(CommitRejection::Failed(error)) => Err(error),
-                Err(CommitRejection::Conflict(conflict, mode)) => {
-                    Err(self.await_retry(contender, conflict, mode, deadline).await)
+            loop {
+                commit.claim = holder.as_ref().map(|holder| holder.claim());
+                self.wait_if_contended(&commit, deadline).await?;
+                match self.route_commit(commit, deadline).await {
+                    Ok(outcome) => {
+                        contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
+                        holder.take().into_iter().for_each(|holder| holder.note_commit());
+                        return Ok(outcome);
+                    }
+                    Err(CommitRejection::Locked(returned, row)) => {
+                        commit = *returned;
+                        Box::pin(self.wait_for_row(&commit, row, holder, deadline)).await?;
+                    }
+                    Err(CommitRejection::Failed(error)) => return Err(error),
+                    Err(CommitRejection::Conflict(conflict, mode)) => {
+                        return Err(Box::pin(self.take_turn(contender, holder, (conflict, mode), deadline)).await);
+                    }
                 }
             }
         })
+    }
+
+    /// Waits until a commit has a row that was locked.
+    ///
+    /// # Errors
+    /// `Lock`; `Conflict` if it did not get the row in time.
+    async fn wait_for_row(
+        self: &Arc<Self>,
+        commit: &CommitRequest,
+        row: Key,
+        holder: &mut Option<Arc<RowLocks>>,
+        deadline: Instant,
+    ) -> Result<()> {
+        sometimes("a commit waits for a locked row");
+        commit.contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
+        self.locks.note_contention(&row);
+        let (mode, policy, timeout) = (LockMode::Commit, LockPolicy::Wait, commit.lock_timeout);
+        let wanted = Wanted { mode, policy, snapshot: commit.snapshot, timeout, deadline };
+        let Err(error) = holder.get_or_insert_with(|| RowLocks::new(self)).acquire(&[row], wanted).await else {
+            return Ok(());
+        };
+        *holder = None;
+        match error {
+            Error::DeadlineExceeded | Error::Unavailable { .. } | Error::Lock(LockFailure::OlderLeader) => {
+                Err(Error::Conflict)
+            }
+            Error::Lock(LockFailure::Lost) if commit.claim.is_none_or(|claim| claim.tenure.is_none()) => {
+                Err(Error::Conflict)
+            }
+            error => Err(error),
+        }
+    }
+
+    /// As [`LeaderClient::await_retry`]. A holder of locks never waits in a retry queue, whose front may wait for it.
+    async fn take_turn(
+        &self,
+        contender: Option<Contender>,
+        holder: &mut Option<Arc<RowLocks>>,
+        (conflict, mode): (Conflict, AccessMode),
+        deadline: Instant,
+    ) -> Error {
+        let within = |space| conflict.contended.as_ref().filter(|contended| contended.space == space);
+        let rows = within(Space::Document).map(|contended| &contended.range);
+        rows.into_iter().for_each(|rows| self.locks.note_contention(&rows.start));
+        holder.take_if(|holder| holder.claim().tenure.is_none() && !rows.is_some_and(|rows| holder.has_row_in(rows)));
+        // A transaction that has met a new catalog may go on under it.
+        if holder.is_some() || contender.is_none() && within(Space::Meta).is_some() {
+            let _ = self.progress.wait_for_version(conflict.version, deadline.min(now() + CONFLICT_WAIT_MAX)).await;
+            return Error::Conflict;
+        }
+        self.await_retry(contender, conflict, mode, deadline).await
     }
 
     /// Commits on behalf of another node, which orders its own operations in its own retry queues.
@@ -66,6 +131,14 @@ impl LeaderClient {
                 Ok(Response::Committed { version: outcome.version.0, answer: outcome.answer })
             }
             Err(CommitRejection::Failed(error)) => Err(error),
+            Err(CommitRejection::Locked(_, row)) => {
+                contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
+                let range = KeyRange { end: successor(&row), start: row };
+                let contended = Some(ContendedRange { space: Space::Document, range });
+                // Earlier releases take it for a conflict, and retry.
+                let locked = Response::Conflict { version: 0, contended, mode: AccessMode::Writes };
+                queue_position.map(|_| locked).ok_or(Error::Conflict)
+            }
             Err(CommitRejection::Conflict(conflict, mode)) => {
                 let error = self.await_retry(contender, conflict.clone(), mode, deadline).await;
                 if queue_position.is_some() { Ok(self.turn_of(contender, conflict, mode)) } else { Err(error) }
@@ -90,7 +163,7 @@ impl LeaderClient {
     /// # Errors
     /// `Conflict`.
     async fn wait_if_contended(&self, commit: &CommitRequest, deadline: Instant) -> Result<()> {
-        let Some(contender) = commit.contender else { return Ok(()) };
+        let (Some(contender), None) = (commit.contender, commit.claim) else { return Ok(()) };
         let Some(contended) = self.retry_queues.blocking_range(contender, &commit.written) else { return Ok(()) };
         self.retry_queues.wait(contender, contended, AccessMode::Writes, deadline).await;
         Err(Error::Conflict)
@@ -125,15 +198,16 @@ impl LeaderClient {
         let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
         // After a lost response, the outcome stays unknown until another response arrives.
         let mut lost = false;
-        let mut queue_position = commit.contender.map(|contender| match self.retry_queues.holds(contender) {
-            true => QueuePosition::Front,
-            false => QueuePosition::NotQueued,
-        });
+        let is_first = commit.claim.is_none() && commit.contender.is_some_and(|it| self.retry_queues.holds(it));
+        let mut queue_position = Some(if is_first { QueuePosition::Front } else { QueuePosition::NotQueued });
         loop {
             let tried = match self.location() {
                 LeaderLocation::Local => match self.commit_locally(commit, ReplyAt::Apply, deadline).await {
                     CommitReply::Decided(Err(CommitRejection::Failed(error))) if lost => {
                         return Err(CommitRejection::Failed(after_lost_response(error)));
+                    }
+                    CommitReply::Decided(Err(CommitRejection::Locked(..))) if lost => {
+                        return Err(CommitRejection::Failed(Error::Conflict));
                     }
                     CommitReply::Decided(outcome) => return outcome,
                     CommitReply::Busy(returned) => {
@@ -143,9 +217,7 @@ impl LeaderClient {
                     }
                 },
                 LeaderLocation::Remote(leader) => {
-                    let wait = deadline.saturating_duration_since(now());
-                    let CommitRequest { snapshot, read_set, encoded, .. } = &commit;
-                    let request = encode_commit(*snapshot, read_set, encoded, queue_position, wait);
+                    let request = encode(&commit, queue_position, deadline.saturating_duration_since(now()));
                     // In the leader's retry queue, it could hold back the very commit that it waits for.
                     let may_queue = queue_position == Some(QueuePosition::Front);
                     let lane = if may_queue { Lane::Single } else { Request::lane(&request) };
@@ -163,13 +235,16 @@ impl LeaderClient {
                     let _ = self.progress.wait_for_version(version, deadline).await;
                     return Ok(CommitOutcome { version, answer });
                 }
+                Ok(Response::Conflict { version: 0, contended: Some(row), .. }) if !lost => {
+                    return Err(CommitRejection::Locked(Box::new(commit), row.range.start));
+                }
                 Ok(Response::Conflict { version, contended, mode }) => {
                     return Err(CommitRejection::Conflict(Conflict { version: Version(version), contended }, mode));
                 }
                 Ok(_) => return Err(CommitRejection::Failed(Error::UnknownOutcome)),
                 // A leader of an earlier release.
                 Err(CallError::NotExecuted(Error::Refused(_))) if queue_position.is_some() => {
-                    queue_position = None;
+                    downgrade(&mut commit, &mut queue_position).map_err(|lost| CommitRejection::Failed(lost.into()))?;
                     continue;
                 }
                 Err(CallError::OutcomeUnknown) if commit.keyed => {
@@ -191,6 +266,28 @@ impl LeaderClient {
             runtime::sleep(LEADER_POLL_INTERVAL).await;
         }
     }
+}
+
+fn encode(commit: &CommitRequest, queue_position: Option<QueuePosition>, wait: Duration) -> Vec<u8> {
+    let CommitRequest { snapshot, read_set, encoded, claim, reads_existence, .. } = commit;
+    match queue_position.filter(|_| claim.is_some() || *reads_existence) {
+        Some(position) => encode_claiming_commit(*snapshot, read_set, encoded, (position, *claim), wait),
+        None => encode_commit(*snapshot, read_set, encoded, queue_position, wait),
+    }
+}
+
+/// Takes the newest part out of a commit that the leader cannot read.
+fn downgrade(
+    commit: &mut CommitRequest,
+    queue_position: &mut Option<QueuePosition>,
+) -> std::result::Result<(), LockFailure> {
+    match commit.claim.take() {
+        Some(claim) if claim.tenure.is_some() => return Err(LockFailure::Lost),
+        None if !commit.reads_existence => *queue_position = None,
+        _ if std::mem::take(&mut commit.reads_existence) => commit.read_set.replace_deletion_marks(),
+        _ => {}
+    }
+    Ok(())
 }
 
 /// Maps an error after a lost response. The earlier attempt may have committed, and a conflict may be with that

@@ -1,6 +1,7 @@
 //! Routes leader-only operations: executes them locally if this node leads, and sends them to the leader otherwise.
 
 use super::message::{Request, Response};
+use super::row_locks::NodeLocks;
 use crate::address_book::AddressBook;
 use crate::clocks::Clocks;
 use crate::conflict_check::RetryQueues;
@@ -55,6 +56,7 @@ pub(crate) struct LeaderClient {
     pub driver_handle: DriverHandle,
     pub progress: Arc<Progress>,
     pub retry_queues: RetryQueues,
+    pub locks: NodeLocks,
     pub disks: Arc<DiskHealth>,
     pub clocks: Arc<Clocks>,
 }

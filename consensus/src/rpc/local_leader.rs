@@ -31,6 +31,7 @@ impl LeaderClient {
                 self.submit(DriverMessage::LogEnd(answer))?;
                 return self.await_driver(end, deadline).await.map(Response::LogEnd);
             }
+            Request::Locks(request) => return self.answer_locks(request, deadline).await.map(Response::Locks),
             Request::Remove(id) => self.check_removal(*id)?,
             Request::Transfer(to) => self.transfer(*to, deadline).await?,
             Request::Commit { .. }

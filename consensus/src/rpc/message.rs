@@ -2,14 +2,14 @@
 //!
 //! A request carries a timeout rather than a deadline, because clocks differ.
 
-use crate::conflict_check::{AccessMode, ContendedRange, ReadSet};
+use crate::conflict_check::{AccessMode, ContendedRange, Granted, LockClaim, LockRequest, ReadSet};
 use crate::disk_health::DiskState;
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
 use crate::raft_loop::LogEnd;
 use crate::shard_rpc::ShardRequest;
 use crate::state_machine::{EncodedCommit, FeatureLevel};
 use crate::transport::Lane;
-use crate::{Error, Result};
+use crate::{Error, LockFailure, Result};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,6 +23,7 @@ const BATCHED_COMMIT_BYTES_MAX: usize = 16 << 10;
 const COMMIT: u8 = 0;
 const QUEUED_COMMIT: u8 = 8;
 const SHARDS: u8 = 12;
+const CLAIMING_COMMIT: u8 = 19;
 
 /// A request to a peer. A large payload follows the encoded header verbatim.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,7 +36,10 @@ pub(crate) enum Request {
         /// The keys in `encoded`, extracted on decoding.
         written: Vec<(Space, Key)>,
         queue_position: Option<QueuePosition>,
+        claim: Option<LockClaim>,
     },
+    /// A request about row locks (leader only).
+    Locks(LockRequest),
     /// Ensure that no future commit gets this version or a lower one (leader only).
     CloseVersion(Version),
     /// Assign a node id to the sender.
@@ -97,7 +101,7 @@ pub(crate) enum Response {
     },
     Bytes(Vec<u8>),
     Failed(RpcError),
-    /// The conflicting commit's version, and the contended range if known.
+    /// The conflicting commit's version, and the contended range if known. Version 0 says that the range is a locked row.
     Conflict {
         version: u64,
         contended: Option<ContendedRange>,
@@ -110,6 +114,8 @@ pub(crate) enum Response {
     VotersMax(usize),
     MasterKeys(Vec<Fingerprint>),
     RoundTrips(BTreeMap<u64, Duration>),
+    /// The rows that were granted, if that was asked for and the request waits no longer.
+    Locks(Option<Granted>),
 }
 
 /// The wire form of an [`Error`].
@@ -123,6 +129,7 @@ pub(crate) enum RpcError {
     VersionGone { version: u64, oldest: u64 },
     Refused(String),
     Broken(String),
+    Lock(LockFailure),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -152,6 +159,8 @@ enum RequestKind {
     VotersMax,
     MasterKeys,
     RoundTrips,
+    ClaimingCommit { snapshot: u64, read_set: ReadSet, queue_position: QueuePosition, claim: Option<LockClaim> },
+    Locks(LockRequest),
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -170,6 +179,18 @@ pub(crate) fn encode_commit(
     encode(kind, encoded.bytes(), wait)
 }
 
+/// The bytes of a commit with a claim or with deletion marks. Releases that know neither refuse them.
+pub(crate) fn encode_claiming_commit(
+    snapshot: Version,
+    read_set: &ReadSet,
+    encoded: &EncodedCommit,
+    (queue_position, claim): (QueuePosition, Option<LockClaim>),
+    wait: Duration,
+) -> Vec<u8> {
+    let (snapshot, read_set) = (snapshot.0, read_set.clone());
+    encode(RequestKind::ClaimingCommit { snapshot, read_set, queue_position, claim }, encoded.bytes(), wait)
+}
+
 fn encode(kind: RequestKind, tail: &[u8], wait: Duration) -> Vec<u8> {
     let head = RequestHeader { millis: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX), kind };
     let head = postcard::to_extend(&head, vec![FORMAT]);
@@ -182,6 +203,10 @@ impl Request {
     /// Encodes it for the wire.
     pub fn encode(&self, wait: Duration) -> Vec<u8> {
         let (kind, tail): (RequestKind, &[u8]) = match self {
+            Request::Commit { snapshot, read_set, encoded, queue_position: Some(position), claim: claim @ Some(_), .. } => {
+                return encode_claiming_commit(*snapshot, read_set, encoded, (*position, *claim), wait);
+            }
+            Request::Locks(request) => (RequestKind::Locks(request.clone()), &[]),
             Request::Commit { snapshot, read_set, encoded, queue_position, .. } => {
                 return encode_commit(*snapshot, read_set, encoded, *queue_position, wait);
             }
@@ -214,7 +239,7 @@ impl Request {
     /// The lane of an encoded request, from its first bytes.
     pub fn lane(bytes: &[u8]) -> Lane {
         match postcard::take_from_bytes::<(u8, u64, u8)>(bytes) {
-            Ok(((FORMAT, _, COMMIT | QUEUED_COMMIT), _)) if bytes.len() <= BATCHED_COMMIT_BYTES_MAX => Lane::Commits,
+            Ok(((FORMAT, _, COMMIT | QUEUED_COMMIT | CLAIMING_COMMIT), _)) if bytes.len() <= BATCHED_COMMIT_BYTES_MAX => Lane::Commits,
             Ok(((FORMAT, _, SHARDS), request)) if ShardRequest::reads_few_keys(request) => Lane::Reads,
             _ => Lane::Single,
         }
@@ -227,9 +252,9 @@ impl Request {
     pub fn decode(bytes: &[u8]) -> std::result::Result<(Request, Duration), String> {
         let rest = strip_format(bytes)?;
         let (head, tail): (RequestHeader, _) = postcard::take_from_bytes(rest).map_err(|error| error.to_string())?;
-        let commit = |snapshot, read_set, queue_position| {
+        let commit = |snapshot, read_set, queue_position, claim| {
             let (encoded, written) = EncodedCommit::parse(tail.to_vec())?;
-            Ok::<_, String>(Request::Commit { snapshot: Version(snapshot), read_set, encoded, written, queue_position })
+            Ok::<_, String>(Request::Commit { snapshot: Version(snapshot), read_set, encoded, written, queue_position, claim })
         };
         // Releases of level 0 send no level with a join, and ignore a trailing one.
         let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
@@ -242,10 +267,14 @@ impl Request {
             RequestKind::RoundTrips => Request::RoundTrips,
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
-            RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
+            RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None, None)?,
             RequestKind::QueuedCommit { snapshot, read_set, queue_position } => {
-                commit(snapshot, read_set, Some(queue_position))?
+                commit(snapshot, read_set, Some(queue_position), None)?
             }
+            RequestKind::ClaimingCommit { snapshot, read_set, queue_position, claim } => {
+                commit(snapshot, read_set, Some(queue_position), claim)?
+            }
+            RequestKind::Locks(request) => Request::Locks(request),
             RequestKind::CloseVersion(version) => Request::CloseVersion(Version(version)),
             RequestKind::Join { join_id, address } => Request::Join { join_id, address, level },
             RequestKind::Standing(node) => Request::Standing(node),
@@ -307,6 +336,7 @@ impl From<Error> for RpcError {
             Error::TooLarge { bytes, limit } => RpcError::TooLarge { bytes: bytes as u64, limit: limit as u64 },
             Error::VersionGone { version, oldest } => RpcError::VersionGone { version: version.0, oldest: oldest.0 },
             Error::Refused(reason) => RpcError::Refused(reason),
+            Error::Lock(failure) => RpcError::Lock(failure),
             Error::Stopped(reason) => RpcError::Broken(reason),
             error @ (Error::Listen { .. }
             | Error::Peer { .. }
@@ -334,6 +364,7 @@ impl From<RpcError> for Error {
                 Error::VersionGone { version: Version(version), oldest: Version(oldest) }
             }
             RpcError::Refused(reason) => Error::Refused(reason),
+            RpcError::Lock(failure) => Error::Lock(failure),
             // The peer failed before accepting the request; a later failure is reported as an unknown outcome.
             RpcError::Broken(reason) => {
                 tracing::warn!(reason, "a request failed on another node");
@@ -358,10 +389,12 @@ mod tests {
         let key: Key = Box::new([1, 2]);
         read_set.key(Space::Document, &key);
         read_set.range(Space::Index, KeyRange { start: [3].into(), end: [4].into() });
-        for queue_position in [None, Some(QueuePosition::NotQueued), Some(QueuePosition::Front)] {
+        let claim = LockClaim { holder: crate::conflict_check::HolderId { node: 2, number: 3 }, tenure: None };
+        let positions = [None, Some(QueuePosition::NotQueued), Some(QueuePosition::Front)];
+        for (queue_position, claim) in positions.map(|it| (it, None)).into_iter().chain([(positions[1], Some(claim))]) {
             let (read_set, encoded) = (read_set.clone(), encoded());
             let written = vec![(Space::Document, key.clone())];
-            let sent = Request::Commit { snapshot: Version(7), read_set, encoded, written, queue_position };
+            let sent = Request::Commit { snapshot: Version(7), read_set, encoded, written, queue_position, claim };
             let bytes = sent.encode(Duration::from_millis(9));
             let (received, wait) = Request::decode(&bytes).unwrap();
             assert_eq!(wait, Duration::from_millis(9));
@@ -413,6 +446,10 @@ mod tests {
         assert_eq!(Request::RoundTrips.encode(Duration::ZERO), [1, 0, 18]);
         assert_eq!(Response::RoundTrips([(2, Duration::from_nanos(5))].into()).encode(), [1, 11, 1, 2, 0, 5]);
         assert_eq!(Response::LogEnd(LogEnd { index: 5, term: 2, micros: 300 }).encode(), [1, 8, 5, 2, 0xAC, 2]);
+        let end = LockRequest::End(crate::conflict_check::HolderId { node: 2, number: 3 });
+        assert_eq!(Request::Locks(end).encode(Duration::ZERO), [1, 0, 20, 4, 2, 3]);
+        assert_eq!(Response::Locks(None).encode(), [1, 12, 0]);
+        assert_eq!(Response::Failed(RpcError::Lock(LockFailure::Lost)).encode(), [1, 4, 8, 1]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);
         assert_eq!(Response::Done.encode(), [1, 0]);

@@ -17,7 +17,7 @@ use crate::progress::Progress;
 use crate::raft::Role;
 use crate::raft_loop::{Applier, ApplierConfig, Driver, DriverConfig, DriverMessage, RaftStatus, driver_channel};
 use crate::recovery::{self, Recovery};
-use crate::rpc::{LeaderClient, shard_call};
+use crate::rpc::{LeaderClient, NodeLocks, shard_call};
 use crate::shard_rpc::{LocalShards, ShardClient};
 use crate::state_machine::PrepareLog;
 use crate::state_transfer::SnapshotSender;
@@ -181,6 +181,7 @@ impl RunningNode {
             fetcher,
         });
         let raft_status = driver.raft_status();
+        let locks = NodeLocks::new(driver.locks(), options.runtime.clone());
         let tasks = [
             runtime::spawn_dedicated("applier", with_folder_lock(folder.clone(), applier.run())),
             options.runtime.priority_threads().spawn("driver", with_folder_lock(folder.clone(), driver.run())),
@@ -192,6 +193,7 @@ impl RunningNode {
             driver_handle,
             progress: progress.clone(),
             retry_queues: RetryQueues::default(),
+            locks,
             disks: access.disks.clone(),
             clocks: access.clocks.clone(),
         };

@@ -4,6 +4,7 @@
 
 use super::idempotency::IdempotencyKey;
 use super::prepared_writes::{Decision, PreparedTransaction};
+use crate::conflict_check::deletion_mark;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -90,9 +91,17 @@ impl EncodedCommit {
             Some(([FORMAT, WATERMARK, ..], _)) => return Err("only a leader moves the watermark".into()),
             _ => return Err(format!("{} bytes are not a valid commit", bytes.len())),
         };
-        let written: Result<_, String> =
-            body.writes.into_iter().map(|(tag, key, _)| Ok((space(tag)?, key.0.into()))).collect();
-        Ok((EncodedCommit(bytes), written?))
+        let mut written: Vec<(Space, Key)> = Vec::with_capacity(body.writes.len());
+        let mut marks = Vec::new();
+        for (tag, key, value) in body.writes {
+            let (space, key): (_, Key) = (space(tag)?, key.0.into());
+            if space == Space::Document && value.is_none() {
+                marks.push((space, deletion_mark(&key)));
+            }
+            written.push((space, key));
+        }
+        written.extend(marks);
+        Ok((EncodedCommit(bytes), written))
     }
 
     /// Makes it the decision of a two-phase commit.
@@ -319,7 +328,9 @@ mod tests {
             let commit = Commit { version: Version(version), snapshot: Version(snapshot), mutations, idempotency };
             let bytes = encode(&commit);
             prop_assert_eq!(super::version(&bytes), Some(commit.version));
-            let written: Vec<_> = commit.mutations.iter().map(|write| (write.space, write.key.clone())).collect();
+            let deleted = commit.mutations.iter().filter(|write| write.space == Space::Document && write.value.is_none());
+            let marks = deleted.map(|write| (write.space, deletion_mark(&write.key)));
+            let written: Vec<_> = commit.mutations.iter().map(|write| (write.space, write.key.clone())).chain(marks).collect();
             prop_assert_eq!(EncodedCommit::parse(bytes.clone()).unwrap().1, written);
             prop_assert_eq!(Command::decode(&bytes), Ok(Command::Commit(commit)));
         }

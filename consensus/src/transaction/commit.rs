@@ -3,6 +3,7 @@
 use super::Transaction;
 use crate::conflict_check::Contender;
 use crate::raft_loop::CommitRequest;
+use crate::rpc::RowLocks;
 use crate::running_node::RunningNode;
 use crate::state_machine::{CommitOutcome, EncodedCommit, IdempotencyKey, Write, idempotency};
 use crate::{Error, Result};
@@ -29,18 +30,18 @@ pub struct CommitOptions {
 impl Transaction {
     /// Commits all writes or none, and returns when they are durable on a majority and applied here. If this node
     /// stops or reopens, or the deadline passes, after the leader has answered, it returns before they are applied.
-    /// Without writes and without an idempotency key it validates nothing and returns the snapshot's version.
+    /// Without writes and without an idempotency key it validates only its locks and returns the snapshot's version.
     /// With a key that has an outcome already it writes nothing and returns that outcome.
     /// Waits up to two seconds for a leader that is unknown or whose log has no room.
     ///
     /// # Errors
     /// `Conflict` and `Reopened` (nothing written: retry), `Unavailable` and `DeadlineExceeded` (nothing written),
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
-    /// [`crate::Node::outcome`]), `TooLarge`, `DiskFull`, `KeyMissing`, `Stopped` (nothing written), `Storage` for a
+    /// [`crate::Node::outcome`]), `TooLarge`, `DiskFull`, `KeyMissing`, `Lock`, `Stopped` (nothing written), `Storage` for a
     /// key that is too long.
     pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<CommitOutcome>> {
         Box::pin(async move {
-            let outcome = self.commit_as(None, options, deadline).await;
+            let outcome = self.commit_as(None, &mut None, options, deadline).await;
             if matches!(outcome, Err(Error::Conflict)) {
                 sleep(CONFLICT_PAUSE).await;
             }
@@ -62,18 +63,22 @@ impl Transaction {
     ) -> BoxFuture<'_, Result<CommitOutcome>> {
         Box::pin(async move {
             let contender = turn.at(&self.node);
-            self.commit_as(Some(contender), options, deadline).await
+            self.commit_as(Some(contender), &mut turn.row, options, deadline).await
         })
     }
 
     async fn commit_as(
         mut self,
         contender: Option<Contender>,
+        place: &mut Option<Arc<RowLocks>>,
         options: CommitOptions,
         deadline: Instant,
     ) -> Result<CommitOutcome> {
         let CommitOptions { idempotency, answer } = options;
         if self.writes.is_empty() && idempotency.is_none() {
+            if self.locks.is_some() {
+                self.confirm_locks(deadline).await?;
+            }
             return Ok(CommitOutcome { version: self.version, answer });
         }
         self.node.progress.check()?;
@@ -101,7 +106,7 @@ impl Transaction {
         let remembered = idempotency.as_ref().map(|key| (key, &answer[..]));
         let encoded = self.encode(remembered)?;
         let two_phase = self.split(remembered)?;
-        let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, .. } = self;
+        let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, mut locks, lock_timeout, reads_existence, .. } = self;
         if mutant("commit-leaks-task") {
             spawn("leak", std::future::pending()).detach();
         }
@@ -115,10 +120,11 @@ impl Transaction {
         if mutant("write-conflicts-not-checked") {
             read_set.forget(&written);
         }
-        let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
+        let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender, claim: None, lock_timeout, reads_existence };
+        let holder = if locks.is_some() { &mut locks } else { place };
         let mut outcome = match two_phase {
-            Some(two_phase) => two_phase.commit(&node, commit, deadline).await?,
-            None => node.leader.commit(commit, deadline).await?,
+            Some(two_phase) => two_phase.commit(&node, commit, holder, deadline).await?,
+            None => node.leader.commit(commit, holder, deadline).await?,
         };
         Quoted::strip(&mut outcome.answer);
         // Without a key the answer is not stored, so return the caller's own.
@@ -157,17 +163,26 @@ impl Transaction {
 
 /// An operation's position in the retry queues. It persists across attempts, and is released on drop.
 #[derive(Default)]
-pub struct RetryTicket(Option<(Weak<RunningNode>, Contender)>);
+pub struct RetryTicket {
+    contender: Option<(Weak<RunningNode>, Contender)>,
+    /// Holds a row that the last attempt has waited for.
+    row: Option<Arc<RowLocks>>,
+}
 
 impl RetryTicket {
+    /// Gives up the row that it keeps, so that an attempt which takes locks of its own does not wait for it.
+    pub fn leave_row(&mut self) {
+        self.row = None;
+    }
+
     /// The operation's identity on `node`; a new one after the node has reopened.
     fn at(&mut self, node: &Arc<RunningNode>) -> Contender {
         let here = Arc::downgrade(node);
-        match &self.0 {
+        match &self.contender {
             Some((there, contender)) if there.ptr_eq(&here) => *contender,
             _ => {
                 let contender = node.leader.retry_queues.contender();
-                self.0 = Some((here, contender));
+                (self.contender, self.row) = (Some((here, contender)), None);
                 contender
             }
         }
@@ -176,7 +191,7 @@ impl RetryTicket {
 
 impl Drop for RetryTicket {
     fn drop(&mut self) {
-        if let Some((node, contender)) = &self.0
+        if let Some((node, contender)) = &self.contender
             && let Some(node) = node.upgrade()
         {
             node.leader.retry_queues.leave(*contender);

@@ -8,8 +8,10 @@ mod commit;
 mod disk_space;
 mod erasure;
 mod history;
+mod locks;
 mod metadata;
 mod read_budget;
+mod refresh;
 mod savepoint;
 mod scan;
 mod scan_share;
@@ -23,12 +25,14 @@ mod unlink;
 pub use begin::Consistency;
 pub use cluster_snapshot::ClusterSnapshot;
 pub use commit::{CommitOptions, RetryTicket};
+pub use locks::LockMark;
 pub use read_budget::ReadLimit;
 pub use savepoint::{Savepoint, Subtransaction};
 pub(crate) use shard_map::update_shard_map;
 pub use tombstone::{TombstoneId, tombstone_marker, tombstones};
 
 use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
+use crate::rpc::RowLocks;
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use cluster_snapshot::{ReadPurpose, RoutedReader};
@@ -72,6 +76,11 @@ pub struct Transaction {
     exempt: BTreeSet<Key>,
     /// False after [`Transaction::leave_sealed`].
     opens_documents: bool,
+    /// Present once it has asked for a row lock.
+    locks: Option<Arc<RowLocks>>,
+    lock_timeout: Option<std::time::Duration>,
+    /// [`Transaction::depend_on_existence`] was called.
+    reads_existence: bool,
 }
 
 /// An undo record: a written key, and this transaction's previous write to it.
@@ -102,6 +111,9 @@ impl Transaction {
             confidential: BTreeSet::new(),
             exempt: BTreeSet::new(),
             opens_documents: true,
+            locks: None,
+            lock_timeout: None,
+            reads_existence: false,
         }
     }
 

@@ -12,6 +12,8 @@ const UNDO_FACTOR: usize = 4;
 const WRITE_BYTES: usize = 128;
 /// What an entry of the read set takes, with a key of ordinary length.
 const READ_BYTES: usize = 96;
+/// What a locked row takes, here and on the leader.
+const LOCK_BYTES: usize = 384;
 
 /// A position in a transaction's undo log.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,13 +89,13 @@ impl Transaction {
         self.undo = None;
     }
 
-    /// Estimates the memory of the writes, the undo log up to `last`, and the read set.
+    /// Estimates the memory of the writes, the undo log up to `last`, the read set and the locks.
     pub fn memory_bytes(&self, last: Savepoint) -> usize {
         let sets = || std::iter::once(&self.writes).chain(self.earlier.as_deref().map(|(writes, _)| writes));
         let writes = sets().map(|set| set.count()).sum::<usize>() + last.writes;
         let bytes = sets().map(|set| set.bytes()).sum::<usize>();
         // Values are written into buffers that grow by doubling.
-        bytes * 2 + last.bytes + writes * WRITE_BYTES + self.read_set.count() * READ_BYTES
+        bytes * 2 + last.bytes + writes * WRITE_BYTES + self.read_set.count() * READ_BYTES + self.locked_rows() * LOCK_BYTES
     }
 
     /// Keeps a copy of the writes so far, so that reads can ignore the later ones without undoing them.

@@ -6,6 +6,7 @@ use super::Transaction;
 use crate::conflict_check::WriteSet;
 use crate::progress::with_deadline;
 use crate::raft_loop::CommitRequest;
+use crate::rpc::RowLocks;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::{ShardRequest, ShardResponse};
 use crate::shards::ShardMap;
@@ -15,6 +16,7 @@ use crate::state_machine::{
 };
 use crate::{Error, Result};
 use futures_util::future::join;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use vivarium_storage::engine::{Shard, ShardSet};
@@ -60,22 +62,23 @@ impl Transaction {
 
 impl TwoPhaseCommit {
     /// Commits in two phases if it can, and otherwise `whole`, which is the same transaction as one entry.
-    pub fn commit(
+    pub fn commit<'f>(
         self,
-        node: &RunningNode,
+        node: &'f RunningNode,
         whole: CommitRequest,
+        holder: &'f mut Option<Arc<RowLocks>>,
         deadline: Instant,
-    ) -> BoxFuture<'_, Result<CommitOutcome>> {
+    ) -> BoxFuture<'f, Result<CommitOutcome>> {
         Box::pin(async move {
             if self.prepare(node, deadline.min(now() + VOTE_TIME_MAX)).await {
                 let (read_set, written) = (whole.read_set.clone(), whole.written.clone());
                 let decision = CommitRequest { read_set, written, encoded: self.decision, ..whole };
-                match node.leader.commit(decision, deadline).await {
+                match node.leader.commit(decision, holder, deadline).await {
                     Err(Error::VersionGone { .. }) => sometimes("a prepared transaction has expired"),
                     outcome => return outcome.inspect(|_| sometimes("a transaction is committed in two phases")),
                 }
             }
-            node.leader.commit(whole, deadline).await
+            node.leader.commit(whole, holder, deadline).await
         })
     }
 

@@ -1,6 +1,7 @@
 //! Gaining, transferring and losing leadership.
 
 use super::{Replica, StepResult};
+use crate::conflict_check::TermLocks;
 use crate::progress::RETRY_WITHOUT_LEADER;
 use crate::raft::{self, GroupInput, Role};
 use crate::raft_loop::leader_state::LeaderState;
@@ -42,12 +43,14 @@ impl Replica {
         let leads = self.group.role() == Role::Leader;
         if leads && (self.leader_state.is_none() || self.leader_term != self.group.term()) {
             let last = self.newest_version()?;
-            self.leader_state = Some(LeaderState::new(self.group.last_index(), last, now()));
+            let window = self.leader_state.insert(LeaderState::new(self.group.last_index(), last, now())).shared_window();
             self.leader_term = self.group.term();
+            *self.context.locks.term() = Some(TermLocks::new(self.group.node(), self.leader_term, window));
             tracing::info!(group = self.id.0, term = self.leader_term, "this node became leader");
             sometimes("a node begins to lead");
             self.group.trace_became_leader();
         } else if !leads && self.leader_state.take().is_some() {
+            *self.context.locks.term() = None;
             self.context.progress.set_sole_leader(false);
             tracing::info!(group = self.id.0, term = self.group.term(), "this node is no longer leader");
         }

@@ -20,6 +20,7 @@ use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
 use crate::clocks::Clocks;
+use crate::conflict_check::LeaderLocks;
 use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::Progress;
@@ -54,6 +55,7 @@ pub(super) struct ReplicaContext {
     pub log_holds: Arc<LogHolds>,
     pub disks: Arc<DiskHealth>,
     pub clocks: Arc<Clocks>,
+    pub locks: Arc<LeaderLocks>,
 }
 
 /// This node's replica of one group.
@@ -224,6 +226,7 @@ impl Replica {
     /// Cancels any snapshot fetch and logs the commit index, so that a store rebuilt from the log does not end before
     /// it.
     pub async fn end(mut self) {
+        *self.context.locks.term() = None;
         let is_healthy = self.context.progress.stop_reason().is_none() && self.install_number.is_none();
         if is_healthy && let Some(record) = self.group.take_unsaved_hard_state() {
             // The write's result is checked when the log is closed.

@@ -25,7 +25,7 @@ pub(super) struct PendingCommit {
 }
 
 impl Replica {
-    /// Checks a commit for conflicts, assigns its version and proposes it.
+    /// Checks a commit for locks and conflicts, assigns its version and proposes it.
     pub fn commit(&mut self, proposal: Proposal) -> StepResult {
         let Proposal { commit, responder, reply_at } = proposal;
         if !responder.take() {
@@ -36,7 +36,19 @@ impl Replica {
             responder.busy(commit);
             return Ok(());
         }
-        let CommitRequest { snapshot, read_set, written, encoded, .. } = commit;
+        let mut locks = self.context.locks.term();
+        match locks.as_ref().map_or(Ok(None), |locks| locks.blocking_row(commit.claim, &commit.written)) {
+            Ok(None) => {}
+            Ok(Some(row)) => {
+                responder.reject(CommitRejection::Locked(Box::new(commit), row));
+                return Ok(());
+            }
+            Err(lost) => {
+                responder.respond(Err(lost.into()));
+                return Ok(());
+            }
+        }
+        let CommitRequest { snapshot, read_set, mut written, encoded, claim, .. } = commit;
         if let Err(rejection) = self.validate_commit(snapshot, &read_set, &written) {
             responder.reject(rejection);
             return Ok(());
@@ -48,17 +60,20 @@ impl Replica {
             return Ok(());
         }
         let entry = self.group.propose_admitted(encoded.finish(version)).map_err(fatal)?;
-        self.track_leadership()?;
         match entry {
             None => responder.respond(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })),
             Some(entry) => {
+                if let Some((claim, locks)) = claim.zip(locks.as_mut()) {
+                    locks.finish(claim.holder, &mut written);
+                }
                 self.leader_state.as_mut().expect("only a leader proposes").record_commit(version, written);
                 let pending = PendingCommit { term: entry.term, version, reply_at, responder };
                 let replaced = self.pending.insert(entry.index, pending);
                 replaced.into_iter().for_each(PendingCommit::fail_overwritten);
             }
         }
-        Ok(())
+        drop(locks);
+        self.track_leadership()
     }
 
     /// Commits the periods of ambiguous times that have become known, before any version by the new time is readable. A

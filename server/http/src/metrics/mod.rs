@@ -131,6 +131,8 @@ struct NodeGauges {
     last_index: Gauge,
     committed_index: Gauge,
     applied_index: Gauge,
+    row_locks: Gauge,
+    row_lock_waiters: Gauge,
     version: Gauge,
     version_ahead_seconds: Gauge,
     clock_offset_seconds: Gauge,
@@ -393,6 +395,8 @@ impl NodeGauges {
             ("last_index", "The last entry in the log", &self.last_index),
             ("committed_index", "The last entry that a majority has", &self.committed_index),
             ("applied_index", "The last entry that is applied", &self.applied_index),
+            ("row_locks", "Rows that transactions of the cluster have locked, if it leads", &self.row_locks),
+            ("row_lock_waiters", "Transactions that wait for a locked row, if it leads", &self.row_lock_waiters),
             ("version", "The newest commit that can be read", &self.version),
             (
                 "version_ahead_seconds",
@@ -425,6 +429,9 @@ impl NodeGauges {
         self.last_index.set(number(status.last_index));
         self.committed_index.set(number(status.committed_index));
         self.applied_index.set(number(status.applied_index));
+        let locks = node.row_locks();
+        self.row_locks.set(number(locks.rows as u64));
+        self.row_lock_waiters.set(number(locks.waiters as u64));
         self.version.set(number(status.version.0));
         let ahead_micros = status.version.0.saturating_sub(node.runtime().now_micros());
         self.version_ahead_seconds.set(number(ahead_micros / 1_000_000));

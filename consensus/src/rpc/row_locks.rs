@@ -1,0 +1,387 @@
+//! The row locks of one transaction, as its own node knows them: asks the leader for them, and keeps them alive.
+//!
+//! Invariant: once a lock is granted, every request and the commit name its tenure, and fail if the leader has ended that.
+
+use super::leader_client::{LeaderClient, LeaderLocation};
+use super::message::{Request, Response};
+use crate::conflict_check::{
+    Acquisition, Granted, HolderId, LeaderLocks, LockClaim, LockMode, LockPolicy, LockRequest, Tenure,
+};
+use crate::{Error, LockFailure, Result};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::{Semaphore, oneshot};
+use vivarium_storage::runtime::{self, Instant, Runtime, now, timeout};
+use vivarium_storage::{Key, KeyRange, Version};
+
+/// Several renewals in a row may fail before the leader's lease ends.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
+/// A waiter wakes this often, so that its caller can cancel it, and the leader can end a holder that has lapsed.
+const WAIT_SLICE: Duration = Duration::from_millis(100);
+/// The requests that may wait at another node. They share the room of a connection with all others.
+const REMOTE_WAITS_MAX: usize = 24;
+/// Further waiters ask again after this time.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The rows of one request. The leader commits nothing while it handles them.
+const ROWS_AT_ONCE: usize = 256;
+/// How long a collection counts as contended after a conflict or a wait.
+const CONTENTION_TIME: Duration = Duration::from_secs(60);
+const CONTENDED_MAX: usize = 1_000;
+
+/// What the holders of a node share.
+pub(crate) struct NodeLocks {
+    /// The table, while this node leads.
+    pub granted: Arc<LeaderLocks>,
+    runtime: Runtime,
+    remote_waits: Semaphore,
+    /// Until when each collection is contended, by the prefix of its keys.
+    contended: Mutex<BTreeMap<[u8; 8], Instant>>,
+}
+
+/// A request for locks.
+#[derive(Clone, Copy)]
+pub(crate) struct Wanted {
+    pub mode: LockMode,
+    pub policy: LockPolicy,
+    pub snapshot: Version,
+    /// How long it may wait.
+    pub timeout: Option<Duration>,
+    pub deadline: Instant,
+}
+
+/// A holder of row locks. Dropping it releases them.
+pub(crate) struct RowLocks {
+    leader: Arc<LeaderClient>,
+    id: HolderId,
+    state: Mutex<State>,
+}
+
+struct State {
+    sequence: u64,
+    /// Of the last request for locks that is not released.
+    last_acquired: u64,
+    /// Each with the sequence number of its request.
+    rows: BTreeMap<Key, (LockMode, u64)>,
+    /// The tenure that it relies on, and the sequence number of its first lock.
+    tenure: Option<(Tenure, u64)>,
+    /// The highest [`Granted::changed`].
+    changed: Version,
+    is_lost: bool,
+    active_at: Instant,
+    /// Present once another node has heard of it. A message says that the leader has ended it.
+    renewal: Option<oneshot::Sender<()>>,
+}
+
+impl NodeLocks {
+    pub fn new(granted: Arc<LeaderLocks>, runtime: Runtime) -> NodeLocks {
+        NodeLocks { granted, runtime, remote_waits: Semaphore::new(REMOTE_WAITS_MAX), contended: Mutex::default() }
+    }
+
+    /// Notes that transactions have met at a row.
+    pub(super) fn note_contention(&self, row: &[u8]) {
+        let Some(collection) = row.first_chunk() else { return };
+        let mut contended = self.contended.lock().unwrap_or_else(PoisonError::into_inner);
+        contended.insert(*collection, now() + CONTENTION_TIME);
+        if contended.len() > CONTENDED_MAX
+            && let Some(oldest) = contended.iter().min_by_key(|(_, until)| **until).map(|(collection, _)| *collection)
+        {
+            contended.remove(&oldest);
+        }
+    }
+
+    fn is_contended(&self, row: &[u8]) -> bool {
+        let contended = self.contended.lock().unwrap_or_else(PoisonError::into_inner);
+        row.first_chunk::<8>().and_then(|collection| contended.get(collection)).is_some_and(|until| now() < *until)
+    }
+}
+
+impl LeaderClient {
+    /// Whether a writer should lock this row: always if that needs no round trip, and otherwise under contention.
+    pub fn is_worth_locking(&self, row: &[u8]) -> bool {
+        match self.location() {
+            LeaderLocation::Local => true,
+            LeaderLocation::Remote(_) => self.locks.is_contended(row),
+            LeaderLocation::Unknown => false,
+        }
+    }
+
+    /// Sends a request about locks to the leader.
+    ///
+    /// # Errors
+    /// `Lock`; those of [`LeaderClient::call_leader`].
+    pub async fn call_locks(&self, request: LockRequest, deadline: Instant) -> Result<Option<Granted>> {
+        match self.call_leader(&Request::Locks(request), deadline).await {
+            Ok(Response::Locks(granted)) => Ok(granted),
+            Ok(_) | Err(Error::Refused(_)) => Err(LockFailure::OlderLeader.into()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Answers a request about locks on this node.
+    pub(super) async fn answer_locks(&self, request: &LockRequest, deadline: Instant) -> Result<Option<Granted>> {
+        match request {
+            LockRequest::Acquire(wanted) => return self.locks.granted.acquire(wanted, self.progress.version()).await,
+            // A leader that is cut off still has its table.
+            LockRequest::Confirm(_) => self.linearizable_barrier(deadline).await?,
+            _ => {}
+        }
+        self.locks.granted.answer(request).map(|()| None)
+    }
+}
+
+impl RowLocks {
+    /// A holder without locks.
+    pub fn new(leader: &Arc<LeaderClient>) -> Arc<RowLocks> {
+        let state = State {
+            sequence: 0,
+            last_acquired: 0,
+            rows: BTreeMap::new(),
+            tenure: None,
+            changed: Version(0),
+            is_lost: false,
+            active_at: now(),
+            renewal: None,
+        };
+        let id = HolderId { node: leader.node, number: leader.locks.runtime.random() };
+        Arc::new(RowLocks { leader: leader.clone(), id, state: Mutex::new(state) })
+    }
+
+    pub fn claim(&self) -> LockClaim {
+        LockClaim { holder: self.id, tenure: self.state().tenure.map(|(tenure, _)| tenure) }
+    }
+
+    /// The number of its rows.
+    pub fn count(&self) -> usize {
+        self.state().rows.len()
+    }
+
+    /// Whether it has locked a row in this range.
+    pub fn has_row_in(&self, range: &KeyRange) -> bool {
+        self.state().rows.keys().any(|row| range.covers(row))
+    }
+
+    /// The version that a snapshot needs to show its rows as they are.
+    pub fn changed(&self) -> Version {
+        self.state().changed
+    }
+
+    /// The point that [`RowLocks::release`] can go back to.
+    pub fn mark(&self) -> u64 {
+        self.state().last_acquired
+    }
+
+    /// Notes that its transaction is at work.
+    ///
+    /// # Errors
+    /// `Lock` if it is known, without a round trip, to have lost its locks.
+    pub fn check(&self) -> Result<()> {
+        let claim = self.claim();
+        let is_lost = {
+            let mut state = self.state();
+            state.active_at = now();
+            state.is_lost
+        };
+        let Some(tenure) = claim.tenure else { return Ok(()) };
+        let is_ended = || {
+            let renewed = self.leader.locks.granted.answer(&LockRequest::Renew { claim, idle: Duration::ZERO });
+            matches!(renewed, Err(Error::Lock(_)))
+        };
+        let has_new_term = self.leader.raft_status.load().term > tenure.term && !runtime::mutant("lost-lock-commits");
+        if is_lost || has_new_term || is_ended() { Err(LockFailure::Lost.into()) } else { Ok(()) }
+    }
+
+    /// Locks rows in their order, and returns the positions of those that it holds. After an error or a cancellation it
+    /// may hold some, and still wait: release them.
+    ///
+    /// # Errors
+    /// `Lock`, `DeadlineExceeded`, `Unavailable`, `Stopped`.
+    pub async fn acquire(self: &Arc<Self>, rows: &[Key], mut wanted: Wanted) -> Result<Vec<usize>> {
+        let mut held = Vec::new();
+        for (chunk, rows) in rows.chunks(ROWS_AT_ONCE).enumerate() {
+            let granted = match self.has_all(rows, wanted) {
+                true => Vec::from_iter(0..rows.len()),
+                false => self.acquire_chunk(rows, wanted).await?,
+            };
+            held.extend(granted.iter().map(|at| chunk * ROWS_AT_ONCE + at));
+            if let LockPolicy::Skip(left) = &mut wanted.policy {
+                *left = left.saturating_sub(granted.len());
+                if *left == 0 {
+                    break;
+                }
+            }
+        }
+        Ok(held)
+    }
+
+    /// Waits until the store has [`RowLocks::changed`].
+    ///
+    /// # Errors
+    /// `Lock` after a change of the leader, with which that commit may be lost; `DeadlineExceeded`, `Stopped`.
+    pub async fn catch_up(&self, deadline: Instant) -> Result<()> {
+        loop {
+            match self.leader.progress.wait_for_version(self.changed(), deadline.min(now() + WAIT_SLICE)).await {
+                Err(Error::DeadlineExceeded) if now() < deadline => self.check()?,
+                reached => return reached,
+            }
+        }
+    }
+
+    /// Releases the locks after a [`RowLocks::mark`]. If the leader does not answer, they stay until this is dropped.
+    pub async fn release(&self, kept: u64) {
+        let sequence = {
+            let mut state = self.state();
+            if state.last_acquired <= kept {
+                return;
+            }
+            state.rows.retain(|_, (_, sequence)| *sequence <= kept);
+            state.tenure.take_if(|(_, first)| *first > kept);
+            state.is_lost &= state.tenure.is_some();
+            (state.last_acquired, state.changed) = (kept, Version(0));
+            state.sequence += 1;
+            state.sequence
+        };
+        let release = LockRequest::Release { holder: self.id, sequence, kept };
+        if let Err(error) = self.leader.call_locks(release, now() + RENEWAL_INTERVAL).await {
+            tracing::debug!(%error, "row locks could not be released");
+        }
+    }
+
+    /// Ends a transaction that has no commit to be checked with.
+    ///
+    /// # Errors
+    /// `Lock` unless it has had its locks until now; `DeadlineExceeded`.
+    pub async fn confirm(&self, deadline: Instant) -> Result<()> {
+        let claim = self.claim();
+        if claim.tenure.is_some() {
+            self.leader.call_locks(LockRequest::Confirm(claim), deadline).await.map_err(|error| match error {
+                Error::DeadlineExceeded => error,
+                _ => LockFailure::Lost.into(),
+            })?;
+        }
+        self.release(0).await;
+        Ok(())
+    }
+
+    /// Notes that the leader has released the locks with the commit.
+    pub(super) fn note_commit(&self) {
+        if let Some(renewal) = self.state().renewal.take() {
+            // The task may have ended with the node.
+            let _ = renewal.send(());
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether no request is needed. The place of a commit may have been yielded.
+    fn has_all(&self, rows: &[Key], Wanted { mode, policy, .. }: Wanted) -> bool {
+        let state = self.state();
+        let has = |row| state.rows.get(row).is_some_and(|(held, _)| [mode, LockMode::Exclusive].contains(held));
+        mode != LockMode::Commit && !matches!(policy, LockPolicy::Skip(_)) && rows.iter().all(has)
+    }
+
+    async fn acquire_chunk(self: &Arc<Self>, rows: &[Key], wanted: Wanted) -> Result<Vec<usize>> {
+        let mut answer = self.ask(rows, wanted, Duration::ZERO).await?;
+        let gives_up = wanted.timeout.map(|timeout| now() + timeout);
+        // The holder may need the slot of this request to finish.
+        let _queued = answer.is_none().then(runtime::enter_queue);
+        loop {
+            if let Some(granted) = answer {
+                return Ok(granted);
+            }
+            self.leader.locks.note_contention(&rows[0]);
+            self.leader.progress.check()?;
+            if gives_up.is_some_and(|at| now() >= at) {
+                return Err(LockFailure::TimedOut.into());
+            }
+            if now() >= wanted.deadline {
+                return Err(Error::DeadlineExceeded);
+            }
+            let until = gives_up.map_or(wanted.deadline, |at| at.min(wanted.deadline));
+            let slice = WAIT_SLICE.min(until.saturating_duration_since(now()));
+            let is_local = self.leader.location() == LeaderLocation::Local;
+            let room = (!is_local).then(|| self.leader.locks.remote_waits.try_acquire());
+            answer = if matches!(room, Some(Err(_))) {
+                runtime::sleep(POLL_INTERVAL).await;
+                self.ask(rows, wanted, Duration::ZERO).await?
+            } else {
+                self.ask(rows, wanted, slice).await?
+            };
+        }
+    }
+
+    /// One request; `None` if it still waits.
+    async fn ask(self: &Arc<Self>, rows: &[Key], wanted: Wanted, wait: Duration) -> Result<Option<Vec<usize>>> {
+        let Wanted { mode, policy, snapshot, deadline, .. } = wanted;
+        let sequence = self.begin_request();
+        let request =
+            Acquisition { claim: self.claim(), sequence, rows: rows.to_vec(), mode, policy, snapshot: snapshot.0, wait };
+        let Some(granted) = self.leader.call_locks(LockRequest::Acquire(request), deadline).await? else {
+            return Ok(None);
+        };
+        // The leader may have changed during the call.
+        self.keep_alive();
+        if granted.changed > snapshot.0 {
+            self.leader.locks.note_contention(&rows[0]);
+        }
+        let mut state = self.state();
+        for row in granted.rows.iter().filter_map(|at| rows.get(*at)) {
+            let held = state.rows.entry(row.clone()).or_insert((mode, sequence));
+            if ![mode, LockMode::Exclusive].contains(&held.0) && mode != LockMode::Commit {
+                *held = (if held.0 == LockMode::Commit { mode } else { LockMode::Exclusive }, sequence);
+            }
+        }
+        if mode != LockMode::Commit && !granted.rows.is_empty() {
+            state.tenure.get_or_insert((granted.tenure, sequence));
+            state.changed = state.changed.max(Version(granted.changed));
+        }
+        Ok(Some(granted.rows))
+    }
+
+    fn begin_request(self: &Arc<Self>) -> u64 {
+        self.keep_alive();
+        let mut state = self.state();
+        state.sequence += 1;
+        (state.last_acquired, state.active_at) = (state.sequence, now());
+        state.sequence
+    }
+
+    /// Begins to renew the locks, if another node has them.
+    fn keep_alive(self: &Arc<Self>) {
+        let mut state = self.state();
+        if state.renewal.is_none() && self.leader.location() != LeaderLocation::Local {
+            let (renewal, ended) = oneshot::channel();
+            state.renewal = Some(renewal);
+            runtime::spawn("row locks", renew(self.leader.clone(), self.id, Arc::downgrade(self), ended)).detach();
+        }
+    }
+}
+
+impl Drop for RowLocks {
+    fn drop(&mut self) {
+        // If another node leads, the task that renews the locks ends them.
+        let _ = self.leader.locks.granted.answer(&LockRequest::End(self.id));
+    }
+}
+
+/// Renews the locks of a holder at another node while it lives, and then ends them.
+async fn renew(leader: Arc<LeaderClient>, id: HolderId, holder: Weak<RowLocks>, mut ended: oneshot::Receiver<()>) {
+    loop {
+        match timeout(RENEWAL_INTERVAL, &mut ended).await {
+            Ok(Ok(())) => return,
+            Ok(Err(_)) => break,
+            Err(_) => {}
+        }
+        let Some(claim) = holder.upgrade().map(|holder| holder.claim()) else { break };
+        let idle = holder.upgrade().map_or(Duration::ZERO, |holder| now() - holder.state().active_at);
+        let renewed = leader.call_locks(LockRequest::Renew { claim, idle }, now() + RENEWAL_INTERVAL).await;
+        if let (Err(Error::Lock(_)), Some(holder)) = (renewed, holder.upgrade()) {
+            let is_relied_on = claim.tenure.is_some() && holder.claim() == claim;
+            holder.state().is_lost |= is_relied_on;
+        }
+    }
+    // If this fails, the lease ends them.
+    let _ = leader.call_locks(LockRequest::End(id), now() + RENEWAL_INTERVAL).await;
+}

@@ -1,0 +1,119 @@
+//! The row locks of a transaction. They last until it ends, and make the commits of others that write those rows wait.
+//!
+//! Invariant: a transaction that has been granted a lock commits only if it still has it, also without a write.
+
+use super::Transaction;
+use crate::conflict_check::{LockMode, LockPolicy};
+use crate::rpc::{RowLocks, Wanted};
+use crate::{Error, LockFailure, Result};
+use std::time::Duration;
+use vivarium_storage::Key;
+use vivarium_storage::runtime::{BoxFuture, Instant};
+
+/// A transaction locks rows before it writes them only up to this number. Its commit checks all others.
+const WRITE_LOCKS_MAX: usize = 1_000;
+
+/// The locks that a transaction had at some point; by default none.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LockMark(u64);
+
+impl Transaction {
+    /// Limits each wait for a row lock from now on, also that of its commit.
+    pub fn limit_lock_waits(&mut self, timeout: Option<Duration>) {
+        self.lock_timeout = timeout;
+    }
+
+    /// Locks documents in their order, and returns the positions of those that it holds. Its snapshot may then be
+    /// [behind](Transaction::is_behind_locks). After an error or a cancellation, call [`Transaction::unlock_rows`] or
+    /// drop it.
+    ///
+    /// # Errors
+    /// `Lock`, `DeadlineExceeded`, `Unavailable`, `Stopped`.
+    pub fn lock_rows<'f>(
+        &'f mut self,
+        rows: &'f [Key],
+        (mode, policy): (LockMode, LockPolicy),
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<Vec<usize>>> {
+        Box::pin(async move {
+            let wanted = Wanted { mode, policy, snapshot: self.version, timeout: self.lock_timeout, deadline };
+            let leader = &self.node.leader;
+            self.locks.get_or_insert_with(|| RowLocks::new(leader)).acquire(rows, wanted).await
+        })
+    }
+
+    /// Waits for its turn to write documents of one collection, if that is likely to save it a conflict.
+    ///
+    /// # Errors
+    /// As [`Transaction::lock_rows`], but not merely because no lock can be had.
+    pub fn lock_for_write<'f>(&'f mut self, rows: &'f [Key], deadline: Instant) -> BoxFuture<'f, Result<()>> {
+        Box::pin(async move {
+            let rows = &rows[..rows.len().min(WRITE_LOCKS_MAX.saturating_sub(self.locked_rows()))];
+            if !rows.first().is_some_and(|row| self.node.leader.is_worth_locking(row)) {
+                return Ok(());
+            }
+            match self.lock_rows(rows, (LockMode::Write, LockPolicy::Wait), deadline).await {
+                Err(Error::Lock(LockFailure::TooMany | LockFailure::OlderLeader) | Error::Unavailable { .. }) => Ok(()),
+                locked => locked.map(drop),
+            }
+        })
+    }
+
+    /// The number of rows that it has locked.
+    pub fn locked_rows(&self) -> usize {
+        self.locks.as_ref().map_or(0, |locks| locks.count())
+    }
+
+    /// Whether a commit after its snapshot has written a row that it has locked, or has held that lock.
+    pub fn is_behind_locks(&self) -> bool {
+        self.locks.as_ref().is_some_and(|locks| locks.changed() > self.version)
+    }
+
+    /// Waits until a new snapshot of this node is not behind its locks.
+    ///
+    /// # Errors
+    /// `Lock`, `DeadlineExceeded`, `Stopped`.
+    pub fn await_locked_rows(&self, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let Some(locks) = &self.locks else { return Ok(()) };
+            locks.catch_up(deadline).await
+        })
+    }
+
+    /// Notes that it is at work, and so keeps the rows that it is about to write.
+    ///
+    /// # Errors
+    /// `Lock` if it is known to have lost its locks.
+    pub fn check_locks(&self) -> Result<()> {
+        self.locks.as_ref().map_or(Ok(()), |locks| locks.check())
+    }
+
+    /// Ends a transaction without a write, as its commit would.
+    ///
+    /// # Errors
+    /// `Lock` unless it has had its locks until now; `DeadlineExceeded`.
+    pub fn confirm_locks(&self, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let Some(locks) = &self.locks else { return Ok(()) };
+            locks.confirm(deadline).await
+        })
+    }
+
+    /// The locks so far.
+    pub fn lock_mark(&self) -> LockMark {
+        LockMark(self.locks.as_ref().map_or(0, |locks| locks.mark()))
+    }
+
+    /// Whether it has asked for a lock after `mark`.
+    pub fn has_locked_since(&self, mark: LockMark) -> bool {
+        self.lock_mark().0 > mark.0
+    }
+
+    /// Releases the locks after `kept`.
+    pub fn unlock_rows(&self, kept: LockMark) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let Some(locks) = &self.locks else { return };
+            locks.release(kept.0).await;
+        })
+    }
+}

@@ -1,0 +1,101 @@
+//! Moves an open transaction to a newer snapshot, and lets its caller choose what it depends on.
+//!
+//! Invariant: it moves only if nothing in its read set has been written since its snapshot. It is then as if it had begun
+//! at the newer one.
+
+use super::Transaction;
+use crate::conflict_check::{LockRequest, ReadSet, deletion_mark};
+use crate::{Error, LockFailure, Result};
+use vivarium_storage::engine::catalog_key;
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, sometimes};
+use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space};
+
+impl Transaction {
+    /// Goes on at the snapshot of `newer`. The catalog of `database` may differ there: the caller has to compare them.
+    ///
+    /// # Errors
+    /// `Conflict` if something else that it has read has changed; `Reopened`, `Unavailable`, `DeadlineExceeded`.
+    pub fn refresh<'f>(
+        &'f mut self,
+        newer: &'f Transaction,
+        database: DatabaseId,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<()>> {
+        Box::pin(async move {
+            if !std::sync::Arc::ptr_eq(&self.node, &newer.node) {
+                return Err(Error::Reopened);
+            }
+            assert!(self.recording && self.earlier.is_none(), "it has recorded its reads, and runs no statement");
+            assert!(newer.version >= self.version, "a node's snapshots ascend");
+            let mut read_set = self.read_set.clone();
+            read_set.forget(&[(Space::Meta, catalog_key(database))]);
+            read_set.normalize();
+            let term = newer.snapshot.position().term;
+            let request = LockRequest::Validate { snapshot: self.version.0, term, read_set };
+            match self.node.leader.call_locks(request, deadline).await {
+                Err(Error::Conflict) if mutant("refresh-skips-validation") => {}
+                Err(Error::Lock(LockFailure::OlderLeader)) => return Err(Error::Conflict),
+                validated => drop(validated?),
+            }
+            sometimes("a transaction moves to a newer snapshot");
+            (self.snapshot, self.version, self.tombstones) = (newer.snapshot.clone(), newer.version, None);
+            Ok(())
+        })
+    }
+
+    /// Whether this node has a newer catalog of `database` than its snapshot.
+    pub fn has_newer_catalog(&self, database: DatabaseId) -> bool {
+        self.node.store.snapshot().catalog_version(database) != self.snapshot.catalog_version(database)
+    }
+
+    /// A copy for a second attempt to commit, which shares the locks and has no savepoints.
+    pub fn duplicate(&self) -> Transaction {
+        Transaction {
+            writes: self.writes.clone(),
+            read_set: self.read_set.clone(),
+            relinked: self.relinked.clone(),
+            confidential: self.confidential.clone(),
+            exempt: self.exempt.clone(),
+            locks: self.locks.clone(),
+            lock_timeout: self.lock_timeout,
+            reads_existence: self.reads_existence,
+            ..Transaction::new(self.node.clone(), self.snapshot.clone(), self.version, self.is_newest)
+        }
+    }
+
+    /// As [`Transaction::take_reads`], for the reads of documents and index entries.
+    #[must_use = "nothing validates these reads any more"]
+    pub fn take_record_reads(&mut self) -> ReadSet {
+        self.read_set.take_records()
+    }
+
+    /// As [`Transaction::get_many`] for documents, without adding them to the read set.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn peek_documents<'f>(&'f mut self, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<Option<Cell>>>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            let mut cells = self.stored(Space::Document, keys, usize::MAX).await?;
+            self.apply_writes(Space::Document, keys, &mut cells);
+            Ok(cells)
+        })
+    }
+
+    /// Makes the commit conflict with the deletion of a document, but not with its updates.
+    pub fn depend_on_existence(&mut self, document: &Key) {
+        self.depend_on(Space::Document, &deletion_mark(document));
+        self.reads_existence = true;
+    }
+
+    /// Whether it has read or written a key in a range.
+    pub fn has_used(&self, space: Space, range: &KeyRange) -> bool {
+        self.read_set.has_read(space, range) || self.writes.within(space, range).next().is_some()
+    }
+
+    /// Whether it has deleted a key in a range.
+    pub fn has_deleted(&self, space: Space, range: &KeyRange) -> bool {
+        self.writes.within(space, range).any(|(_, value)| value.is_none())
+    }
+}
