@@ -45,6 +45,11 @@ pub(crate) struct Retry<'a> {
 }
 
 impl Attempts {
+    /// See [`RetryTicket::leave_row`].
+    pub fn leave_row(&mut self) {
+        self.ticket.leave_row();
+    }
+
     pub(crate) async fn pause(&mut self, node: &Node) {
         self.failed += 1;
         let Some(doublings) = self.failed.checked_sub(ATTEMPTS_AT_ONCE) else { return };

@@ -21,6 +21,11 @@ pub(crate) async fn begin(node: &Node, consistency: Consistency, deadline: Insta
 }
 
 impl OpenTransaction {
+    /// As [`Transaction::duplicate`].
+    pub(crate) fn duplicate(&self) -> OpenTransaction {
+        OpenTransaction(Box::new(self.0.duplicate()))
+    }
+
     /// Ends the transaction and returns its recorded reads.
     pub(crate) fn into_reads(self) -> ReadSet {
         self.0.into_reads()

@@ -339,10 +339,13 @@ impl Authorization {
 
     /// Whether an operation that was prepared for `other` is valid for this authorization too.
     pub(crate) fn is_equivalent(&self, other: &Authorization) -> bool {
+        self.schema.version == other.schema.version && self.has_rights_of(other)
+    }
+
+    /// Whether both are the same caller, with the same roles and values.
+    pub(crate) fn has_rights_of(&self, other: &Authorization) -> bool {
         let rights = |each: &Authorization| each.restriction.as_ref().map(|restriction| restriction.fingerprint);
-        self.schema.version == other.schema.version
-            && rights(self) == rights(other)
-            && (self.user(), self.identity()) == (other.user(), other.identity())
+        rights(self) == rights(other) && (self.user(), self.identity()) == (other.user(), other.identity())
     }
 
     /// The database as this caller sees it.

@@ -1,4 +1,4 @@
-//! Interactive transactions: a caller reads and writes over many calls, at one snapshot, and then commits.
+//! Interactive transactions: a caller reads and writes over many calls, as if at one snapshot, and then commits.
 //!
 //! Invariant: each read goes through the query core and the caller's view, and each write through the writer, as in a
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
@@ -11,10 +11,14 @@ mod find;
 mod locks;
 mod pause;
 mod postponed;
+mod reads;
+mod refresh;
+mod row_locks;
 mod scan;
 mod schema;
 mod search;
 mod sequence;
+mod unaffected;
 mod write;
 
 pub use crate::commit::Attempts;
@@ -26,8 +30,9 @@ pub use columns::{ColumnQuery, ColumnRows, Columns};
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use find::KeyScan;
 pub use locks::{AdvisoryLock, LockHolder, LockOwner};
+pub use reads::ReadMark;
 pub use scan::{Nearest, Query, Scan, SortKey};
-pub use vivarium_consensus::Consistency;
+pub use vivarium_consensus::{Consistency, LockMark, LockMode, LockPolicy};
 pub use write::Inserted;
 
 use crate::catalog::Collection;
@@ -42,7 +47,7 @@ use crate::database::transact::WriteChecks;
 use crate::view::View;
 use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
-use vivarium_consensus::{Error, ReadLimit, Savepoint};
+use vivarium_consensus::{Error, ReadLimit, ReadSet, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{CollectionId, FieldId, Version};
 
@@ -75,6 +80,9 @@ pub struct Interactive {
     /// The end of the undo log when its size was last checked.
     checked: Savepoint,
     references: DeferredReferences,
+    /// The reads before each open [`ReadMark`].
+    marked_reads: Vec<ReadSet>,
+    has_read_catalog: bool,
 }
 
 impl Interactive {
@@ -134,6 +142,8 @@ impl Interactive {
                 savepoints: Vec::new(),
                 checked: Savepoint::default(),
                 references: DeferredReferences::default(),
+                marked_reads: Vec::new(),
+                has_read_catalog: false,
             })
         })
     }
@@ -159,6 +169,11 @@ impl Interactive {
         self.caller.has_diagnostics()
     }
 
+    /// What it may do.
+    pub fn mode(&self) -> Mode {
+        self.mode
+    }
+
     /// Its start time, used for defaults and update times.
     pub fn now_micros(&self) -> i64 {
         self.now_micros
@@ -182,9 +197,12 @@ impl Interactive {
     /// Continues after a pause, with a new deadline. The snapshot must not outlive the caller's rights.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` if the credential has been revoked or has expired; `Conflict` if the caller's rules have changed.
+    /// `UNAUTHENTICATED` if the credential has been revoked or has expired; `Conflict` if the caller's rules have changed;
+    /// `Lock` if it has lost its row locks.
     pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
+            self.restore_reads();
+            self.transaction.check_locks()?;
             let recent = Consistency::Within(REVOCATION_LAG_MAX);
             let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
             if (now.policy().is_some() || self.caller.policy().is_some()) && !now.is_equivalent(&self.caller) {
@@ -240,11 +258,19 @@ impl Interactive {
     ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
             self.give_back_reads();
+            self.restore_reads();
             self.refuse_dangling().await?;
-            let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
-            if transaction.is_read_only() && change.is_none() {
-                return Ok(transaction.version());
+            if !self.has_writes() {
+                self.transaction.confirm_locks(deadline).await?;
+                return Ok(self.transaction.version());
             }
+            self.deadline = deadline;
+            self.follow_catalog().await?;
+            // A caller with `attempts` repeats the whole transaction.
+            if attempts.is_none() && self.can_commit_copies() {
+                return self.commit_copies().await;
+            }
+            let Interactive { database, caller, mut transaction, change, now_micros, .. } = self;
             transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
             if let Some(change) = &change {
                 change.check()?;

@@ -414,6 +414,10 @@ async fn fetch(
     let references = references.map(|reference| (reference.target, reference.id));
     let documents: Vec<_> = chosen.chain(references).collect();
     working_set.load(documents).await?;
+    if working_set.deferred.is_for_sql() {
+        let drafts = pending.iter().map(|each| (each.collection, &each.draft)).collect();
+        super::referenced::load_connected(working_set, drafts).await?;
+    }
     let connected = pending.iter().flat_map(|each| each.draft.keyed_references()).map(|(_, target)| target);
     let changed = pending.iter().flat_map(|each| &each.draft.changes).flat_map(|change| change.action.targets());
     working_set.load_targets(connected.chain(changed)).await?;

@@ -49,7 +49,7 @@ pub(super) async fn check_connected(
 ) -> Result<(), TransactionError> {
     for (field, target, id) in revision.connected.iter().copied() {
         let is_itself = (target, id) == (revision.collection.id, revision.id);
-        let cell = if is_itself { Some(revision.cell()) } else { working_set.document(target, id).await? };
+        let cell = if is_itself { Some(revision.cell()) } else { working_set.referenced(target, id).await? };
         if cell.is_some_and(|cell| !is_fit(working_set, field, Document::trusted(&cell.value)))
             || !holds_chain(working_set, revision, field, (target, id)).await?
         {

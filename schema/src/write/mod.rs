@@ -23,6 +23,7 @@ mod hidden;
 mod key_change;
 mod links;
 mod print;
+mod referenced;
 mod relation;
 mod restore;
 mod restore_deleted;
@@ -52,6 +53,7 @@ pub use delete::CASCADE_MAX;
 pub use edit::Edit;
 pub use entries::of_document;
 pub(crate) use expired::Dependents;
+pub(crate) use referenced::referenced_documents;
 pub(crate) use revive::{Rejection, Reviver};
 pub use working_set::NESTED_MAX;
 

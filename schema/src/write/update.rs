@@ -92,6 +92,9 @@ pub(super) fn update_one<'f>(
         for reference in &draft.references {
             working_set.load_documents(reference.target, [reference.id]).await?;
         }
+        if working_set.deferred.is_for_sql() && !draft.connects.is_empty() {
+            super::referenced::load_connected(working_set, vec![(collection, draft)]).await?;
+        }
         let changed = draft.changes.iter().flat_map(|change| change.action.targets());
         working_set.load_targets(draft.connects.iter().map(|(_, target)| target).chain(changed)).await?;
         check_references(working_set, &draft.references).await?;

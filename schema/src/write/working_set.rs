@@ -60,6 +60,8 @@ enum CachedDocument {
     Loaded(Cell),
     /// It exists, and its bytes were moved into the transaction. Few calls read them again, so no copy is kept.
     Written,
+    /// The transaction depends only on its existence, and on the keys that new references to it show.
+    Referenced(Cell),
 }
 
 impl<'a> WorkingSet<'a> {
@@ -260,13 +262,30 @@ impl<'a> WorkingSet<'a> {
         match self.documents.get(&(collection, id)) {
             Some(CachedDocument::Absent) => Ok(None),
             Some(CachedDocument::Loaded(cell)) => Ok(Some(cell.clone())),
-            Some(CachedDocument::Written) | None => {
+            Some(CachedDocument::Written | CachedDocument::Referenced(_)) | None => {
                 let cell = self.view.stored_documents(&[(collection, id)]).await?.pop().flatten();
                 self.documents
                     .insert((collection, id), cell.clone().map_or(CachedDocument::Absent, CachedDocument::Loaded));
                 Ok(cell)
             }
         }
+    }
+
+    /// As [`WorkingSet::document`], for the target of a new reference. The caller may use only its key.
+    pub(super) async fn referenced(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+    ) -> Result<Option<Cell>, TransactionError> {
+        match self.documents.get(&(collection, id)) {
+            Some(CachedDocument::Referenced(cell)) => Ok(Some(cell.clone())),
+            _ => self.document(collection, id).await,
+        }
+    }
+
+    /// Caches the target of a new reference, unless more is known of it.
+    pub(super) fn cache_referenced(&mut self, id: (CollectionId, DocumentId), cell: Option<Cell>) {
+        self.documents.entry(id).or_insert(cell.map_or(CachedDocument::Absent, CachedDocument::Referenced));
     }
 
     /// The loaded records that match a filter.

@@ -261,6 +261,7 @@ pub(crate) fn failure(abort: TransactionError) -> ApiError {
         Error::Conflict => {
             ApiError::new(Code::TransactionConflict, "Other operations kept changing the same records. Try again.")
         }
+        Error::Lock(failure) => ApiError::new(Code::TransactionConflict, format!("Try again: {failure}.")),
         Error::Unavailable { retry_after } => {
             let millis = u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX);
             ApiError::new(

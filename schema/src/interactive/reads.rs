@@ -1,0 +1,123 @@
+//! Lets a caller tell the reads of one piece of work from the earlier ones, to depend on less than it has read.
+//!
+//! Invariant: reads that are set aside come back before anything is validated, also if the caller never ends its piece.
+
+use super::{Interactive, Mode};
+use crate::TransactionError;
+use crate::view::Record;
+use crate::write::referenced_documents;
+use std::collections::BTreeMap;
+use vivarium_consensus::ReadSet;
+use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::{CollectionId, DocumentId, FieldId, key};
+
+/// The records whose keys are read in one batch.
+const KEYS_AT_ONCE: usize = 256;
+
+/// The start of a piece of work. Pieces nest.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadMark(usize);
+
+impl Interactive {
+    /// Begins a piece of work. `None` if its reads cannot be told apart: they are not recorded, or it changes the schema.
+    pub fn mark_reads(&mut self) -> Option<ReadMark> {
+        if self.mode == Mode::ReadOnly || self.change.is_some() {
+            return None;
+        }
+        self.marked_reads.push(self.transaction.take_record_reads());
+        Some(ReadMark(self.marked_reads.len() - 1))
+    }
+
+    /// Ends a piece of work, and depends on all that it has read.
+    pub fn keep_reads(&mut self, mark: ReadMark) {
+        while self.marked_reads.len() > mark.0
+            && let Some(earlier) = self.marked_reads.pop()
+        {
+            self.transaction.give_back_reads(earlier);
+        }
+    }
+
+    /// Ends a piece of work whose results have no effect, and forgets which records and index entries it has read.
+    pub fn forget_reads(&mut self, mark: ReadMark) {
+        drop(self.take_reads(mark));
+    }
+
+    /// Ends a piece of work that has used only these fields of the records that it has fetched from these collections.
+    ///
+    /// # Errors
+    /// Transaction errors. The results of the work must then have no effect.
+    pub fn narrow_reads<'f>(
+        &'f mut self,
+        mark: ReadMark,
+        used: &'f BTreeMap<CollectionId, Vec<FieldId>>,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            let mut reads = self.take_reads(mark);
+            let mut fetched = Vec::new();
+            for (collection, fields) in used {
+                if self.view().shows_as_stored(*collection) {
+                    fetched.push((*collection, fields, reads.take_documents(&key::documents(self.database.id(), *collection))));
+                }
+            }
+            self.transaction.give_back_reads(reads);
+            for (collection, fields, keys) in fetched {
+                let mut ids: Vec<DocumentId> = keys.iter().map(|key| key::document_id(key)).collect::<Result<_, _>>()?;
+                ids.sort_unstable();
+                ids.dedup();
+                for ids in ids.chunks(KEYS_AT_ONCE) {
+                    referenced_documents(&mut self.view(), (collection, fields), ids).await?;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// As [`Interactive::get`], for a caller that uses only one field of the records, which is part of their key.
+    ///
+    /// # Errors
+    /// Transaction errors.
+    pub fn get_keys<'f>(
+        &'f mut self,
+        (collection, field): (CollectionId, FieldId),
+        ids: &'f [DocumentId],
+    ) -> BoxFuture<'f, Result<Vec<Option<Record>>, TransactionError>> {
+        Box::pin(async move {
+            let may_narrow = self.mode == Mode::ReadWrite && self.change.is_none();
+            let mut view = self.view();
+            if !may_narrow || !view.shows_as_stored(collection) {
+                return view.records(collection, ids).await;
+            }
+            let mut sorted = ids.to_vec();
+            sorted.sort_unstable();
+            sorted.dedup();
+            let cells = referenced_documents(&mut view, (collection, &[field]), &sorted).await?;
+            let stored = sorted.into_iter().zip(cells).filter_map(|(id, cell)| Some((id, cell?))).collect();
+            let found = view.admit(view.collection(collection), stored).await?;
+            let find = |id| Some(found[found.binary_search_by_key(id, |record| record.id).ok()?].clone());
+            Ok(ids.iter().map(find).collect())
+        })
+    }
+
+    /// Whether a scan of a collection fetches other records only for the conditions of its query.
+    pub fn scans_plainly(&self, collection: CollectionId) -> bool {
+        let is_stored = |each: &crate::catalog::Collection| each.fields.iter().all(|field| field.computed.is_none());
+        let catalog = self.whole_catalog();
+        self.caller.policy().is_none() && !catalog.may_expire(collection) && catalog.collection(collection).is_some_and(is_stored)
+    }
+
+    /// Ends all pieces of work.
+    pub(super) fn restore_reads(&mut self) {
+        self.keep_reads(ReadMark(0));
+    }
+
+    /// Ends a piece of work, and takes its reads. They stay if it has been ended before.
+    fn take_reads(&mut self, mark: ReadMark) -> ReadSet {
+        if self.marked_reads.len() <= mark.0 {
+            return ReadSet::default();
+        }
+        self.keep_reads(ReadMark(mark.0 + 1));
+        let reads = self.transaction.take_record_reads();
+        self.keep_reads(mark);
+        reads
+    }
+}

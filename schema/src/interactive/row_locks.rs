@@ -1,0 +1,95 @@
+//! The row locks of an interactive transaction.
+//!
+//! Invariant: a caller locks only records that its rules let it update, or is about to delete.
+
+use super::Interactive;
+use crate::TransactionError;
+use crate::catalog::AccessOperation;
+use crate::view::document_keys;
+use std::time::Duration;
+use vivarium_consensus::{LockMark, LockMode, LockPolicy};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{CollectionId, DocumentId};
+
+impl Interactive {
+    /// Locks visible records in their order, and returns the positions of those that it holds. It leaves out those that
+    /// the caller may not update. It may then be [behind](Interactive::is_behind_locks). After an error, call
+    /// [`Interactive::unlock_rows`] or drop it.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if the caller may update no record of the collection; those of
+    /// [`vivarium_consensus::Transaction::lock_rows`].
+    pub fn lock_rows<'f>(
+        &'f mut self,
+        collection: CollectionId,
+        ids: &'f [DocumentId],
+        how: (LockMode, LockPolicy),
+    ) -> BoxFuture<'f, Result<Vec<usize>, TransactionError>> {
+        Box::pin(async move {
+            self.offering(collection, "lock", |collection| collection.operations.update)?;
+            // It must not depend on the records that it skips.
+            let skipping = if matches!(how.1, LockPolicy::Skip(_)) { self.mark_reads() } else { None };
+            let permitted = self.view().permitted(collection, AccessOperation::Update, ids.to_vec()).await?;
+            skipping.into_iter().for_each(|mark| self.forget_reads(mark));
+            let may_lock = |at: &usize| permitted.binary_search(&ids[*at]).is_ok() || mutant("lock-ignores-update-rule");
+            let candidates = Vec::from_iter((0..ids.len()).filter(may_lock));
+            let asked = Vec::from_iter(candidates.iter().map(|at| ids[*at]));
+            let keys = document_keys(self.database.id(), collection, &asked);
+            let held = self.transaction.lock_rows(&keys, how, self.deadline).await?;
+            if skipping.is_some() {
+                let locked = Vec::from_iter(held.iter().map(|at| asked[*at]));
+                self.view().records_for(AccessOperation::Update, collection, &locked).await?;
+            }
+            Ok(held.into_iter().map(|at| candidates[at]).collect())
+        })
+    }
+
+    /// Waits for its turn to update or delete records, if it is a block whose statement can be repeated. Otherwise as
+    /// [`Interactive::lock_rows`].
+    ///
+    /// # Errors
+    /// Those of [`vivarium_consensus::Transaction::lock_for_write`].
+    pub fn lock_for_write(
+        &mut self,
+        (collection, operation): (CollectionId, AccessOperation),
+        ids: Vec<DocumentId>,
+    ) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move {
+            let operations = self.catalog().collection(collection).map(|collection| collection.operations);
+            let is_offered = operations.is_some_and(|it| if operation == AccessOperation::Delete { it.delete } else { it.update });
+            if !is_offered || !self.references.is_in_block || self.marked_reads.is_empty() {
+                return Ok(());
+            }
+            // In the order of their ids, so that two such statements cannot deadlock.
+            let ids = self.view().permitted(collection, operation, ids).await?;
+            let keys = document_keys(self.database.id(), collection, &ids);
+            Ok(self.transaction.lock_for_write(&keys, self.deadline).await?)
+        })
+    }
+
+    /// Limits each wait for a row lock, also that of the commit.
+    pub fn limit_lock_waits(&mut self, timeout: Option<Duration>) {
+        self.transaction.limit_lock_waits(timeout);
+    }
+
+    /// Whether it has locked a record that it may not see as it is now. Nothing that it has read since it asked for
+    /// that lock may have an effect: call [`Interactive::refresh`], and read again.
+    pub fn is_behind_locks(&self) -> bool {
+        self.transaction.is_behind_locks()
+    }
+
+    /// The locks so far.
+    pub fn lock_mark(&self) -> LockMark {
+        self.transaction.lock_mark()
+    }
+
+    /// Whether it has asked for a lock after `mark`.
+    pub fn has_locked_since(&self, mark: LockMark) -> bool {
+        self.transaction.has_locked_since(mark)
+    }
+
+    /// Releases the locks after `kept`.
+    pub fn unlock_rows(&self, kept: LockMark) -> BoxFuture<'_, ()> {
+        self.transaction.unlock_rows(kept)
+    }
+}

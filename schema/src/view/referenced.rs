@@ -1,0 +1,80 @@
+//! Reads of the records that references lead to, for a transaction that needs only their keys.
+//!
+//! Invariant: its commit conflicts with the deletion of such a record and with a change of its key, but with no other
+//! update of it.
+
+use super::View;
+use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement, Scalar};
+use crate::{TransactionError, compute};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, FieldId, Key, Space, key};
+
+/// The documents that are held at once only to find their keys.
+const DOCUMENTS_AT_ONCE: usize = 256;
+
+/// The key of a document's entry in a unique index.
+pub(crate) type EntryOf<'a> = &'a (dyn Fn(&Collection, &Index, DocumentId, Document<'_>) -> Option<Key> + Sync);
+
+impl View<'_> {
+    /// Whether the existence and the stored fields of a record are all that decides what the caller sees of it.
+    pub(crate) fn shows_as_stored(&self, collection: CollectionId) -> bool {
+        !self.hides(collection) && self.policy.is_none_or(|policy| policy.read_conditions(collection).next().is_none())
+    }
+
+    /// Stored documents of a collection that [it shows as stored](View::shows_as_stored). The caller may use only
+    /// their `fields`.
+    pub(crate) fn referenced_documents<'f>(
+        &'f mut self,
+        (collection, fields): (CollectionId, &'f [FieldId]),
+        ids: &'f [DocumentId],
+        entry_of: EntryOf<'f>,
+    ) -> BoxFuture<'f, Result<Vec<Option<Cell>>, TransactionError>> {
+        Box::pin(async move {
+            let collection = self.collection(collection);
+            let index = covering_index(collection, fields);
+            let mut found = Vec::with_capacity(ids.len());
+            for ids in ids.chunks(DOCUMENTS_AT_ONCE) {
+                let keys = document_keys(self.database, collection.id, ids);
+                let cells = self.transaction.peek_documents(&keys).await?;
+                for ((id, key), cell) in ids.iter().zip(&keys).zip(&cells) {
+                    let entry = |(index, cell): (&Index, &Cell)| {
+                        entry_of(collection, index, *id, Document::trusted(&cell.value))
+                    };
+                    match index.zip(cell.as_ref()).and_then(entry) {
+                        _ if mutant("reference-not-in-read-set") => {}
+                        Some(entry) => self.transaction.depend_on(Space::Index, &entry),
+                        None if fields.is_empty() && cell.is_some() => self.transaction.depend_on_existence(key),
+                        None => self.transaction.depend_on(Space::Document, key),
+                    }
+                }
+                found.extend(cells);
+            }
+            Ok(found)
+        })
+    }
+}
+
+/// The keys of documents.
+pub(crate) fn document_keys(database: DatabaseId, collection: CollectionId, ids: &[DocumentId]) -> Vec<Key> {
+    ids.iter().map(|id| key::document(database, collection, *id)).collect()
+}
+
+/// The narrowest unique index whose entry changes whenever one of the fields does.
+fn covering_index<'c>(collection: &'c Collection, fields: &[FieldId]) -> Option<&'c Index> {
+    // Equal numbers may be spelled differently.
+    let is_exact = |field: &Field| {
+        !compute::is_virtual(field)
+            && !matches!(field.kind, FieldKind::Scalar(Scalar::Decimal | Scalar::Float | Scalar::Json))
+    };
+    let is_plain = |element: &IndexElement| {
+        let field = if let [id] = element.path[..] { collection.field(id) } else { None };
+        !element.each && element.json.is_empty() && field.is_some_and(is_exact)
+    };
+    let covers = |index: &&Index| {
+        index.unique
+            && index.ready
+            && index.elements.iter().all(is_plain)
+            && fields.iter().all(|field| index.elements.iter().any(|element| element.path == [*field]))
+    };
+    collection.indexes.iter().filter(|_| !fields.is_empty()).filter(covers).min_by_key(|index| index.elements.len())
+}

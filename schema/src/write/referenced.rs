@@ -1,0 +1,51 @@
+//! The targets of an SQL transaction's new references. It depends on their existence and their keys only.
+
+use super::coerce::Draft;
+use super::entries;
+use super::working_set::WorkingSet;
+use crate::TransactionError;
+use crate::catalog::{Collection, Index};
+use crate::record_key::RecordKey;
+use crate::view::View;
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::{Cell, CollectionId, Document, DocumentId, FieldId};
+
+/// As [`View::referenced_documents`], which cannot compute entries itself.
+pub(crate) async fn referenced_documents(
+    view: &mut View<'_>,
+    key: (CollectionId, &[FieldId]),
+    ids: &[DocumentId],
+) -> Result<Vec<Option<Cell>>, TransactionError> {
+    let (catalog, database) = (view.catalog(), view.database());
+    let entry_of = |collection: &Collection, index: &Index, id: DocumentId, document: Document<'_>| {
+        Some(entries::of_document(catalog, database, collection, index, id, document).ok()?.pop()?.0)
+    };
+    view.referenced_documents(key, ids, &entry_of).await
+}
+
+/// Loads the records that drafts connect to by their ids, before [`WorkingSet::load_targets`] would.
+pub(super) fn load_connected<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    drafts: Vec<(&'f Collection, &'f Draft)>,
+) -> BoxFuture<'f, Result<(), TransactionError>> {
+    Box::pin(async move {
+        let mut wanted: BTreeMap<(CollectionId, Vec<FieldId>), BTreeSet<DocumentId>> = BTreeMap::new();
+        for (holder, draft) in drafts {
+            for (field, target) in &draft.connects {
+                if let (Some(field), RecordKey::Id(id)) = (holder.field(*field), &target.record)
+                    && working_set.view.shows_as_stored(target.collection)
+                {
+                    let key = field.referenced_key(working_set.catalog).to_vec();
+                    wanted.entry((target.collection, key)).or_default().insert(*id);
+                }
+            }
+        }
+        for ((collection, key), ids) in wanted {
+            let ids = Vec::from_iter(ids);
+            let cells = referenced_documents(&mut working_set.view, (collection, &key), &ids).await?;
+            ids.into_iter().zip(cells).for_each(|(id, cell)| working_set.cache_referenced((collection, id), cell));
+        }
+        Ok(())
+    })
+}
