@@ -35,13 +35,24 @@ pub enum LockPolicy {
 pub(crate) enum LockRequest {
     Acquire(Acquisition),
     /// Releases what the requests after the sequence number `kept` have locked.
-    Release { holder: HolderId, sequence: u64, kept: u64 },
-    Renew { claim: LockClaim, idle: Duration },
+    Release {
+        holder: HolderId,
+        sequence: u64,
+        kept: u64,
+    },
+    Renew {
+        claim: LockClaim,
+        idle: Duration,
+    },
     /// Fails unless the holder has its locks, on a node that still leads.
     Confirm(LockClaim),
     End(HolderId),
     /// Fails if something was overwritten after `snapshot`. The answer covers the commits of all terms up to `term`.
-    Validate { snapshot: u64, term: u64, read_set: ReadSet },
+    Validate {
+        snapshot: u64,
+        term: u64,
+        read_set: ReadSet,
+    },
 }
 
 /// A request to lock rows, in their order.
@@ -204,7 +215,9 @@ impl TermLocks {
                 continue;
             }
             match request.policy {
-                LockPolicy::Wait => return Ok(Step::Waiting(tenure, self.table.wait(claim.holder, row, request.mode)?)),
+                LockPolicy::Wait => {
+                    return Ok(Step::Waiting(tenure, self.table.wait(claim.holder, row, request.mode)?));
+                }
                 LockPolicy::NoWait => return Err(LockFailure::Busy),
                 LockPolicy::Skip(_) => {}
             }

@@ -91,13 +91,26 @@ impl InboundHandler for RpcServer {
         let (node, lifecycle, limiter) = (self.node(), self.lifecycle(), self.limiter.clone());
         Box::pin(async move {
             let response = match (node, Request::decode(&body)) {
-                (Ok(node), Ok((Request::Commit { snapshot, read_set, encoded, written, queue_position, claim }, wait))) => {
+                (
+                    Ok(node),
+                    Ok((Request::Commit { snapshot, read_set, encoded, written, queue_position, claim }, wait)),
+                ) => {
                     // Raft's threads must not be left to close the store.
                     let leader = node.leader.clone();
                     drop(node);
                     let contender = (queue_position == Some(QueuePosition::Front)).then_some(Contender::Remote(from));
                     let keyed = encoded.may_have_key();
-                    let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender, claim, lock_timeout: None, reads_existence: false };
+                    let commit = CommitRequest {
+                        snapshot,
+                        read_set,
+                        written,
+                        encoded,
+                        keyed,
+                        contender,
+                        claim,
+                        lock_timeout: None,
+                        reads_existence: false,
+                    };
                     leader.commit_forwarded(commit, queue_position, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
                 (Ok(node), Ok((request @ Request::Locks(_), wait))) => {

@@ -203,7 +203,14 @@ impl Request {
     /// Encodes it for the wire.
     pub fn encode(&self, wait: Duration) -> Vec<u8> {
         let (kind, tail): (RequestKind, &[u8]) = match self {
-            Request::Commit { snapshot, read_set, encoded, queue_position: Some(position), claim: claim @ Some(_), .. } => {
+            Request::Commit {
+                snapshot,
+                read_set,
+                encoded,
+                queue_position: Some(position),
+                claim: claim @ Some(_),
+                ..
+            } => {
                 return encode_claiming_commit(*snapshot, read_set, encoded, (*position, *claim), wait);
             }
             Request::Locks(request) => (RequestKind::Locks(request.clone()), &[]),
@@ -239,7 +246,11 @@ impl Request {
     /// The lane of an encoded request, from its first bytes.
     pub fn lane(bytes: &[u8]) -> Lane {
         match postcard::take_from_bytes::<(u8, u64, u8)>(bytes) {
-            Ok(((FORMAT, _, COMMIT | QUEUED_COMMIT | CLAIMING_COMMIT), _)) if bytes.len() <= BATCHED_COMMIT_BYTES_MAX => Lane::Commits,
+            Ok(((FORMAT, _, COMMIT | QUEUED_COMMIT | CLAIMING_COMMIT), _))
+                if bytes.len() <= BATCHED_COMMIT_BYTES_MAX =>
+            {
+                Lane::Commits
+            }
             Ok(((FORMAT, _, SHARDS), request)) if ShardRequest::reads_few_keys(request) => Lane::Reads,
             _ => Lane::Single,
         }
@@ -254,7 +265,14 @@ impl Request {
         let (head, tail): (RequestHeader, _) = postcard::take_from_bytes(rest).map_err(|error| error.to_string())?;
         let commit = |snapshot, read_set, queue_position, claim| {
             let (encoded, written) = EncodedCommit::parse(tail.to_vec())?;
-            Ok::<_, String>(Request::Commit { snapshot: Version(snapshot), read_set, encoded, written, queue_position, claim })
+            Ok::<_, String>(Request::Commit {
+                snapshot: Version(snapshot),
+                read_set,
+                encoded,
+                written,
+                queue_position,
+                claim,
+            })
         };
         // Releases of level 0 send no level with a join, and ignore a trailing one.
         let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);

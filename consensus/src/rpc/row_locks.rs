@@ -316,8 +316,15 @@ impl RowLocks {
     async fn ask(self: &Arc<Self>, rows: &[Key], wanted: Wanted, wait: Duration) -> Result<Option<Vec<usize>>> {
         let Wanted { mode, policy, snapshot, deadline, .. } = wanted;
         let sequence = self.begin_request();
-        let request =
-            Acquisition { claim: self.claim(), sequence, rows: rows.to_vec(), mode, policy, snapshot: snapshot.0, wait };
+        let request = Acquisition {
+            claim: self.claim(),
+            sequence,
+            rows: rows.to_vec(),
+            mode,
+            policy,
+            snapshot: snapshot.0,
+            wait,
+        };
         let Some(granted) = self.leader.call_locks(LockRequest::Acquire(request), deadline).await? else {
             return Ok(None);
         };

@@ -106,7 +106,17 @@ impl Transaction {
         let remembered = idempotency.as_ref().map(|key| (key, &answer[..]));
         let encoded = self.encode(remembered)?;
         let two_phase = self.split(remembered)?;
-        let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, mut locks, lock_timeout, reads_existence, .. } = self;
+        let Transaction {
+            node,
+            version: snapshot,
+            writes,
+            mut read_set,
+            snapshot: read,
+            mut locks,
+            lock_timeout,
+            reads_existence,
+            ..
+        } = self;
         if mutant("commit-leaks-task") {
             spawn("leak", std::future::pending()).detach();
         }
@@ -120,7 +130,17 @@ impl Transaction {
         if mutant("write-conflicts-not-checked") {
             read_set.forget(&written);
         }
-        let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender, claim: None, lock_timeout, reads_existence };
+        let commit = CommitRequest {
+            snapshot,
+            read_set,
+            written,
+            encoded,
+            keyed,
+            contender,
+            claim: None,
+            lock_timeout,
+            reads_existence,
+        };
         let holder = if locks.is_some() { &mut locks } else { place };
         let mut outcome = match two_phase {
             Some(two_phase) => two_phase.commit(&node, commit, holder, deadline).await?,

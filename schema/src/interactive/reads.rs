@@ -56,12 +56,17 @@ impl Interactive {
             let mut fetched = Vec::new();
             for (collection, fields) in used {
                 if self.view().shows_as_stored(*collection) {
-                    fetched.push((*collection, fields, reads.take_documents(&key::documents(self.database.id(), *collection))));
+                    fetched.push((
+                        *collection,
+                        fields,
+                        reads.take_documents(&key::documents(self.database.id(), *collection)),
+                    ));
                 }
             }
             self.transaction.give_back_reads(reads);
             for (collection, fields, keys) in fetched {
-                let mut ids: Vec<DocumentId> = keys.iter().map(|key| key::document_id(key)).collect::<Result<_, _>>()?;
+                let mut ids: Vec<DocumentId> =
+                    keys.iter().map(|key| key::document_id(key)).collect::<Result<_, _>>()?;
                 ids.sort_unstable();
                 ids.dedup();
                 for ids in ids.chunks(KEYS_AT_ONCE) {
@@ -102,7 +107,9 @@ impl Interactive {
     pub fn scans_plainly(&self, collection: CollectionId) -> bool {
         let is_stored = |each: &crate::catalog::Collection| each.fields.iter().all(|field| field.computed.is_none());
         let catalog = self.whole_catalog();
-        self.caller.policy().is_none() && !catalog.may_expire(collection) && catalog.collection(collection).is_some_and(is_stored)
+        self.caller.policy().is_none()
+            && !catalog.may_expire(collection)
+            && catalog.collection(collection).is_some_and(is_stored)
     }
 
     /// Ends all pieces of work.

@@ -81,7 +81,8 @@ impl Interactive {
                 dual_write_refused: None,
             };
             match database.commit(copy, checks, None, deadline).await {
-                Err(TransactionError::Consensus(Error::Conflict)) if self.transaction.has_newer_catalog(database.id()) => {}
+                Err(TransactionError::Consensus(Error::Conflict))
+                    if self.transaction.has_newer_catalog(database.id()) => {}
                 committed => return committed,
             }
             self.refresh().await?;

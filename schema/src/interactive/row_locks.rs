@@ -31,7 +31,8 @@ impl Interactive {
             let skipping = if matches!(how.1, LockPolicy::Skip(_)) { self.mark_reads() } else { None };
             let permitted = self.view().permitted(collection, AccessOperation::Update, ids.to_vec()).await?;
             skipping.into_iter().for_each(|mark| self.forget_reads(mark));
-            let may_lock = |at: &usize| permitted.binary_search(&ids[*at]).is_ok() || mutant("lock-ignores-update-rule");
+            let may_lock =
+                |at: &usize| permitted.binary_search(&ids[*at]).is_ok() || mutant("lock-ignores-update-rule");
             let candidates = Vec::from_iter((0..ids.len()).filter(may_lock));
             let asked = Vec::from_iter(candidates.iter().map(|at| ids[*at]));
             let keys = document_keys(self.database.id(), collection, &asked);
@@ -56,7 +57,8 @@ impl Interactive {
     ) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             let operations = self.catalog().collection(collection).map(|collection| collection.operations);
-            let is_offered = operations.is_some_and(|it| if operation == AccessOperation::Delete { it.delete } else { it.update });
+            let is_offered =
+                operations.is_some_and(|it| if operation == AccessOperation::Delete { it.delete } else { it.update });
             if !is_offered || !self.references.is_in_block || self.marked_reads.is_empty() {
                 return Ok(());
             }

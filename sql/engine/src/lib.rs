@@ -30,8 +30,8 @@ pub use parse::{
     parse_type, sequence_name,
 };
 pub use source::{
-    Column, Comparison, DataSource, Explained, Filter, Index, Lookup, MemoryAccount, Nearest, Order, Returns, Scan,
-    Scanned, Session, Signature, Table, Utc,
+    Column, Comparison, DataSource, Explained, Filter, Index, LockStrength, LockWait, Lookup, MemoryAccount, Nearest,
+    Order, Returns, RowLock, Scan, Scanned, Session, Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, Supplied, prepare};

@@ -121,6 +121,20 @@ pub trait DataSource: Session + Send + Sync {
         Ok(None)
     }
 
+    /// Returns the column that identifies a row to [`DataSource::lock_rows`]; `None` if nothing can change the table.
+    ///
+    /// # Errors
+    /// 0A000 if its rows cannot be locked.
+    fn row_id_column(&self, _table: &Table) -> Result<Option<usize>> {
+        Ok(None)
+    }
+
+    /// Locks rows in their order, and returns the positions of those that the query may return, ascending. With
+    /// [`LockWait::Skip`] it stops once it has `wanted`; otherwise there are no more ids than that.
+    fn lock_rows(&self, _table: &Table, _ids: &[Value], _lock: RowLock, _wanted: usize) -> Result<Vec<usize>> {
+        Err(Error::unsupported("locking rows"))
+    }
+
     /// Describes how [`DataSource::scan`] would read, for `EXPLAIN`.
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained>;
 
@@ -202,6 +216,37 @@ pub struct Table {
     pub searched: Vec<(usize, String)>,
     /// About how many rows it has, if known.
     pub rows: Option<u64>,
+    /// Set by the engine for `SKIP LOCKED`: only the rows that are then locked matter to the statement.
+    pub skips_locked: bool,
+}
+
+/// A locking clause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RowLock {
+    /// Whom it excludes.
+    pub strength: LockStrength,
+    /// What it does about a row that is locked.
+    pub wait: LockWait,
+}
+
+/// Whom a lock excludes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockStrength {
+    /// `FOR SHARE`: writers, and `FOR UPDATE`.
+    Share,
+    /// `FOR UPDATE`: writers, and all locks.
+    Update,
+}
+
+/// What a locking clause does about a row that is locked. Of several clauses the greatest applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockWait {
+    /// It waits.
+    Wait,
+    /// `SKIP LOCKED`.
+    Skip,
+    /// `NOWAIT`.
+    Fail,
 }
 
 /// An index, in which the source finds rows by the values of any number of its first columns.

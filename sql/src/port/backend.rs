@@ -34,6 +34,8 @@ pub(crate) struct Report {
     pub statement: Option<(Arc<RunningStatement>, i64)>,
     /// The lock that it waits for.
     pub awaited: Option<AdvisoryLock>,
+    /// It waits for a row lock, or its commit for an engine.
+    pub is_queued: bool,
 }
 
 /// What a session is doing.

@@ -5,6 +5,7 @@
 mod batches;
 mod distance;
 mod keys;
+mod locking;
 mod pushdown;
 mod rows;
 mod sequence;
@@ -12,6 +13,7 @@ mod source;
 mod summary;
 mod text;
 
+pub(crate) use locking::UsedKeys;
 pub(crate) use pushdown::document_id;
 pub(crate) use rows::TableScan;
 pub(crate) use sequence::SessionNumbers;

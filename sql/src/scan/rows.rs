@@ -1,8 +1,8 @@
 //! Reads the rows of a table in batches. The values of foreign keys are looked up once for each batch and column.
 
-use super::TableSource;
 use super::keys::Keys;
 use super::pushdown::{conjuncts, criteria, document_id, push_down, stored};
+use super::{TableSource, UsedKeys};
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table, spelling};
@@ -26,6 +26,8 @@ pub(crate) struct TableScan {
     table: [String; 2],
     columns: Vec<usize>,
     parts: VecDeque<Part>,
+    /// What its filter reads of other tables.
+    used_keys: UsedKeys,
 }
 
 enum Part {
@@ -42,7 +44,9 @@ type Origin<'r> = (&'r Record, Option<DocumentId>);
 impl TableScan {
     pub fn new(source: &TableSource, table: &Table, scan: &Scan) -> Result<TableScan> {
         let (parts, is_ordered) = source.plan(&*source.searchable(table)?, scan)?;
-        Ok(TableScan { is_ordered, source: source.clone(), table: table.path(), columns: scan.columns.clone(), parts })
+        let used_keys = if scan.filter.is_some() { source.keys_of(table, &scan.columns)? } else { UsedKeys::new() };
+        let columns = scan.columns.clone();
+        Ok(TableScan { is_ordered, source: source.clone(), table: table.path(), columns, parts, used_keys })
     }
 
     pub(super) fn explain(&self) -> Result<Explained> {
@@ -57,16 +61,18 @@ impl TableScan {
     fn read(&mut self) -> Result<Option<Vec<Row>>> {
         let (source, Some(part)) = (&self.source, self.parts.front_mut()) else { return Ok(None) };
         let table = source.schema.table(&self.table)?;
-        let (records, has_ended) = match part {
-            Part::Planned(scan) => (source.wait(async |open| open.next(scan).await)?, scan.has_ended()),
-            Part::Ranges(scan) => {
-                let records = source.wait(async |open| open.next_with_keys(scan).await)?;
-                records.map_or((Vec::new(), true), |records| (records, false))
-            }
-            Part::Keys(index, values) => {
-                (source.wait(async |open| open.find(table.collection, *index, values).await)?, true)
-            }
-        };
+        let (records, has_ended) = source.reading_keys(&self.used_keys, || {
+            Ok(match part {
+                Part::Planned(scan) => (source.wait(async |open| open.next(scan).await)?, scan.has_ended()),
+                Part::Ranges(scan) => {
+                    let records = source.wait(async |open| open.next_with_keys(scan).await)?;
+                    records.map_or((Vec::new(), true), |records| (records, false))
+                }
+                Part::Keys(index, values) => {
+                    (source.wait(async |open| open.find(table.collection, *index, values).await)?, true)
+                }
+            })
+        })?;
         if has_ended {
             self.parts.pop_front();
         }
@@ -203,7 +209,9 @@ impl TableSource {
     ) -> Result<()> {
         let mut absent = Vec::new();
         for (at, step) in column.steps.iter().enumerate() {
-            let records = self.records(step.collection, &ids)?;
+            let wanted: Vec<DocumentId> = ids.iter().flatten().copied().collect();
+            let records =
+                with_gaps(&ids, self.wait(async |open| open.get_keys((step.collection, step.field), &wanted).await)?);
             for (row, id) in ids.iter().enumerate().filter_map(|(row, id)| Some((row, (*id)?))) {
                 if records[row].is_none() {
                     let placeholder = self.with(|open| Ok(open.references().get(step.collection, id).cloned()))?;
@@ -247,8 +255,7 @@ impl TableSource {
 
     fn records(&self, collection: CollectionId, ids: &[Option<DocumentId>]) -> Result<Vec<Option<Record>>> {
         let wanted: Vec<DocumentId> = ids.iter().flatten().copied().collect();
-        let mut found = self.wait(async |transaction| transaction.get(collection, &wanted).await)?.into_iter();
-        Ok(ids.iter().map(|id| id.and_then(|_| found.next()?)).collect())
+        Ok(with_gaps(ids, self.wait(async |transaction| transaction.get(collection, &wanted).await)?))
     }
 
     pub(super) fn append<'v>(
@@ -262,6 +269,12 @@ impl TableSource {
         }
         Ok(())
     }
+}
+
+/// The record of each id, given those of the ids that are present.
+fn with_gaps(ids: &[Option<DocumentId>], found: Vec<Option<Record>>) -> Vec<Option<Record>> {
+    let mut found = found.into_iter();
+    ids.iter().map(|id| id.and_then(|_| found.next()?)).collect()
 }
 
 /// Gives the last value of each row the spelling that its record keeps for the field at `path`.

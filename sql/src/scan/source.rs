@@ -11,8 +11,9 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::interactive::Interactive;
 use vivarium_sql_engine::{
-    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row, Rows,
-    Scan, Scanned, Session, Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type, Value,
+    BatchOrder, ColumnBatches, DataSource, EnumId, Error, Explained, Index, Lookup, MemoryAccount, Result, Row,
+    RowLock, Rows, Scan, Scanned, Session, Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type,
+    Value,
 };
 use vivarium_storage::runtime::mutant;
 
@@ -112,6 +113,7 @@ impl TableSource {
             indexes: stored.chain(of_id).collect(),
             searched: text::searched_columns(table),
             rows: None,
+            skips_locked: false,
         })
     }
 }
@@ -181,8 +183,10 @@ impl DataSource for TableSource {
 
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
         if is_system(table) {
+            self.change(Interactive::depend_on_catalog);
             return self.system().scan(table, scan, self);
         }
+        let skips_locked = table.skips_locked;
         let table = match self.schema.table(&[&table.schema, &table.name]) {
             Ok(table) => table,
             Err(error) => return self.scan_sequence(self.sequence_in(&table.schema, &table.name).ok_or(error)?, scan),
@@ -191,7 +195,11 @@ impl DataSource for TableSource {
         let (mut scan, source) = (TableScan::new(self, table, scan)?, self.clone());
         // A cursor keeps the rest of its last batch while it waits.
         let (ordered, mut memory) = (scan.is_ordered, self.context.hold());
-        let counted = std::iter::from_fn(move || source.before_statement(|| scan.next())).map(move |batch| {
+        let counted = std::iter::from_fn(move || {
+            let mut next = || source.before_statement(|| scan.next());
+            if skips_locked { source.reading_candidates(next).unwrap_or_else(|error| Some(Err(error))) } else { next() }
+        });
+        let counted = counted.map(move |batch| {
             let batch = batch?;
             memory.resize(batch.iter().flatten().map(Value::size).sum()).map(|()| batch)
         });
@@ -199,7 +207,8 @@ impl DataSource for TableSource {
     }
 
     fn look_up(&self, table: &Table, lookup: &Lookup<'_>) -> Result<Option<Vec<Row>>> {
-        let Some(table) = self.schema.tables.table_in(&table.schema, &table.name) else { return Ok(None) };
+        let found = self.schema.tables.table_in(&table.schema, &table.name).filter(|_| !table.skips_locked);
+        let Some(table) = found else { return Ok(None) };
         self.check_row_security(table)?;
         self.before_statement(|| self.rows_with_key(table, lookup))
     }
@@ -213,10 +222,24 @@ impl DataSource for TableSource {
     }
 
     fn batches(&self, table: &Table, scan: &Scan, order: BatchOrder) -> Result<Option<ColumnBatches>> {
-        let found = self.schema.tables.table_in(&table.schema, &table.name).filter(|_| !self.context.limits_cost());
+        let found = self
+            .schema
+            .tables
+            .table_in(&table.schema, &table.name)
+            .filter(|_| !self.context.limits_cost() && !table.skips_locked);
         let Some(table) = found else { return Ok(None) };
         self.check_row_security(table)?;
         self.before_statement(|| self.column_batches(table, scan, order))
+    }
+
+    fn row_id_column(&self, table: &Table) -> Result<Option<usize>> {
+        let found = self.schema.tables.table_in(&table.schema, &table.name).and_then(|table| table.id_column);
+        let refusal = || Error::unsupported(format_args!("locking rows of {}, which are not records,", table.name));
+        found.map(Some).ok_or_else(refusal)
+    }
+
+    fn lock_rows(&self, table: &Table, ids: &[Value], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
+        self.before_statement(|| self.lock(self.schema.table(&[&table.schema, &table.name])?, ids, lock, wanted))
     }
 
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {
@@ -242,7 +265,11 @@ impl DataSource for TableSource {
         if !sequence::signatures(name).is_empty() {
             return self.call_sequence(name, arguments);
         }
-        self.context.call(name, arguments)?.map_or_else(|| self.system().call(name, arguments), Ok)
+        if let Some(value) = self.context.call(name, arguments)? {
+            return Ok(value);
+        }
+        self.change(Interactive::depend_on_catalog);
+        self.system().call(name, arguments)
     }
 
     fn call_rows(&self, name: &str, arguments: &[Value]) -> Result<Vec<Row>> {

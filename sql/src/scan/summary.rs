@@ -2,9 +2,9 @@
 //!
 //! Invariant: the groups are those of the rows that a scan returns, to the last digit. Otherwise the engine has to scan.
 
-use super::TableSource;
 use super::pushdown::exact_criteria;
 use super::rows::id_of;
+use super::{TableSource, UsedKeys};
 use crate::tables::{Column, Content, Start, Table, spelling};
 use vivarium_schema::interactive::{Grouped, GroupedQuery};
 use vivarium_schema::query::{AggregateRow, AggregationResult, RequiredStatistics};
@@ -27,7 +27,10 @@ impl TableSource {
         let Some(translation) = self.translate(&*self.searchable(table)?, summary) else {
             return Ok(Summarized::Unsupported);
         };
-        let mut found = match self.wait(async |transaction| transaction.group(&translation.query).await)? {
+        let all = Vec::from_iter(0..table.columns.len());
+        let used_keys = if summary.filter.is_some() { self.keys_of(table, &all)? } else { UsedKeys::new() };
+        let group = || self.wait(async |transaction| transaction.group(&translation.query).await);
+        let mut found = match self.reading_keys(&used_keys, group)? {
             Grouped::Groups(found) => found,
             Grouped::TooMany => return Ok(Summarized::TooMany),
             Grouped::Unsupported => return Ok(Summarized::Unsupported),

@@ -18,6 +18,7 @@ impl Context {
             let (activity, elapsed) = backend.activity();
             let wait_event = match activity {
                 _ if report.awaited.is_some() => Some(("Lock", "advisory")),
+                _ if report.is_queued => Some(("Lock", "transactionid")),
                 Activity::Idle | Activity::IdleInTransaction => Some(("Client", "ClientRead")),
                 Activity::Sending => Some(("Client", "ClientWrite")),
                 Activity::Active => None,

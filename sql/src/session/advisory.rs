@@ -2,7 +2,7 @@
 //!
 //! Invariant: the database's grants are those of the session's and its transaction's locks, or expire.
 
-use super::sqlstate::of_abort;
+use super::sqlstate::{lock_timed_out, of_abort};
 use super::{Context, Session};
 use crate::port::lock;
 use crate::port::wire::SessionError;
@@ -137,6 +137,11 @@ impl Context {
         (locks.is_newer_than_snapshot, locks.has_lasting_change) = (false, false);
     }
 
+    /// The locks of the session, and how often it holds each.
+    pub(super) fn session_locks(&self) -> BTreeMap<AdvisoryLock, u64> {
+        lock(&self.locks).of_session.clone()
+    }
+
     /// Whether repeating the transaction would take or release a lock twice.
     pub(super) fn has_changed_session_locks(&self) -> bool {
         lock(&self.locks).has_lasting_change
@@ -148,11 +153,11 @@ impl Context {
     }
 
     fn wait_for(&self, wanted: AdvisoryLock, function: Function) -> Result<()> {
-        let timeout = self.settings().timeout("lock_timeout");
+        let timeout = self.lock_timeout();
         let (deadline, mut pause) = (timeout.map(|timeout| runtime::now() + timeout), PAUSES[0]);
         while !self.try_lock(wanted, function)? {
             if deadline.is_some_and(|deadline| runtime::now() > deadline) {
-                return Err(Error::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"));
+                return Err(lock_timed_out());
             }
             self.backend.report().awaited = Some(wanted);
             // The holder may need a slot to finish.

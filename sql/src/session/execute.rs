@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use vivarium_schema::interactive::Mode;
 use vivarium_sql_engine::{
-    self as engine, Error, Execution, MEMORY_BYTES_MAX, Result, Row, SqlState, Value, identifier,
+    self as engine, Column, Error, Execution, MEMORY_BYTES_MAX, Result, Row, Rows, SqlState, Value, identifier,
 };
 use vivarium_storage::runtime;
 
@@ -29,6 +29,7 @@ impl Session<'_> {
         self.check_locks()?;
         self.refuse_if_failed(statement)?;
         self.follow_locks()?;
+        self.follow_rules()?;
         self.enter();
         let Some(syntax) = statement.syntax() else { return Ok(Some(StatementResult::default())) };
         self.context.start(&statement.text);
@@ -163,10 +164,25 @@ impl Session<'_> {
             _ if self.is_last_statement() => self.snapshot_to_run(Mode::ReadOnly)?,
             _ => self.snapshot_to_run(Mode::ReadWrite)?,
         };
-        let (plan, execution) = (statement.plan(&source)?, self.execution(&source, parameters));
-        Ok(match (&*plan, syntax) {
+        let plan = statement.plan(&source)?;
+        if self.locks_rows(statement, &plan) {
+            return self.run_locking(statement, syntax, parameters, source);
+        }
+        self.run_planned(statement, syntax, &plan, parameters, source)
+    }
+
+    pub(super) fn run_planned(
+        &mut self,
+        statement: &Statement,
+        syntax: &ast::Statement,
+        plan: &Plan,
+        parameters: Row,
+        source: TableSource,
+    ) -> Result<StatementResult, SessionError> {
+        let execution = self.execution(&source, parameters);
+        Ok(match (plan, syntax) {
             (Plan::Query(query, columns), _) => {
-                StatementResult::selecting(statement, Rc::clone(columns), execution.rows(query)?, source)
+                self.selected(statement, Rc::clone(columns), execution.rows(query)?, source)?
             }
             (Plan::Write(write), _) => {
                 let written = write.run(&source, &execution)?;
@@ -190,12 +206,12 @@ impl Session<'_> {
                 if lifetime == Lifetime::Transaction {
                     self.transaction.require_block("DECLARE CURSOR")?;
                 }
-                let state = PortalState::Executed(Box::new(StatementResult::selecting(
+                let state = PortalState::Executed(Box::new(self.selected(
                     statement,
                     query.columns[..].into(),
                     execution.rows(query)?,
                     source,
-                )));
+                )?));
                 self.open_cursor(identifier(&stmts[0].names[0]), statement, state, lifetime)?;
                 self.portals.check_bounds(self.context.held_bytes_max())?;
                 StatementResult::done("DECLARE CURSOR")
@@ -203,6 +219,21 @@ impl Session<'_> {
             (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
             (Plan::Declare(_), _) => unreachable!("the plan matches its statement"),
         })
+    }
+
+    /// The result of a query. One that locks has all its rows at once, since it may have to run again.
+    fn selected(
+        &self,
+        statement: &Statement,
+        columns: Rc<[Column]>,
+        rows: Rows,
+        source: TableSource,
+    ) -> Result<StatementResult> {
+        let mut result = StatementResult::selecting(statement, columns, rows, source);
+        if statement.has_locking_clause() {
+            result.hold(self.context.held_bytes_max())?;
+        }
+        Ok(result)
     }
 
     fn open_cursor(

@@ -19,6 +19,7 @@ pub(crate) mod memory;
 pub(crate) mod online_change;
 mod portal;
 mod replay;
+mod row_locks;
 mod schema_change;
 mod script;
 mod setting_kind;

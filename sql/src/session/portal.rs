@@ -154,7 +154,7 @@ impl StatementResult {
     }
 
     /// Materializes all its rows.
-    fn hold(&mut self, bytes_max: usize) -> Result<()> {
+    pub fn hold(&mut self, bytes_max: usize) -> Result<()> {
         while self.is_running()
             && let Some(row) = self.compute()?
         {
@@ -265,6 +265,11 @@ impl Portals {
     /// Closes the portals of the transaction from this number on.
     pub fn close_from(&mut self, number: u64) {
         self.open.retain(|_, portal| portal.lifetime == Lifetime::Session || portal.number < number);
+    }
+
+    /// Whether one has yet to read rows from the transaction.
+    pub fn has_running(&self) -> bool {
+        self.open.values().any(|portal| matches!(&portal.state, PortalState::Executed(outcome) if outcome.is_running()))
     }
 
     pub fn has_holdable(&self) -> bool {

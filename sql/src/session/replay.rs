@@ -69,7 +69,8 @@ impl Session<'_> {
     /// Prepares a retry, if this error is a conflict or is unconfirmed, and a retry is possible.
     pub(super) fn replay_after(&mut self, error: &Error) -> bool {
         let is_unconfirmed = self.is_unconfirmed(error);
-        let is_wanted = is_unconfirmed || error.code == SqlState::SERIALIZATION_FAILURE;
+        let is_wanted =
+            is_unconfirmed || [SqlState::SERIALIZATION_FAILURE, SqlState::DEADLOCK_DETECTED].contains(&error.code);
         let is_possible = |replay: &Replay| is_wanted && runtime::now() < replay.deadline;
         self.replay.take_if(|_| self.context.has_changed_session_locks());
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };

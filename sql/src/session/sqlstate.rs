@@ -1,6 +1,6 @@
 //! Maps database errors to SQLSTATEs.
 
-use vivarium_consensus::Error as NodeError;
+use vivarium_consensus::{Error as NodeError, LOCKED_ROWS_MAX, LockFailure};
 use vivarium_schema::database::Error as SchemaError;
 use vivarium_schema::{ApiError, Code, TransactionError};
 use vivarium_sql_engine::{Error, SqlState};
@@ -11,6 +11,7 @@ pub(crate) fn of_abort(abort: TransactionError) -> Error {
             Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to a concurrent change")
                 .with_hint("The transaction has no effect: run it again.")
         }
+        TransactionError::Consensus(NodeError::Lock(failure)) => of_lock(failure),
         TransactionError::Consensus(NodeError::UnknownOutcome) => Error::new(
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
             "it is not known whether the transaction was committed",
@@ -27,6 +28,36 @@ pub(crate) fn of_abort(abort: TransactionError) -> Error {
         .with_hint("Split it into several, or load large files with `vivarium import`."),
         abort => of_failure(abort.into_failure()),
     }
+}
+
+fn of_lock(failure: LockFailure) -> Error {
+    match failure {
+        LockFailure::Deadlock => Error::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
+            .with_detail("The transaction would wait for a row of one that waits for it.")
+            .with_hint("Run it again, and lock rows in the same order everywhere."),
+        LockFailure::Lost => {
+            Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access: a row lock was lost")
+                .with_detail("The leader has changed, or the transaction was idle or cut off while another one waited.")
+                .with_hint("The transaction has no effect: run it again.")
+        }
+        LockFailure::Busy => Error::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row"),
+        LockFailure::TimedOut => lock_timed_out(),
+        LockFailure::TooMany => Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many rows are locked")
+            .with_detail(format!(
+                "A transaction locks at most {LOCKED_ROWS_MAX} rows, and fewer while others lock many."
+            ))
+            .with_hint("Lock fewer rows in each transaction, with LIMIT."),
+        LockFailure::OlderLeader => Error::unsupported("a row lock, while the leader runs an older release,")
+            .with_hint("Upgrade all nodes of the cluster."),
+    }
+}
+
+pub(crate) fn row_is_locked(table: &str) -> Error {
+    Error::new(SqlState::LOCK_NOT_AVAILABLE, format!("could not obtain lock on row in relation \"{table}\""))
+}
+
+pub(super) fn lock_timed_out() -> Error {
+    Error::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
 }
 
 pub(crate) fn of_failure(failure: ApiError) -> Error {

@@ -8,7 +8,7 @@ use crate::port::StatementText;
 use crate::scan::{Schema, TableSource};
 use crate::write::{WriteStatement, is_write};
 use sqlparser::ast;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
@@ -41,6 +41,7 @@ pub(super) struct Statement {
     /// The result columns that were described to the client.
     described: Option<Rc<[Column]>>,
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
+    has_locking_clause: Cell<bool>,
     /// The memory of its tree, which it shares with the other statements of its text.
     trees: Option<Rc<Trees>>,
     /// The memory of its plan, and the account that holds it.
@@ -83,6 +84,7 @@ impl Statement {
             parameters,
             described: None,
             plan: RefCell::default(),
+            has_locking_clause: Cell::new(false),
             trees: None,
             plan_memory: RefCell::default(),
         }
@@ -136,6 +138,11 @@ impl Statement {
         Ok(())
     }
 
+    /// Whether it has `FOR UPDATE` or `FOR SHARE`. Known once it is planned.
+    pub fn has_locking_clause(&self) -> bool {
+        self.has_locking_clause.get()
+    }
+
     /// The columns of a prepared statement that has a plan.
     pub fn columns(&self) -> Option<&Rc<[Column]>> {
         self.described.as_ref()
@@ -165,6 +172,10 @@ impl Statement {
     fn bind(&self, source: &TableSource) -> Result<(Plan, Vec<Type>)> {
         let mut binder = Binder::new(source, &self.parameters);
         let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
+        if binder.has_locks() && matches!(plan, Plan::Copy(_)) {
+            return Err(Error::unsupported("FOR UPDATE or FOR SHARE in COPY"));
+        }
+        self.has_locking_clause.set(binder.has_locks());
         let parameters = binder.parameters();
         let (bytes, account) = binder.into_memory()?;
         self.plan_memory.replace((bytes, account.map(Rc::from)));

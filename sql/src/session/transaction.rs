@@ -11,12 +11,10 @@ use super::temporary_function::TemporaryFunctions;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
-use std::future::poll_fn;
-use std::pin::pin;
 use vivarium_schema::TransactionError;
-use vivarium_schema::interactive::{Consistency, Interactive, Mode};
+use vivarium_schema::interactive::{Consistency, Interactive, LockMark, Mode};
 use vivarium_sql_engine::{Error, Result, SqlState};
-use vivarium_storage::runtime::{self, Instant, WorkMeter};
+use vivarium_storage::runtime::{self, Instant};
 
 /// Savepoints of one block. Clients that set one for each statement release it again.
 const SAVEPOINTS_MAX: usize = 1_000;
@@ -61,6 +59,7 @@ struct Savepoint {
     functions: TemporaryFunctions,
     /// The number of the transaction's advisory locks.
     locks: usize,
+    row_locks: LockMark,
     schema_change: Option<SchemaChange>,
     has_written: bool,
     /// The portals from this number on were opened after it.
@@ -77,6 +76,10 @@ impl Transaction {
 
     pub fn has_snapshot(&self) -> bool {
         self.snapshot.is_some()
+    }
+
+    pub fn source(&self) -> Option<&TableSource> {
+        self.snapshot.as_ref()
     }
 
     pub fn is_crowded_out(&self) -> bool {
@@ -117,6 +120,11 @@ impl Transaction {
             ));
         }
         Ok(())
+    }
+
+    /// Releases the row locks after `kept`.
+    pub fn unlock_rows(&self, kept: LockMark) {
+        self.snapshot.iter().for_each(|source| source.unlock_rows(kept));
     }
 
     fn with_snapshot(&self, call: impl FnOnce(&mut Interactive) -> Result<()>) -> Result<()> {
@@ -226,7 +234,14 @@ impl Session<'_> {
             self.portals.hold_holdable(self.context.held_bytes_max())?;
         }
         self.transaction.snapshot.as_ref().map_or(Ok(()), crate::write::check_references)?;
-        let mut open = self.transaction.release().filter(Interactive::has_writes);
+        let mut open = self.transaction.release();
+        if let Some(reader) =
+            open.take_if(|open| !open.has_writes()).filter(|open| open.has_locked_since(LockMark::default()))
+        {
+            // It commits nothing, but its client relies on its locks.
+            let confirmed = self.context.port.handle.block_on(reader.commit(None, self.context.deadline()));
+            confirmed.map_err(of_abort)?;
+        }
         open.as_mut().map_or(Ok(()), |open| self.context.fence(open))?;
         match self.transaction.schema_change.take() {
             Some(change) => self.commit_schema_change(&change, open)?,
@@ -243,21 +258,13 @@ impl Session<'_> {
         Ok(())
     }
 
-    pub(super) fn commit_writes(&mut self, open: Interactive) -> Result<()> {
+    pub(super) fn commit_writes(&mut self, mut open: Interactive) -> Result<()> {
         self.context.check()?;
-        // A commit is not abandoned when the statement is cancelled: its outcome would be unknown.
+        open.limit_lock_waits(self.context.lock_timeout());
         let attempts = self.replay.as_mut().map(|replay| &mut replay.attempts);
         let deadline = runtime::now() + std::time::Duration::from_millis(self.context.database.limits().timeout_ms);
-        let meter = WorkMeter::default();
-        let mut commit = pin!(meter.measure(open.commit(attempts, deadline)));
-        let committed = self.context.port.handle.block_on(poll_fn(|waker| {
-            let polled = commit.as_mut().poll(waker);
-            // A trigger waits for an engine.
-            if meter.is_queued() {
-                self.context.pause();
-            }
-            polled
-        }));
+        // It is cancelled only while it waits for a row, or a trigger for an engine. Later its outcome would be unknown.
+        let committed = self.context.wait_in_queue(open.commit(attempts, deadline))?;
         // Only a refusal has not reached the leader, and may be due to the snapshot.
         if !matches!(committed, Err(TransactionError::Failed(_))) {
             self.context.end_speculation();
@@ -267,6 +274,7 @@ impl Session<'_> {
 
     pub(super) fn roll_back(&mut self) {
         self.context.end_speculation();
+        self.transaction.unlock_rows(LockMark::default());
         if let Some(settings) = self.transaction.settings_before.take() {
             *self.context.settings() = settings;
         }
@@ -285,6 +293,7 @@ impl Session<'_> {
         }
         self.transaction.block = Block::Failed;
         self.context.unlock_from(self.transaction.savepoints.last().map_or(0, |savepoint| savepoint.locks));
+        self.transaction.unlock_rows(self.transaction.savepoints.last().map(|it| it.row_locks).unwrap_or_default());
         if self.transaction.savepoints.is_empty() {
             self.transaction.release();
         }
@@ -304,11 +313,14 @@ impl Session<'_> {
         let mut memory = self.context.hold();
         memory.resize(self.context.settings().bytes())?;
         transaction.with_snapshot(|open| open.savepoint().map(drop).map_err(of_abort))?;
+        let row_locks =
+            transaction.snapshot.as_ref().map(|source| source.with(|open| Ok(open.lock_mark()))).transpose()?;
         transaction.savepoints.push(Savepoint {
             name,
             settings: self.context.settings().clone(),
             functions: self.functions.clone(),
             locks: self.context.transaction_locks(),
+            row_locks: row_locks.unwrap_or_default(),
             schema_change: transaction.schema_change.clone(),
             has_written: transaction.has_written,
             next_portal: self.portals.next_number(),
@@ -338,6 +350,7 @@ impl Session<'_> {
         *self.context.settings() = savepoint.settings.clone();
         self.functions = savepoint.functions.clone();
         self.context.unlock_from(savepoint.locks);
+        transaction.unlock_rows(savepoint.row_locks);
         self.portals.close_from(savepoint.next_portal);
         transaction.has_written = savepoint.has_written;
         (transaction.block, transaction.schema_change) = (Block::Open, savepoint.schema_change.clone());

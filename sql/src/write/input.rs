@@ -4,7 +4,7 @@ use super::Cells;
 use super::deferred::undeferred;
 use super::target::Target;
 use super::violation::dangling;
-use crate::scan::{TableScan, document_id};
+use crate::scan::{TableScan, UsedKeys, document_id};
 use crate::tables::names::literal;
 use crate::tables::{Column, ForeignKey, Index, Start, Table, spelling};
 use std::borrow::Cow;
@@ -191,6 +191,15 @@ impl Target<'_> {
 
     /// The records of a table that have these keys. `columns` are those of the key, and then the id.
     fn find(&self, target: &Table, columns: &[usize], keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {
+        let field = |at: &usize| match &target.columns[*at].start {
+            Start::Field(path) => path.first().copied(),
+            Start::Id | Start::Linked => None,
+        };
+        let used = UsedKeys::from([(target.collection, columns.iter().filter_map(field).collect())]);
+        self.source.reading_keys(&used, || self.scan_keys(target, columns, keys))
+    }
+
+    fn scan_keys(&self, target: &Table, columns: &[usize], keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {
         let equal = |(at, value): (&usize, Value)| Filter::Compare(*at, Comparison::Equal, value);
         let filters = match columns[..] {
             [column, _] => vec![Filter::In(column, keys.into_iter().flatten().collect())],

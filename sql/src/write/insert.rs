@@ -8,6 +8,7 @@ use crate::session::sqlstate::of_abort;
 use crate::tables::{Filled, ForeignKey, Index, Table};
 use std::collections::BTreeSet;
 use std::slice;
+use vivarium_schema::catalog::AccessOperation;
 use vivarium_schema::interactive::Inserted;
 use vivarium_sql_engine::{Error, Execution, Expression, Query, Result, Row, SqlState, Value};
 use vivarium_storage::{DocumentId, IndexId};
@@ -137,6 +138,7 @@ impl Upsert {
         id: DocumentId,
         cells: Cells,
     ) -> Result<Option<DocumentId>> {
+        target.source.lock_for_write(target.table, AccessOperation::Update, vec![id])?;
         let mut row = target.read(&[id])?.concat();
         for ((cell, default), column) in cells.into_iter().zip(&self.defaults).zip(&target.table.columns) {
             let position = row.len();

@@ -30,6 +30,7 @@ use assignments::Assignments;
 use statement::Place;
 use std::collections::BTreeSet;
 use target::Target;
+use vivarium_schema::catalog::AccessOperation;
 use vivarium_sql_engine::{
     Column, Error, Execution, Expression, MEMORY_BYTES_MAX, MemoryAccount, Query, Result, Row, SqlState, Value,
 };
@@ -123,12 +124,13 @@ impl Write {
                 ("INSERT 0", written.len(), self.returned(execution, || written.rows(&target))?)
             }
             Action::Update(query, assignments) => {
-                let (count, rows) =
-                    self.update(&target, execution, target.matching(execution, query, place)?, assignments)?;
+                let rows = target.locked(AccessOperation::Update, target.matching(execution, query, place)?)?;
+                let (count, rows) = self.update(&target, execution, rows, assignments)?;
                 ("UPDATE", count, rows)
             }
             Action::Delete(query) => {
-                let deleted = target.delete(target.matching(execution, query, place)?)?;
+                let rows = target.locked(AccessOperation::Delete, target.matching(execution, query, place)?)?;
+                let deleted = target.delete(rows)?;
                 ("DELETE", deleted.len(), self.returned(execution, || Ok(deleted))?)
             }
         };
@@ -200,6 +202,14 @@ impl Memory {
 }
 
 impl Target<'_> {
+    /// The same rows, once it is this transaction's turn to write them.
+    fn locked(&self, operation: AccessOperation, rows: Vec<Row>) -> Result<Vec<Row>> {
+        if self.table.links.is_none() {
+            self.source.lock_for_write(self.table, operation, rows.iter().map(|row| self.id(row)).collect())?;
+        }
+        Ok(rows)
+    }
+
     /// The rows to update or delete. PostgreSQL does not say which of two writes of one row takes effect.
     fn matching(&self, execution: &Execution, query: &Query, place: Place) -> Result<Vec<Row>> {
         let rows = matching(self.table, execution, query)?;

@@ -100,6 +100,23 @@ impl WriteStatement {
         }
     }
 
+    /// Whether it may update or delete rows.
+    pub fn changes_rows(&self) -> bool {
+        self.parts.iter().any(|(part, _)| match part {
+            Part::Write(write) => match &write.action {
+                Action::Insert(insert) => matches!(insert.conflict, Some(OnConflict::Update(..))),
+                Action::Update(..) | Action::Delete(_) => true,
+            },
+            Part::Query(_) => false,
+        })
+    }
+
+    /// Whether it has all its row locks before it writes anything.
+    pub fn locks_before_writing(&self) -> bool {
+        matches!(&self.parts[..], [(Part::Write(write), _)]
+            if !matches!(write.action, Action::Insert(_)) && !write.reads_after_writing())
+    }
+
     /// The lines of `EXPLAIN`.
     pub fn explain(&self, execution: &Execution) -> Result<Vec<String>> {
         let lines = self.parts.iter().map(|(part, _)| match part {
@@ -171,7 +188,8 @@ impl TableSource {
         result
     }
 
-    fn change(&self, change: fn(&mut Interactive)) {
+    /// Calls the transaction, unless it has ended.
+    pub fn change(&self, change: impl FnOnce(&mut Interactive)) {
         // A transaction that has ended has no writes.
         let _has_ended = self.with(|transaction| {
             change(transaction);

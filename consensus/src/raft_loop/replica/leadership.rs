@@ -43,7 +43,8 @@ impl Replica {
         let leads = self.group.role() == Role::Leader;
         if leads && (self.leader_state.is_none() || self.leader_term != self.group.term()) {
             let last = self.newest_version()?;
-            let window = self.leader_state.insert(LeaderState::new(self.group.last_index(), last, now())).shared_window();
+            let window =
+                self.leader_state.insert(LeaderState::new(self.group.last_index(), last, now())).shared_window();
             self.leader_term = self.group.term();
             *self.context.locks.term() = Some(TermLocks::new(self.group.node(), self.leader_term, window));
             tracing::info!(group = self.id.0, term = self.leader_term, "this node became leader");

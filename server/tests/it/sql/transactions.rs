@@ -51,12 +51,18 @@ fn transfer(mut session: Client, worker: usize) {
     while committed < 10 {
         let (from, to) = ((worker + committed) % 3 + 1, (worker + committed + 1) % 3 + 1);
         session.run("BEGIN");
+        let mut code = String::new();
         for (id, change) in [(from, -1), (to, 1)] {
-            let balance: i32 = session.rows(&format!("SELECT balance FROM accounts WHERE id = {id}")).parse().unwrap();
-            session.run(&format!("UPDATE accounts SET balance = {} WHERE id = {id}", balance + change));
+            let read = session.query(&format!("SELECT balance FROM accounts WHERE id = {id}"));
+            code = read.rows().parse::<i32>().map_or(read.code(), |balance| {
+                session.query(&format!("UPDATE accounts SET balance = {} WHERE id = {id}", balance + change)).code()
+            });
+            if !code.is_empty() {
+                break;
+            }
         }
-        let code = session.query("COMMIT").code();
-        assert!(["", "40001"].contains(&code.as_str()), "{code}");
+        code += &session.query("COMMIT").code();
+        assert!(["", "40001", "40P01"].contains(&code.as_str()), "{code}");
         committed += usize::from(code.is_empty());
         assert_eq!(session.rows("SELECT sum(balance) FROM accounts"), "300");
     }
@@ -201,14 +207,14 @@ fn a_cursor_keeps_the_rows_of_its_moment() {
 }
 
 #[test]
-fn of_two_takers_of_a_job_one_commits_and_the_other_gets_the_next() {
+fn two_takers_get_different_jobs_and_both_commit() {
     let server = SqlServer::start();
     let mut first = server.session("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs VALUES (1), (2)");
     let mut second = server.session("SELECT id FROM jobs FOR SHARE NOWAIT");
     let take =
         "DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id";
-    assert_eq!([&mut first, &mut second].map(|taker| taker.rows(&format!("BEGIN; {take}"))), ["1", "1"]);
+    assert_eq!([&mut first, &mut second].map(|taker| taker.rows(&format!("BEGIN; {take}"))), ["1", "2"]);
     first.run("COMMIT");
-    second.fails("COMMIT", "40001");
-    assert_eq!([second.rows(take), first.rows(take)], ["2", ""]);
+    second.run("COMMIT");
+    assert_eq!(first.rows(take), "");
 }

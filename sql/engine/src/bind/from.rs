@@ -164,7 +164,8 @@ impl Binder<'_> {
                 self.functions("unnest", args, *with_ordinality, alias.as_ref())
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
-                let bind = |binder: &mut Self| binder.settled_query(subquery);
+                let locking = self.scope().locks.inherited(subquery, alias.as_ref())?;
+                let bind = |binder: &mut Self| binder.settled_query(locking.as_ref().unwrap_or(subquery));
                 let (bound, captures) =
                     if *lateral { self.looped(bind)? } else { self.seeing(Vec::new(), |binder| binder.framed(bind))? };
                 let captured = self.reach_all(captures);

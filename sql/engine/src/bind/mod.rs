@@ -5,6 +5,7 @@ mod coerce;
 mod expr;
 mod from;
 mod group;
+mod locking;
 mod name;
 mod operator;
 mod query;
@@ -51,6 +52,7 @@ pub struct Binder<'a> {
     volatile_calls: usize,
     /// Whether the next `SELECT` is one whose columns nobody reads.
     ignores_columns: bool,
+    has_locks: bool,
 }
 
 /// An expression and its type. One of type `Unknown` is a literal or a parameter.
@@ -86,6 +88,7 @@ impl<'a> Binder<'a> {
             memory: source.memory(),
             volatile_calls: 0,
             ignores_columns: false,
+            has_locks: false,
         }
     }
 

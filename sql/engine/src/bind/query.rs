@@ -12,6 +12,7 @@ use super::{
     call::sort_key,
     coerce::matched_type,
     from::rename,
+    locking::LockClauses,
     refuse,
     scope::{Capture, Clause},
     select::{check_columns, output_position},
@@ -19,7 +20,7 @@ use super::{
 use crate::{
     Column, Error, Order, Result, SqlState, Supplied, Type, deeper, identifier,
     parse::has_count_in_limit,
-    plan::{Common, Expr, Leaf, Limit, Node, Plan, Recursive},
+    plan::{Common, Expr, Leaf, Limit, Locking, Node, Plan, Recursive},
 };
 
 /// A `WITH` query that is in scope.
@@ -43,6 +44,9 @@ enum Origin {
 pub(super) struct Tail<'a> {
     pub order: &'a [ast::OrderByExpr],
     pub limit: Option<Limit>,
+    pub locks: LockClauses,
+    /// What the `SELECT` has made of `locks`.
+    pub locking: Option<Locking>,
 }
 
 impl Binder<'_> {
@@ -145,8 +149,11 @@ impl Binder<'_> {
 
     fn recursive(&mut self, cte: &ast::Cte) -> Result<Bound> {
         let query = &*cte.query;
-        let is_plain =
-            query.with.is_none() && query.order_by.is_none() && query.limit_clause.is_none() && query.fetch.is_none();
+        let is_plain = query.with.is_none()
+            && query.order_by.is_none()
+            && query.limit_clause.is_none()
+            && query.fetch.is_none()
+            && query.locks.is_empty();
         let (SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right }, true) =
             (&*query.body, is_plain)
         else {
@@ -288,11 +295,18 @@ impl Binder<'_> {
             offset: number(offset)?,
             ties: query.fetch.as_ref().is_some_and(|fetch| fetch.with_ties).then(Vec::new),
         };
-        Ok(Tail { order, limit: (limit.count.is_some() || limit.offset.is_some()).then_some(limit) })
+        let locks = LockClauses::of(&query.locks)?;
+        locks.refuse([(limit.ties.is_some(), "WITH TIES")])?;
+        Ok(Tail {
+            order,
+            limit: (limit.count.is_some() || limit.offset.is_some()).then_some(limit),
+            locks,
+            locking: None,
+        })
     }
 }
 
-/// Sorts, keeps the first row for each value of the `distinct` columns, and applies the limit.
+/// Sorts, keeps the first row for each value of the `distinct` columns, locks, and applies the limit.
 pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usize>>, tail: Tail) -> Result<Plan> {
     let sorted: Vec<usize> = order.iter().map(|key| key.column).collect();
     // If the order does not decide which duplicate is kept, deduplicating first leaves fewer rows to sort.
@@ -308,6 +322,9 @@ pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usi
         plan = Node::Sort(plan, order).plan();
     }
     plan = distinct(plan, after);
+    if let Some(locking) = tail.locking {
+        plan = Node::Lock(plan, locking).plan();
+    }
     match tail.limit {
         Some(Limit { ties: Some(_), .. }) if sorted.is_empty() => Err(Error::syntax("WITH TIES needs ORDER BY")),
         Some(limit) => Ok(Node::Limit(plan, Limit { ties: limit.ties.map(|_| sorted), ..limit }).plan()),
@@ -317,6 +334,7 @@ pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usi
 
 /// Applies the tail of a query that is not a plain `SELECT`.
 fn order_result(bound: Bound, tail: Tail) -> Result<Bound> {
+    tail.locks.refuse([(true, "UNION, INTERSECT, EXCEPT, VALUES or a query in parentheses")])?;
     let outputs: Vec<_> = bound
         .columns
         .iter()

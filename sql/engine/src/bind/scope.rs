@@ -28,6 +28,7 @@ pub(super) struct Scope {
     pub windows: Vec<Window>,
     pub expansions: Vec<Invocation>,
     pub named_windows: Vec<(String, super::window::Specification)>,
+    pub locks: super::locking::LockClauses,
 }
 
 pub(super) struct Field {

@@ -11,9 +11,12 @@ use super::{
     scope::{Clause, Scope},
 };
 use crate::{
-    Error, Order, Result, SqlState, Type, identifier,
-    plan::{Expr, From, Node, Op, Planner},
+    Error, LockWait, Order, Result, SqlState, Type, identifier,
+    plan::{Expr, From, LockTarget, Locking, Node, Op, Planner},
 };
+
+/// The rows that `SKIP LOCKED` reads at first beyond its limit: about as many as a queue has workers.
+const SPARE_ROWS: usize = 32;
 
 /// The clauses of a `SELECT`, bound.
 struct Clauses {
@@ -26,13 +29,20 @@ struct Clauses {
     visible: usize,
     order: Vec<Order>,
     distinct: Option<Vec<usize>>,
+    locked: Vec<LockTarget>,
 }
 
 impl<'a> Binder<'a> {
     /// Returns the planner of a scope whose clauses have all been bound.
     pub(super) fn planner(&self, scope: &Scope) -> Planner<'a> {
         let sizes = Some(self.source).filter(|_| scope.relations > 1 || self.frames.len() > 1);
-        Planner { sizes, fields: scope.field_slots(), first: None, is_volatile: self.volatile_calls > 0 }
+        Planner {
+            sizes,
+            fields: scope.field_slots(),
+            first: None,
+            is_volatile: self.volatile_calls > 0,
+            avoids_scans: self.has_locks,
+        }
     }
 
     pub(super) fn select(&mut self, select: &ast::Select, tail: Tail) -> Result<Bound> {
@@ -50,7 +60,7 @@ impl<'a> Binder<'a> {
             ),
             (select.select_modifiers.is_some() || select.value_table_mode.is_some(), "a modifier of SELECT"),
         ])?;
-        let (clauses, scope) = self.scoped(Clause::plain("FROM"), |binder| binder.clauses(select, tail.order))?;
+        let (clauses, scope) = self.scoped(Clause::plain("FROM"), |binder| binder.clauses(select, &tail))?;
         let planner = self.planner(&scope);
         stack(clauses, scope, tail, planner)
     }
@@ -92,9 +102,10 @@ impl<'a> Binder<'a> {
         Ok(condition.transpose()?.map(Expr::conjuncts).unwrap_or_default())
     }
 
-    fn clauses(&mut self, select: &ast::Select, keys: &[ast::OrderByExpr]) -> Result<Clauses> {
+    fn clauses(&mut self, select: &ast::Select, tail: &Tail) -> Result<Clauses> {
         let items = if std::mem::take(&mut self.ignores_columns) { &[] } else { &select.projection[..] };
-        let from = self.from(&select.from)?;
+        self.scope().locks = tail.locks.clone();
+        let mut from = self.from(&select.from)?;
         let conditions = self.where_clause(select.selection.as_ref())?;
         self.scope().clause = Clause::SELECT;
         self.named_windows(&select.named_window)?;
@@ -107,7 +118,8 @@ impl<'a> Binder<'a> {
             .as_ref()
             .map(|having| self.in_clause(clause, |binder| binder.condition(having, "HAVING")))
             .transpose()?;
-        let order = keys
+        let order = tail
+            .order
             .iter()
             .map(|key| sort_key(self.output(&key.expr, &mut outputs, visible)?, key))
             .collect::<Result<Vec<_>>>()?;
@@ -134,7 +146,15 @@ impl<'a> Binder<'a> {
                 Some(columns)
             }
         };
-        Ok(Clauses { from, conditions, grouping, having, outputs, visible, order, distinct })
+        let scope = self.scope();
+        tail.locks.refuse([
+            (distinct.is_some(), "DISTINCT"),
+            (grouping.is_some() || having.is_some() || !scope.aggregates.is_empty(), "GROUP BY or an aggregate"),
+            (!scope.windows.is_empty(), "a window function"),
+            (!scope.expansions.is_empty(), "a function that returns rows in the select list"),
+        ])?;
+        let locked = self.lock_targets(&mut from, &mut outputs)?;
+        Ok(Clauses { from, conditions, grouping, having, outputs, visible, order, distinct, locked })
     }
 
     /// Returns the output position of an `ORDER BY` or `DISTINCT ON` key, adding an output if necessary.
@@ -151,8 +171,12 @@ impl<'a> Binder<'a> {
     }
 }
 
-fn stack(clauses: Clauses, mut scope: Scope, tail: Tail, planner: Planner) -> Result<Bound> {
-    let Clauses { from, conditions, grouping, mut having, outputs, visible, order, distinct } = clauses;
+fn stack(clauses: Clauses, mut scope: Scope, mut tail: Tail, planner: Planner) -> Result<Bound> {
+    let Clauses { from, conditions, grouping, mut having, outputs, visible, order, distinct, locked } = clauses;
+    // A volatile function must not run for rows that are not needed.
+    let skips = !planner.is_volatile && locked.iter().any(|target| target.lock.wait == LockWait::Skip);
+    let spare_rows = if skips { SPARE_ROWS } else { 0 };
+    tail.locking = (!locked.is_empty()).then_some(Locking { targets: locked, spare_rows });
     let columns = outputs[..visible].iter().map(|(name, typed)| typed.column(name)).collect();
     let untyped =
         outputs[..visible].iter().map(|(_, typed)| (typed.ty == Type::Unknown).then(|| typed.expr.clone())).collect();

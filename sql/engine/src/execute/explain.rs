@@ -77,6 +77,10 @@ impl Explainer<'_> {
             Node::Limit(input, limit) => {
                 self.parent("Limit", &[input], self.env.bounds(limit).map(|bounds| bounds.2).unwrap_or_default(), depth)
             }
+            Node::Lock(input, _) => {
+                let limit = pushdown.limit.filter(|_| pushdown.filters.is_empty() && pushdown.order.is_empty());
+                self.parent("LockRows", &[input], Pushdown { limit, ..pushdown.unordered() }, depth)
+            }
             Node::Common(common) if common.reads.load(Relaxed) < 2 => self.node(&common.plan, pushdown, depth),
             Node::Common(common) => {
                 let inputs = if self.shown.insert(common.id) { &[&common.plan][..] } else { &[] };

@@ -10,6 +10,7 @@ mod filter;
 mod frame;
 mod hash_table;
 mod join;
+mod locking;
 mod partial;
 mod point;
 mod prefetch;
@@ -93,6 +94,7 @@ impl Env {
                 Some(rows) => Ok(rows),
                 None => Ok(self.distinct(plain(input)?, columns.clone())),
             },
+            Node::Lock(input, locking) => self.lock_rows(input, locking, pushdown),
             Node::Limit(input, limit) => self.limit(input, limit),
             Node::Append(first, second) => {
                 let (second, pushdown) = (second.clone(), pushdown.unordered());

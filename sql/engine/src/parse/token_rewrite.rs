@@ -79,6 +79,12 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             // The parser reads an empty select list only before `FROM`.
             let one_row = [Token::LParen, word("SELECT"), word("NULL"), Token::RParen, word("AS"), word("one_row")];
             [word("SELECT"), word("FROM")].into_iter().chain(one_row).collect()
+        } else if is(this, "no") && is(previous, "for") && is(next, "key") && is(rest.as_slice().get(1), "update") {
+            // It differs from `FOR UPDATE` only in admitting `FOR KEY SHARE`.
+            rest.next();
+            Vec::new()
+        } else if let Some(clause) = next_locking_clause(&out, &token, rest.as_slice()) {
+            clause
         } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
             vec![word("IS"), word("NULL")]
         } else if (is(this, "only") && is(previous, "from join update"))
@@ -129,6 +135,20 @@ fn ends_with_text_type(tokens: &[TokenWithSpan]) -> bool {
     };
     let mut words = tokens.iter().rev().skip_while(is_modifier);
     is(words.next(), "text varchar char character") && is(words.next(), "type")
+}
+
+/// What replaces the comma of `FOR UPDATE OF a, b NOWAIT`, so that each table has a clause of its own.
+fn next_locking_clause(before: &[TokenWithSpan], token: &TokenWithSpan, rest: &[TokenWithSpan]) -> Option<Vec<Token>> {
+    /// More than a query can join.
+    const TABLES_MAX: usize = 200;
+    let ([.., first, strength, of, _], Token::Comma) = (before, &token.token) else { return None };
+    if !is(Some(of), "of") || !is(Some(first), "for") || !is(Some(strength), "update share") {
+        return None;
+    }
+    let is_end = |at: &usize| rest.get(*at).is_none_or(|next| next.token != Token::Comma);
+    let after = rest.get((1..2 * TABLES_MAX).step_by(2).find(is_end)?..)?;
+    let option = if is(after.first(), "skip") { 2 } else { usize::from(is(after.first(), "nowait")) };
+    Some(after.iter().take(option).chain([first, strength, of]).map(|each| each.token.clone()).collect())
 }
 
 /// Whether `TABLE` begins a query after these tokens of its statement.

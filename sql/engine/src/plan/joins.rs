@@ -40,6 +40,8 @@ pub(crate) struct Planner<'a> {
     pub first: Option<usize>,
     /// Whether a computed relation may call a volatile function.
     pub is_volatile: bool,
+    /// Whether the statement locks rows. It would conflict with every writer of a table that it scans, however small.
+    pub avoids_scans: bool,
 }
 
 impl Planner<'_> {
@@ -107,7 +109,8 @@ impl Planner<'_> {
         let indexed = table.indexed.iter().filter_map(|column| columns[*column]).collect();
         let composites = table.indexes.iter().filter_map(|index| Composite::of(index, columns)).collect();
         let key = if let [column] = table.key[..] { columns[column] } else { None };
-        let rows = table.rows.or_else(|| self.sizes?.estimate(&table)).unwrap_or(ROWS_UNKNOWN);
+        let rows =
+            table.rows.or_else(|| self.sizes.filter(|_| !self.avoids_scans)?.estimate(&table)).unwrap_or(ROWS_UNKNOWN);
         let read = places.iter_mut().enumerate().map(|(at, place)| std::mem::replace(&mut place.0, at)).collect();
         let scan = Node::Scan(table, read).plan().estimated(rows as f64);
         Part { indexed, composites, key, ..Part::new(Node::Place(scan, places.into(), present).plan(), slots) }

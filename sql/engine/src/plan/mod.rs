@@ -24,7 +24,7 @@ pub(crate) use order::{FETCH_COST, KEY_COST, OPEN_COST};
 pub(crate) use point::Point;
 pub(crate) use search::{Probe, Search, Term};
 
-use crate::{Order, Table, deeper, function::Callee};
+use crate::{Order, RowLock, Table, deeper, function::Callee};
 
 /// The assumed rows of a function or a recursion, and of a group.
 const COMPUTED_ROWS: f64 = 1000.0;
@@ -72,6 +72,8 @@ pub(crate) enum Node {
     Sort(Plan, Vec<Order>),
     /// Keeps the first row for each value of these columns.
     Distinct(Plan, Arc<[usize]>),
+    /// Locks the rows of tables that its input has the ids of. It drops the rows that it skips.
+    Lock(Plan, Locking),
     Limit(Plan, Limit),
     Append(Plan, Plan),
     /// Keeps the rows of the first input that match a row of the second, one for one.
@@ -190,6 +192,21 @@ pub(crate) struct Limit {
 }
 
 #[derive(Debug)]
+pub(crate) struct Locking {
+    pub targets: Vec<LockTarget>,
+    /// How many rows beyond a limit it reads at first, because some may be skipped.
+    pub spare_rows: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct LockTarget {
+    pub table: Arc<Table>,
+    /// The column of the input that has the table's ids.
+    pub column: usize,
+    pub lock: RowLock,
+}
+
+#[derive(Debug)]
 pub(crate) struct Recursive {
     pub anchor: Plan,
     /// Runs on a row whose one slot is the working table.
@@ -221,6 +238,8 @@ impl Node {
                 let count = limit.count.as_ref().and_then(|count| count.as_constant()?.as_int().ok());
                 count.map_or(input.rows, |count| input.rows.min(count as f64))
             }
+            // Few rows are locked at once, and the rest of the statement should look up only theirs.
+            Node::Lock(input, _) => input.rows.min(GROUP_ROWS),
             Node::Append(first, second) => first.rows + second.rows,
             Node::Nested(input, _)
             | Node::Place(input, ..)

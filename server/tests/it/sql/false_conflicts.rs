@@ -1,0 +1,169 @@
+//! Blocks that an application writes without a retry loop, and that must not fail with 40001.
+
+use super::client::Client;
+use super::fixture::{ACCOUNTS, SqlServer};
+use crate::app::{create_key, first_key};
+use std::sync::Barrier;
+use std::thread::scope;
+
+const BLOG: &str =
+    "CREATE TABLE posts (id int PRIMARY KEY, views int NOT NULL DEFAULT 0, comments int NOT NULL DEFAULT 0);
+    CREATE TABLE comments (id serial PRIMARY KEY, post_id int NOT NULL REFERENCES posts, body text);
+    CREATE TABLE jobs (id int PRIMARY KEY, taker int);
+    INSERT INTO posts (id) SELECT generate_series(0, 3);
+    INSERT INTO comments (post_id, body) VALUES (1, 'first');
+    INSERT INTO jobs SELECT generate_series(1, 100)";
+const VIEW: &str = "UPDATE posts SET views = views + 1";
+const CLIENTS: usize = 4;
+
+/// Runs a block in several sessions at once, each after its first statement. `$` is the number of the session.
+fn run_together(server: &SqlServer, rounds: usize, block: &[&str]) {
+    let barrier = Barrier::new(CLIENTS);
+    let client = |number: usize, mut session: Client| {
+        let mut codes = Vec::new();
+        for _ in 0..rounds {
+            // Each has its snapshot before any commits.
+            codes.push(session.query("BEGIN; SELECT 1").code());
+            barrier.wait();
+            codes.extend(block.iter().map(|text| session.query(&text.replace('$', &number.to_string())).code()));
+            codes.push(session.query("COMMIT").code());
+        }
+        codes.concat()
+    };
+    let sessions = Vec::from_iter((0..CLIENTS).map(|_| server.session("")));
+    scope(|scope| {
+        let client = &client;
+        let clients =
+            sessions.into_iter().enumerate().map(|(number, session)| scope.spawn(move || client(number, session)));
+        for each in Vec::from_iter(clients) {
+            assert_eq!(each.join().unwrap(), "", "{block:?}");
+        }
+    });
+}
+
+fn run_usual_blocks(rounds: usize) {
+    let server = SqlServer::start();
+    let mut session = server.session(BLOG);
+    let comment = "INSERT INTO comments (post_id, body) VALUES (1, 'text')";
+    let take = "UPDATE jobs SET taker = $ WHERE id = (SELECT id FROM jobs WHERE taker IS NULL ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)";
+    for block in [
+        &["SELECT * FROM posts WHERE id = $", "UPDATE posts SET views = views + 1 WHERE id = $"][..],
+        &[comment],
+        &[comment, "UPDATE posts SET comments = comments + 1 WHERE id = 1"],
+        &["SELECT * FROM posts WHERE id = 1 FOR UPDATE", "UPDATE posts SET views = views + 1 WHERE id = 1"],
+        &[take],
+    ] {
+        run_together(&server, rounds, block);
+    }
+    let totals =
+        "SELECT sum(views), sum(comments), (SELECT count(*) FROM comments), (SELECT count(taker) FROM jobs) FROM posts";
+    let blocks = CLIENTS * rounds;
+    assert_eq!(session.rows(totals), format!("{}|{blocks}|{}|{blocks}", 2 * blocks, 2 * blocks + 1));
+}
+
+#[test]
+fn counters_locks_and_queues_need_no_retry() {
+    run_usual_blocks(4);
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_counters_locks_and_queues_need_no_retry() {
+    run_usual_blocks(25);
+}
+
+#[test]
+fn a_foreign_key_does_not_depend_on_the_other_columns_of_its_row() {
+    let server = SqlServer::start();
+    let (mut block, mut other) = (server.session(BLOG), server.session(""));
+    for text in [
+        "INSERT INTO comments (post_id) VALUES (1) RETURNING *",
+        "INSERT INTO comments (id, post_id) VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET body = 'again'",
+        "SELECT * FROM comments WHERE id = 1; UPDATE comments SET body = 'edited' WHERE id = 1",
+        "UPDATE comments SET post_id = 2 WHERE id = 1",
+        "SELECT count(*) FROM comments WHERE post_id = 2; DELETE FROM comments WHERE post_id = 1",
+    ] {
+        block.run(&format!("BEGIN; {text}"));
+        other.run(VIEW);
+        assert_eq!(block.query("COMMIT").code(), "", "{text}");
+    }
+    block.run(
+        "BEGIN; SELECT views FROM posts JOIN comments ON post_id = posts.id; INSERT INTO comments (post_id) VALUES (2)",
+    );
+    other.run(VIEW);
+    block.fails("COMMIT", "40001");
+}
+
+#[test]
+fn a_foreign_key_depends_on_the_existence_and_the_key_of_its_row() {
+    let schema =
+        "type Topic @collection { id: ID! views: Int } type Reply @collection { id: ID! topic: Topic! @relation }";
+    let server = SqlServer::with(schema, "");
+    let (mut block, mut other) = (server.session(BLOG), server.session(""));
+    let reply = format!(
+        "INSERT INTO replies (topic_id) VALUES ('{}')",
+        other.rows("INSERT INTO topics (views) VALUES (0) RETURNING id")
+    );
+    for (text, change, code) in [
+        ("INSERT INTO comments (post_id) VALUES (2)", "DELETE FROM posts WHERE id = 2", "40001"),
+        ("INSERT INTO comments (post_id) VALUES (3)", "UPDATE posts SET id = 9 WHERE id = 3", "40001"),
+        (&reply, "UPDATE topics SET views = 1", ""),
+        (&reply, "DELETE FROM replies; DELETE FROM topics", "40001"),
+    ] {
+        block.run(&format!("BEGIN; {text}"));
+        other.run(change);
+        assert_eq!(block.query("COMMIT").code(), code, "{change}");
+    }
+}
+
+#[test]
+fn ddl_aborts_only_the_blocks_that_have_used_its_table() {
+    let server = SqlServer::start();
+    let (mut block, mut other) = (server.session(BLOG), server.session(ACCOUNTS));
+    let comment = "INSERT INTO comments (post_id) VALUES (1)";
+    for (text, ddl, code) in [
+        (comment, "CREATE TABLE tags (id int PRIMARY KEY)", ""),
+        (comment, "ALTER TABLE accounts ADD name text NOT NULL DEFAULT 'none'", ""),
+        (comment, "CREATE INDEX ON posts (views)", ""),
+        ("SELECT 1 FROM posts WHERE id = 1 FOR UPDATE", "DROP TABLE tags", ""),
+        (VIEW, "CREATE TABLE likes (post_id int REFERENCES posts)", ""),
+        (comment, "ALTER TABLE comments ADD CHECK (body IS NOT NULL OR id < 5)", "40001"),
+        ("INSERT INTO jobs VALUES (0, 7), (-1, 7)", "CREATE UNIQUE INDEX ON jobs (taker)", "40001"),
+        (
+            "DELETE FROM jobs WHERE id = 1",
+            "CREATE TABLE runs (job int REFERENCES jobs); INSERT INTO runs VALUES (1)",
+            "40001",
+        ),
+        ("INSERT INTO jobs SELECT 1000 + count(*) FROM pg_class", "DROP TABLE likes", "40001"),
+    ] {
+        block.run(&format!("BEGIN; {text}"));
+        other.run(ddl);
+        assert_eq!(block.query("COMMIT").code(), code, "{ddl}");
+    }
+    assert_eq!(other.rows("SELECT count(*) FROM comments WHERE post_id = 1"), "4");
+}
+
+#[test]
+fn a_role_goes_on_after_ddl_on_another_table() {
+    let server = SqlServer::with(
+        r#"type Note @collection @access(to: [READ, CREATE], role: "clerk") { id: ID! text: String }"#,
+        "",
+    );
+    let admin = first_key(&server);
+    let token = create_key(&server, "", Some(&admin), r#"name: "clerk", roles: ["clerk"]"#);
+    let mut clerk = server.sign_in("clerk", "main", &token).unwrap();
+    clerk.run("BEGIN; INSERT INTO notes (text) VALUES ('a')");
+    server.sign_in("admin", "main", &admin).unwrap().run(ACCOUNTS);
+    assert_eq!(clerk.rows("INSERT INTO notes (text) VALUES ('b'); COMMIT; SELECT count(*) FROM notes"), "2");
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn planted_bugs_are_detected() {
+    for (bug, test) in [
+        ("reference-not-in-read-set", "a_foreign_key_depends_on_the_existence_and_the_key_of_its_row"),
+        ("block-survives-its-tables-change", "ddl_aborts_only_the_blocks_that_have_used_its_table"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::false_conflicts::{test}"));
+    }
+}

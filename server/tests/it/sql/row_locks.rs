@@ -1,0 +1,302 @@
+//! Row locks: `FOR UPDATE` and its relatives, the turns of writers, and what happens when a lock is lost.
+
+use super::client::{Client, statement};
+use super::fixture::{ACCOUNTS, SqlServer, sql_address};
+use crate::app::{create_key, first_key};
+use crate::harness::Server;
+use crate::harness::cluster::{Cluster, Deployment, until};
+use serde_json::json;
+use std::thread::scope;
+
+const BALANCES: &str = "SELECT balance FROM accounts ORDER BY id";
+const LOCK_FIRST: &str = "BEGIN; SELECT balance FROM accounts WHERE id = 1 FOR UPDATE";
+const FREE: &str = "SELECT id FROM accounts ORDER BY id FOR UPDATE SKIP LOCKED";
+
+/// Waits until a gauge of the leader has this value.
+fn await_gauge(leader: &Server, name: &str, value: usize) {
+    let line = format!("vivarium_node_{name} {value}");
+    until(&line, || leader.get("/metrics", None).text().lines().any(|each| each == line).then_some(()));
+}
+
+/// Sends statements, and returns once they are the only ones that wait for a row.
+fn start_waiting(leader: &Server, session: &mut Client, text: &str) {
+    await_gauge(leader, "row_lock_waiters", 0);
+    session.start(text);
+    await_gauge(leader, "row_lock_waiters", 1);
+}
+
+#[test]
+fn a_waiter_goes_on_with_what_the_holder_has_committed() {
+    let server = SqlServer::start();
+    let (mut holder, mut waiter) = (server.session(ACCOUNTS), server.session(""));
+    for (text, rows) in [
+        ("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE", "101"),
+        ("SELECT balance FROM accounts WHERE id = 1 FOR SHARE", "102"),
+        ("BEGIN; UPDATE accounts SET balance = balance + 10 WHERE id = 1 RETURNING balance; COMMIT", "113"),
+        ("UPDATE accounts SET balance = balance + 10 WHERE id = 1 RETURNING balance", "124"),
+        (
+            "BEGIN; INSERT INTO accounts VALUES (4, 4), (1, 10) ON CONFLICT (id) \
+             DO UPDATE SET balance = accounts.balance + excluded.balance RETURNING balance; COMMIT",
+            "4 135",
+        ),
+        ("SELECT id FROM accounts WHERE balance IN (135, 100) ORDER BY id LIMIT 1 FOR NO KEY UPDATE", "2"),
+        (
+            "BEGIN; DECLARE c CURSOR FOR SELECT balance FROM accounts WHERE id = 1 FOR UPDATE; FETCH 1 FROM c; COMMIT",
+            "137",
+        ),
+        ("BEGIN; DELETE FROM accounts WHERE id = 1 RETURNING balance; COMMIT", "138"),
+    ] {
+        holder.run(LOCK_FIRST);
+        start_waiting(&server, &mut waiter, text);
+        holder.run("UPDATE accounts SET balance = balance + 1 WHERE id = 1; COMMIT");
+        let answer = waiter.answer();
+        assert_eq!((answer.code(), answer.rows()), (String::new(), rows.to_owned()), "{text}");
+    }
+    await_gauge(&server, "row_locks", 0);
+}
+
+#[test]
+fn a_lock_shows_the_other_rows_that_its_last_holder_has_written() {
+    let server = SqlServer::start();
+    let (mut holder, mut waiter) =
+        (server.session(ACCOUNTS), server.session("BEGIN; SELECT 1 FROM accounts WHERE id = 3"));
+    holder.run(&format!("{LOCK_FIRST}; UPDATE accounts SET balance = 7 WHERE id = 2; COMMIT"));
+    waiter.run("SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE");
+    assert_eq!(waiter.rows("SELECT balance FROM accounts WHERE id = 2"), "7");
+}
+
+#[test]
+fn a_block_does_not_move_past_a_change_of_what_it_has_read() {
+    let server = SqlServer::start();
+    let (mut other, mut block) = (server.session(ACCOUNTS), server.session(""));
+    assert_eq!(block.rows("BEGIN; SELECT balance FROM accounts WHERE id = 2"), "100");
+    other.run("UPDATE accounts SET balance = balance + 50 * (3 - 2 * id) WHERE id < 3");
+    block.fails("SELECT balance FROM accounts WHERE id = 1 FOR UPDATE", "40001");
+    assert_eq!(other.rows(FREE), "1 2 3", "a failed block has no locks");
+}
+
+#[test]
+fn nowait_skip_locked_timeouts_and_cancellation_end_a_wait() {
+    let server = SqlServer::start();
+    let (mut holder, mut other) = (server.session(ACCOUNTS), server.session(""));
+    holder.run(LOCK_FIRST);
+    assert!(other.fails("SELECT * FROM accounts FOR SHARE NOWAIT", "55P03").contains("\"accounts\""));
+    assert_eq!(other.rows(FREE), "2 3");
+    assert_eq!(other.rows("SELECT id FROM accounts ORDER BY id LIMIT 1 OFFSET 1 FOR UPDATE SKIP LOCKED"), "3");
+    assert_eq!(other.rows("SELECT balance FROM accounts WHERE id = 1"), "100", "a plain read never waits");
+    for text in ["UPDATE accounts SET balance = 0", "SELECT * FROM accounts FOR UPDATE", "BEGIN; DELETE FROM accounts"]
+    {
+        other.run("SET lock_timeout = 20");
+        other.fails(text, "55P03");
+        other.run("ROLLBACK; RESET lock_timeout");
+        start_waiting(&server, &mut other, text);
+        let waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
+        let mut observer = server.session("");
+        until("the wait is shown", || (observer.rows(waiting) == "1").then_some(()));
+        holder.cancel(&other.cancel_key);
+        assert_eq!(other.answer().code(), "57014");
+        other.run("ROLLBACK");
+    }
+    drop(holder);
+    assert_eq!(other.rows(&format!("{BALANCES} FOR UPDATE")), "100 100 100", "the end of a session frees its rows");
+}
+
+#[test]
+fn sharers_exclude_writers_and_each_other_only_when_they_write() {
+    let server = SqlServer::start();
+    let share = "BEGIN; SELECT 1 FROM accounts WHERE id = 1 FOR SHARE NOWAIT";
+    let mut other = server.session(ACCOUNTS);
+    let (mut first, mut second) = (server.session(share), server.session(share));
+    assert_eq!(other.rows(FREE), "2 3");
+    start_waiting(&server, &mut first, "UPDATE accounts SET balance = 1 WHERE id = 1; COMMIT");
+    second.fails("UPDATE accounts SET balance = 2 WHERE id = 1", "40P01");
+    assert_eq!(first.answer().code(), "");
+    assert_eq!(other.rows(BALANCES), "1 100 100");
+}
+
+#[test]
+fn a_deadlock_fails_one_block_and_the_other_commits() {
+    let server = SqlServer::start();
+    let mut first = server.session(&format!("{ACCOUNTS}; COMMIT; {LOCK_FIRST}"));
+    let mut second = server.session("SET lock_timeout = '5s'; BEGIN; SELECT 1 FROM accounts WHERE id = 2 FOR UPDATE");
+    start_waiting(&server, &mut first, "UPDATE accounts SET balance = 1 WHERE id = 2; COMMIT");
+    second.fails("UPDATE accounts SET balance = 2 WHERE id = 1", "40P01");
+    assert_eq!(first.answer().code(), "");
+    assert_eq!(second.rows(&format!("ROLLBACK; {BALANCES}")), "100 1 100");
+}
+
+#[test]
+fn a_rollback_to_a_savepoint_frees_the_later_locks() {
+    let server = SqlServer::start();
+    let (mut holder, mut other) = (server.session(ACCOUNTS), server.session(""));
+    holder.run("BEGIN; SELECT 1 FROM accounts WHERE id = 1 FOR SHARE; SAVEPOINT a");
+    holder.run("SELECT 1 FROM accounts WHERE id < 3 FOR UPDATE; SAVEPOINT b; SELECT 1 FROM accounts FOR UPDATE");
+    let shareable = "SELECT id FROM accounts ORDER BY id FOR SHARE SKIP LOCKED";
+    assert_eq!(other.rows(shareable), "");
+    holder.fails("SELECT 1 / 0", "22012");
+    assert_eq!(other.rows(shareable), "3");
+    holder.run("ROLLBACK TO a");
+    assert_eq!([other.rows(shareable), other.rows(FREE)], ["1 2 3", "2 3"]);
+    holder.run("ROLLBACK");
+
+    other.run(LOCK_FIRST);
+    holder.fails("BEGIN; SAVEPOINT a; SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE NOWAIT", "55P03");
+    other.run("UPDATE accounts SET balance = 1 WHERE id = 1; COMMIT");
+    holder.run("ROLLBACK TO a; UPDATE accounts SET balance = 2 WHERE id = 2; COMMIT");
+}
+
+#[test]
+fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
+    let server = SqlServer::start();
+    let mut holder = server.session(ACCOUNTS);
+    let mut other =
+        server.session("CREATE TABLE cards (id int PRIMARY KEY, account int); INSERT INTO cards VALUES (1, 2), (2, 2)");
+    let join = "SELECT 1 FROM accounts a JOIN cards c ON c.account = a.id";
+    for (text, accounts, cards) in [
+        (format!("{join} FOR UPDATE"), "1 3", ""),
+        (format!("{join} FOR UPDATE OF a"), "1 3", "1 2"),
+        (format!("{join} ORDER BY c.id LIMIT 1 FOR NO KEY UPDATE OF c, a SKIP LOCKED"), "1 3", "2"),
+        ("SELECT 1 FROM accounts a LEFT JOIN cards c ON c.account = a.id FOR SHARE OF a".to_owned(), "", "1 2"),
+        ("SELECT 1 FROM accounts ORDER BY -id LIMIT 2 FOR UPDATE".to_owned(), "1", "1 2"),
+        (
+            "SELECT 1 FROM (SELECT * FROM accounts ORDER BY id LIMIT 1) a, cards FOR UPDATE OF a".to_owned(),
+            "2 3",
+            "1 2",
+        ),
+        ("WITH a AS (SELECT id FROM accounts WHERE id = 3 FOR UPDATE) SELECT count(*) FROM a".to_owned(), "1 2", "1 2"),
+        ("SELECT 1 FROM cards WHERE account IN (SELECT id FROM accounts) FOR UPDATE".to_owned(), "1 2 3", ""),
+    ] {
+        holder.run(&format!("BEGIN; {text}"));
+        assert_eq!([other.rows(FREE), other.rows(&FREE.replace("accounts", "cards"))], [accounts, cards], "{text}");
+        holder.run("COMMIT");
+    }
+    for (text, code) in [
+        ("SELECT count(*) FROM accounts FOR UPDATE", "0A000"),
+        ("SELECT DISTINCT id FROM accounts FOR UPDATE", "0A000"),
+        ("SELECT row_number() OVER () FROM accounts FOR SHARE", "0A000"),
+        ("SELECT id FROM accounts UNION SELECT 1 FOR UPDATE", "0A000"),
+        ("SELECT 1 FROM accounts a LEFT JOIN cards c ON c.account = a.id FOR UPDATE", "0A000"),
+        ("SELECT 1 FROM (SELECT * FROM accounts) a FOR UPDATE", "0A000"),
+        ("SELECT 1 FROM accounts FOR KEY SHARE", "0A000"),
+        ("SELECT 1 FROM pg_class FOR UPDATE", "0A000"),
+        ("COPY (SELECT 1 FROM accounts FOR UPDATE) TO STDOUT", "0A000"),
+        ("SELECT 1 FROM accounts a FOR UPDATE OF accounts", "42P01"),
+        ("SELECT 1 FROM accounts FOR UPDATE OF public.accounts", "42601"),
+        ("BEGIN READ ONLY; SELECT 1 FROM accounts FOR SHARE", "25006"),
+    ] {
+        holder.fails(text, code);
+    }
+}
+
+#[test]
+fn skip_locked_finds_a_free_row_behind_many_locked_ones() {
+    let server = SqlServer::start();
+    let mut holder =
+        server.session("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs SELECT generate_series(1, 400)");
+    let mut taker = server.session("BEGIN");
+    holder.run("BEGIN; SELECT 1 FROM jobs WHERE id NOT IN (20, 350, 360) FOR UPDATE");
+    let take = statement(
+        "DELETE FROM jobs WHERE id IN (SELECT id FROM jobs ORDER BY id LIMIT $1 FOR UPDATE SKIP LOCKED)",
+        &[b"2"],
+    );
+    assert_eq!(taker.extended(&[take]).texts(b'C'), ["DELETE 2"]);
+    assert_eq!(server.session("").rows("SELECT id FROM jobs FOR UPDATE SKIP LOCKED"), "360");
+    holder.run("DELETE FROM jobs WHERE id = 1; COMMIT");
+    taker.run("COMMIT");
+}
+
+#[test]
+fn a_graphql_mutation_takes_its_turn_after_a_block() {
+    let server = SqlServer::with("type Counter @collection { id: ID! name: String! @unique count: Int! }", "");
+    let mut block = server.session(
+        "INSERT INTO counters (name, count) VALUES ('a', 0); COMMIT; BEGIN; SELECT 1 FROM counters FOR UPDATE",
+    );
+    let add = r#"mutation { updateCounter(by: { name: "a" }, increment: { count: 10 }) { counter { count } } }"#;
+    let answer = scope(|scope| {
+        let mutation = scope.spawn(|| server.data(add, json!({})));
+        await_gauge(&server, "row_lock_waiters", 1);
+        block.run("UPDATE counters SET count = 1; COMMIT");
+        mutation.join().unwrap()
+    });
+    assert_eq!(answer["updateCounter"]["counter"]["count"], 11);
+    await_gauge(&server, "row_locks", 0);
+}
+
+#[test]
+fn a_role_locks_only_the_rows_that_it_may_update() {
+    let schema = r#"type Account @collection @access(to: [READ], role: "reader") @access(to: [READ], role: "clerk")
+        @access(to: [UPDATE], role: "clerk", where: { balance: { lt: 2 } }) { id: ID! balance: Int! }"#;
+    let server = SqlServer::with(schema, "");
+    server.session("INSERT INTO accounts (balance) VALUES (1), (2)");
+    let admin = first_key(&server);
+    let [mut reader, mut clerk] = ["reader", "clerk"].map(|role| {
+        let token = create_key(&server, "", Some(&admin), &format!("name: {role:?}, roles: [{role:?}]"));
+        server.sign_in(role, "main", &token).unwrap()
+    });
+    reader.fails("SELECT 1 FROM accounts FOR SHARE", "42501");
+    assert_eq!(clerk.rows("BEGIN; SELECT balance FROM accounts FOR UPDATE; UPDATE accounts SET balance = 0"), "1");
+    let free = "SELECT balance FROM accounts FOR UPDATE SKIP LOCKED";
+    assert_eq!(server.sign_in("admin", "main", &admin).unwrap().rows(free), "2");
+}
+
+#[test]
+fn an_idle_block_loses_a_row_that_it_has_only_written() {
+    let server = SqlServer::start();
+    let (mut idle, mut other) = (server.session(ACCOUNTS), server.session(""));
+    idle.run("BEGIN; UPDATE accounts SET balance = 1 WHERE id = 1");
+    other.run("BEGIN; SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE; COMMIT");
+    assert!(idle.fails("COMMIT", "40001").contains("a row lock was lost"));
+}
+
+#[test]
+fn locks_exclude_across_nodes_and_end_with_their_leader() {
+    let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
+    deployment.arguments.extend(["--sql-listen", "127.0.0.1:0"].map(str::to_owned));
+    let cluster = Cluster::bootstrap(deployment);
+    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
+    connect(1).run(ACCOUNTS);
+    // On a busy machine the leader may change by itself, and the locks are then lost too early.
+    let (leader, [mut holder, _waiter]) = until("the leader stays", || {
+        let leader = cluster.leader(&[1, 2, 3]);
+        let [mut holder, mut waiter] = [leader % 3 + 1, (leader + 1) % 3 + 1].map(connect);
+        let term = || cluster.with(leader, |server| gauge_line(server, "vivarium_node_term "));
+        let before = term();
+        let locked = holder.query(&format!("UPDATE accounts SET balance = 0; COMMIT; {LOCK_FIRST}")).code();
+        let free = waiter.query(FREE).rows();
+        waiter.start("BEGIN; UPDATE accounts SET balance = 1 WHERE id = 2; SELECT balance FROM accounts WHERE id = 1 FOR UPDATE; COMMIT");
+        let has_waiter =
+            || cluster.with(leader, |server| gauge_line(server, "vivarium_node_row_lock_waiters ")).ends_with('1');
+        until("it waits", || (has_waiter() || term() != before).then_some(()));
+        let committed = holder.query("UPDATE accounts SET balance = 5 WHERE id = 1; COMMIT").code();
+        let answer = waiter.answer();
+        let relocked = holder.query(&format!("ROLLBACK; {LOCK_FIRST}")).code();
+        (term() == before).then(|| {
+            assert_eq!([locked, free, committed, answer.code(), answer.rows(), relocked], ["", "2 3", "", "", "5", ""]);
+            (leader, [holder, waiter])
+        })
+    });
+    cluster.take(leader).kill();
+    cluster.leader(&[leader % 3 + 1, (leader + 1) % 3 + 1]);
+    assert!(holder.fails("COMMIT", "40001").contains("a row lock was lost"), "although it has written nothing");
+}
+
+fn gauge_line(server: &Server, start: &str) -> String {
+    server.get("/metrics", None).text().lines().find(|line| line.starts_with(start)).unwrap().to_owned()
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn planted_bugs_are_detected() {
+    for (bug, test) in [
+        ("refresh-skips-validation", "a_block_does_not_move_past_a_change_of_what_it_has_read"),
+        ("lock-misses-change", "a_waiter_goes_on_with_what_the_holder_has_committed"),
+        ("lock-misses-guarded-writes", "a_lock_shows_the_other_rows_that_its_last_holder_has_written"),
+        ("row-lock-granted-twice", "nowait_skip_locked_timeouts_and_cancellation_end_a_wait"),
+        ("commit-ignores-row-locks", "nowait_skip_locked_timeouts_and_cancellation_end_a_wait"),
+        ("deadlock-is-not-detected", "a_deadlock_fails_one_block_and_the_other_commits"),
+        ("lock-ignores-update-rule", "a_role_locks_only_the_rows_that_it_may_update"),
+        ("lost-lock-commits", "an_idle_block_loses_a_row_that_it_has_only_written"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::row_locks::{test}"));
+    }
+}

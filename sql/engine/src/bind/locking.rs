@@ -1,0 +1,157 @@
+//! Binds `FOR UPDATE` and `FOR SHARE`: finds the tables that they apply to, and adds the ids of their rows as outputs.
+
+use std::sync::Arc;
+
+use sqlparser::ast;
+
+use super::{Binder, Typed};
+use crate::{
+    Error, LockStrength, LockWait, Result, RowLock, SqlState, deeper, identifier, object_name,
+    plan::{From, JoinKind, Leaf, LockTarget, Node},
+};
+
+/// The locking clauses of a `SELECT`, each with the name after its `OF`.
+#[derive(Clone, Default)]
+pub(super) struct LockClauses(Vec<(Option<String>, RowLock)>);
+
+/// A relation of `FROM`.
+struct Relation<'f> {
+    leaf: &'f mut Leaf,
+    fields: std::ops::Range<usize>,
+    /// An outer join may put nulls in its place.
+    is_nullable: bool,
+}
+
+impl LockClauses {
+    pub fn of(clauses: &[ast::LockClause]) -> Result<LockClauses> {
+        let clause = |clause: &ast::LockClause| {
+            let name = match clause.of.as_ref().map(object_name).transpose()?.as_deref() {
+                None => None,
+                Some([name]) => Some(name.clone()),
+                Some(_) => return Err(Error::syntax("FOR UPDATE must specify unqualified relation names")),
+            };
+            let strength = match clause.lock_type {
+                ast::LockType::Share => LockStrength::Share,
+                ast::LockType::Update => LockStrength::Update,
+            };
+            let wait = match clause.nonblock {
+                None => LockWait::Wait,
+                Some(ast::NonBlock::SkipLocked) => LockWait::Skip,
+                Some(ast::NonBlock::Nowait) => LockWait::Fail,
+            };
+            Ok((name, RowLock { strength, wait }))
+        };
+        clauses.iter().map(clause).collect::<Result<_>>().map(LockClauses)
+    }
+
+    /// Refuses the first of `features` that is present, if there is a clause.
+    pub fn refuse<const N: usize>(&self, features: [(bool, &str); N]) -> Result<()> {
+        match features.iter().find(|feature| feature.0 && !self.0.is_empty()) {
+            Some((_, feature)) => Err(Error::unsupported(format_args!("FOR UPDATE or FOR SHARE with {feature}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// A subquery in `FROM` with the clause that applies to it, if one does.
+    pub fn inherited(&self, subquery: &ast::Query, alias: Option<&ast::TableAlias>) -> Result<Option<ast::Query>> {
+        let name = alias.map(|alias| identifier(&alias.name));
+        let Some(lock) = self.lock_of(name.as_deref()).filter(|_| !matches!(*subquery.body, ast::SetExpr::Values(_)))
+        else {
+            return Ok(None);
+        };
+        // Otherwise it would also lock the rows that the query around it drops.
+        if subquery.limit_clause.is_none() && subquery.fetch.is_none() {
+            let error = Error::unsupported("FOR UPDATE or FOR SHARE of a subquery without LIMIT");
+            return Err(error.with_hint("Put the clause into the subquery, or name the other tables after OF."));
+        }
+        let lock_type = if lock.strength == LockStrength::Share { ast::LockType::Share } else { ast::LockType::Update };
+        let nonblock = match lock.wait {
+            LockWait::Wait => None,
+            LockWait::Skip => Some(ast::NonBlock::SkipLocked),
+            LockWait::Fail => Some(ast::NonBlock::Nowait),
+        };
+        let mut locking = deeper(|| subquery.clone());
+        locking.locks.push(ast::LockClause { lock_type, of: None, nonblock });
+        Ok(Some(locking))
+    }
+
+    /// As in PostgreSQL, the strongest of several clauses applies.
+    fn lock_of(&self, name: Option<&str>) -> Option<RowLock> {
+        let locks = self.0.iter().filter(|(of, _)| of.is_none() || of.as_deref() == name).map(|(_, lock)| *lock);
+        locks
+            .reduce(|one, other| RowLock { strength: one.strength.max(other.strength), wait: one.wait.max(other.wait) })
+    }
+
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|(name, _)| name.as_deref())
+    }
+}
+
+impl Binder<'_> {
+    /// Whether the statement has a locking clause, so far.
+    pub fn has_locks(&self) -> bool {
+        self.has_locks
+    }
+
+    /// The tables that the current `SELECT` locks. Their ids are appended to `outputs`.
+    pub(super) fn lock_targets(
+        &mut self,
+        from: &mut From,
+        outputs: &mut Vec<(String, Typed)>,
+    ) -> Result<Vec<LockTarget>> {
+        let clauses = std::mem::take(&mut self.scope().locks);
+        if clauses.0.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.has_locks = true;
+        let visible = self.scope().visible.iter().flat_map(|namespace| &namespace.relations);
+        let names = Vec::from_iter(visible.map(|named| (named.present, named.name.clone())));
+        for wanted in clauses.names() {
+            let Some((present, _)) = names.iter().find(|(_, name)| name == wanted) else {
+                let message = format!("relation \"{wanted}\" in FOR UPDATE clause not found in FROM clause");
+                return Err(Error::new(SqlState::UNDEFINED_TABLE, message));
+            };
+            clauses.refuse([(present.is_none(), "the name of a join after OF")])?;
+        }
+        let mut targets = Vec::new();
+        for Relation { leaf, fields, is_nullable } in relations(from) {
+            let name =
+                names.iter().find(|(present, _)| *present == Some(fields.end - 1)).map(|(_, name)| name.as_str());
+            let Some(lock) = clauses.lock_of(name) else { continue };
+            if matches!(leaf, Leaf::Computed(plan, _) if !is_subquery(plan)) {
+                clauses
+                    .refuse([(clauses.names().any(|of| Some(of) == name), "a function or a WITH query after OF")])?;
+                continue;
+            }
+            clauses.refuse([(is_nullable, "the nullable side of an outer join")])?;
+            let Leaf::Table(table) = leaf else { continue };
+            let Some(id) = self.source.row_id_column(table)? else { continue };
+            Arc::make_mut(table).skips_locked = lock.wait == LockWait::Skip;
+            targets.push(LockTarget { table: table.clone(), column: outputs.len(), lock });
+            outputs.push((String::new(), self.field(self.scopes.len() - 1, fields.start + id)?));
+        }
+        Ok(targets)
+    }
+}
+
+/// In the order in which they are joined.
+fn relations(from: &mut From) -> Vec<Relation<'_>> {
+    let mut pending = vec![(from, false)];
+    let mut relations = Vec::new();
+    while let Some((from, is_nullable)) = pending.pop() {
+        match from {
+            From::Leaf(leaf, fields) => relations.push(Relation { leaf, fields: fields.clone(), is_nullable }),
+            From::Inner(items, _) => pending.extend(items.iter_mut().rev().map(|item| (item, is_nullable))),
+            From::Outer(kind, sides, _) => {
+                let [left, right] = &mut **sides;
+                pending.extend([(right, true), (left, is_nullable || *kind == JoinKind::Full)]);
+            }
+        }
+    }
+    relations
+}
+
+/// Whether a computed relation is a subquery, which has got the clause itself, and not a function or a `WITH` query.
+fn is_subquery(relation: &Node) -> bool {
+    matches!(relation, Node::Nested(inner, _) if !matches!(**inner, Node::Common(_)))
+}

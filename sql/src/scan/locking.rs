@@ -1,0 +1,99 @@
+//! The row locks of a statement, and the reads that it does not depend on.
+//!
+//! Invariant: a statement that has locked a row which it may not see as it is now fails here, and its session repeats it.
+
+use super::{TableSource, document_id};
+use crate::session::sqlstate::{of_abort, row_is_locked};
+use crate::tables::Table;
+use std::collections::BTreeMap;
+use vivarium_consensus::{Error as NodeError, LockFailure};
+use vivarium_schema::TransactionError;
+use vivarium_schema::catalog::AccessOperation;
+use vivarium_schema::interactive::{Interactive, LockMark, LockMode, LockPolicy};
+use vivarium_sql_engine::{LockStrength, LockWait, Result, RowLock, Value};
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// For some collections, the fields of their keys that a read uses.
+pub(crate) type UsedKeys = BTreeMap<CollectionId, Vec<FieldId>>;
+
+impl TableSource {
+    /// See [`vivarium_sql_engine::DataSource::lock_rows`].
+    pub(super) fn lock(&self, table: &Table, ids: &[Value], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
+        let id = |id| document_id(table.collection, id).expect("a row of a collection has its id");
+        let ids = Vec::from_iter(ids.iter().map(id));
+        let mode = if lock.strength == LockStrength::Share { LockMode::Shared } else { LockMode::Exclusive };
+        let policy = match lock.wait {
+            LockWait::Wait => LockPolicy::Wait,
+            LockWait::Skip => LockPolicy::Skip(wanted),
+            LockWait::Fail => LockPolicy::NoWait,
+        };
+        self.wait_for_locks(table, async |open| open.lock_rows(table.collection, &ids, (mode, policy)).await)
+    }
+
+    /// Lets a block wait for its turn to update or delete rows, before it computes their new values.
+    pub fn lock_for_write(&self, table: &Table, operation: AccessOperation, ids: Vec<DocumentId>) -> Result<()> {
+        if ids.is_empty() || !self.with(|open| Ok(open.references().is_in_block))? {
+            return Ok(());
+        }
+        self.wait_for_locks(table, async |open| open.lock_for_write((table.collection, operation), ids).await)
+    }
+
+    /// Releases the row locks after `kept`, and returns when others can have them.
+    pub fn unlock_rows(&self, kept: LockMark) {
+        // A transaction that has ended has no locks.
+        let _has_ended = self.with(|open| {
+            if open.has_locked_since(kept) {
+                self.context.port.handle.block_on(open.unlock_rows(kept));
+            }
+            Ok(())
+        });
+    }
+
+    /// Makes a read that uses nothing but these keys of the records that it fetches from their collections.
+    pub fn reading_keys<T>(&self, used: &UsedKeys, read: impl FnOnce() -> Result<T>) -> Result<T> {
+        if used.is_empty() {
+            return read();
+        }
+        let Some(mark) = self.with(|open| Ok(open.mark_reads()))? else { return read() };
+        let result = read().inspect_err(|_| self.change(|open| open.keep_reads(mark)))?;
+        self.wait(async |open| open.narrow_reads(mark, used).await).map(|()| result)
+    }
+
+    /// Reads candidates for `SKIP LOCKED`. The transaction depends only on those that it then locks.
+    pub(super) fn reading_candidates<T>(&self, read: impl FnOnce() -> T) -> Result<T> {
+        let mark = self.with(|open| Ok(open.mark_reads()))?;
+        let result = read();
+        mark.into_iter().for_each(|mark| self.change(|open| open.forget_reads(mark)));
+        Ok(result)
+    }
+
+    /// The keys through which a filter on these columns finds rows, if it can read nothing else of their records.
+    pub(super) fn keys_of(&self, table: &Table, columns: &[usize]) -> Result<UsedKeys> {
+        let mut used = UsedKeys::new();
+        let steps = columns.iter().flat_map(|at| &table.columns[*at].steps);
+        for step in steps.filter(|step| step.collection != table.collection) {
+            used.entry(step.collection).or_default().push(step.field);
+        }
+        if !used.is_empty() && !self.with(|open| Ok(open.scans_plainly(table.collection)))? {
+            used.clear();
+        }
+        Ok(used)
+    }
+
+    fn wait_for_locks<T>(
+        &self,
+        table: &Table,
+        call: impl AsyncFnOnce(&mut Interactive) -> Result<T, TransactionError>,
+    ) -> Result<T> {
+        let locked = self.with(|open| {
+            open.postpone(self.context.deadline());
+            open.limit_lock_waits(self.context.lock_timeout());
+            match self.context.wait_in_queue(call(open))? {
+                Ok(_) if open.is_behind_locks() => Err(of_abort(NodeError::Conflict.into())),
+                Err(TransactionError::Consensus(NodeError::Lock(LockFailure::Busy))) => Err(row_is_locked(&table.name)),
+                locked => locked.map_err(of_abort),
+            }
+        })?;
+        self.context.check().map(|()| locked)
+    }
+}
