@@ -74,11 +74,13 @@ def scale(run: Run) -> None:
         fill(nodes[0], authors, POSTS_EACH)
     idle_shares: list[float] = []
 
-    def measure(requests: list[str], used: Mapping[str, list[Node]] = clusters) -> dict[str, list[Slice]]:
-        loads = {
-            side: Rationed(Http(used[side], requests, CONNECTIONS_EACH * len(nodes)), nodes, idle_shares)
-            for side, nodes in clusters.items()
-        }
+    def measure(
+        requests: list[str], used: Mapping[str, list[Node]] = clusters, *, is_keyed: bool = False
+    ) -> dict[str, list[Slice]]:
+        loads = {}
+        for side, nodes in clusters.items():
+            load = Http(used[side], requests, CONNECTIONS_EACH * len(nodes), is_keyed=is_keyed)
+            loads[side] = Rationed(load, nodes, idle_shares)
         return run.measure(loads, stretch=2)
 
     reads = {
@@ -92,6 +94,8 @@ def scale(run: Run) -> None:
         run.report(f"6 nodes: {case}", Unit.RATE, slices, {THREE_NODES: 1.8})
     writes = creates(authors)
     run.report("6 nodes: creates", Unit.RATE, measure(writes), {THREE_NODES: 1.7})
+    keyed = measure(writes, is_keyed=True)
+    run.report("6 nodes: creates with an idempotency key", Unit.RATE, keyed, {THREE_NODES: None})
     spared = {side: nodes if side == THREE_NODES else _followers(nodes) for side, nodes in clusters.items()}
     run.report("6 nodes: creates, no client at the leader", Unit.RATE, measure(writes, spared), {THREE_NODES: 1.7})
     run.notes.append(

@@ -7,7 +7,7 @@ ffi.cdef("typedef struct { long seconds, nanoseconds; } timespec; int clock_gett
 local CLOCK_MONOTONIC, PLACEHOLDER = 1, "#########"
 local time = ffi.new("timespec")
 local heads, tails = {}, {}
-local busy, seconds, requests_min, first_number, random_max, offset, began
+local busy, seconds, requests_min, first_number, random_max, is_keyed, offset, began
 -- wrk asks for one request only to check its syntax.
 local sent, answered = -1, 0
 
@@ -24,6 +24,7 @@ end
 function init(arguments)
   busy, seconds, requests_min = tonumber(arguments[1]), tonumber(arguments[2]), tonumber(arguments[3])
   first_number, random_max = tonumber(arguments[4]), tonumber(arguments[5])
+  is_keyed = arguments[6] == "True"
   math.randomseed(first_number)
   wrk.headers["Content-Type"] = "application/json"
   for body in io.lines() do
@@ -46,9 +47,11 @@ function request()
   end
   sent = sent + 1
   local nth = (offset + sent) % #heads + 1
-  if not tails[nth] then return heads[nth] end
+  local head = heads[nth]
+  if is_keyed then head = head:gsub("\r\n", "\r\nIdempotency-Key: " .. (first_number + sent) .. "\r\n", 1) end
+  if not tails[nth] then return head end
   local number = random_max > 0 and math.random(random_max) or first_number + sent
-  return heads[nth] .. string.format("%9d", number) .. tails[nth]
+  return head .. string.format("%9d", number) .. tails[nth]
 end
 
 function response(status, _, body)

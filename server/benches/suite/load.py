@@ -52,6 +52,8 @@ class Http:
     # If set, NUMBER is drawn from 1 to this. Otherwise no number is sent twice.
     random_max: int = 0
     token: str = ""
+    # Whether each request has a new idempotency key, as the mutations of the client libraries do.
+    is_keyed: bool = False
 
     def warm_up(self) -> None:
         """Every server gets every body twice, since a cache may admit only what is read again."""
@@ -71,7 +73,7 @@ class Http:
                 *(["-H", f"Authorization: Bearer {self.token}"] if self.token else []),
             ]
             url = f"http://127.0.0.1:{self.servers[nth].port}{self.path}"
-            arguments = [connections, seconds, requests_min, next(FIRST_NUMBERS), self.random_max]
+            arguments = [connections, seconds, requests_min, next(FIRST_NUMBERS), self.random_max, self.is_keyed]
             printed = output("wrk", *options, url, "--", *arguments, stdin=lines)
             [(answers, elapsed)] = re.findall(r"^(\d+) (\S+)$", printed, re.MULTILINE)
             return int(answers), float(elapsed)
