@@ -11,7 +11,7 @@ use super::wire::Client;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use vivarium_simtests::workload::ledger::{self, ERA_NUMBERS, Extra};
+use vivarium_simtests::workload::ledger::{self, Approach, ERA_NUMBERS, Extra, Visit};
 use vivarium_simtests::workload::task::{ENTRIES, Part, Task, reads_first};
 use vivarium_simtests::workload::{Action, Reply};
 
@@ -38,10 +38,8 @@ enum Failure {
 
 /// True if an action is a block of SQL. All others go over HTTP.
 pub fn is_block(action: &Action) -> bool {
-    matches!(
-        action,
-        Action::Task(Task::Transact { .. }) | Action::Ledger(ledger::Task::Bill { .. } | ledger::Task::Lock { .. })
-    )
+    matches!(action, Action::Task(Task::Transact { .. }))
+        || matches!(action, Action::Ledger(task) if *task != ledger::Task::Read)
 }
 
 /// Runs a block, and again after each conflict while there is `patience`.
@@ -55,8 +53,8 @@ pub fn ask(endpoint: &Endpoint, action: &Action, key: Option<&str>, patience: Du
             Err(Failure::NoResponse(reason)) => return Err(CallError::NoResponse(reason)),
         };
         match state.as_str() {
-            "40001" if Instant::now() < deadline => pause(RETRY_PAUSE),
-            "40001" => return Ok(refusal("TRANSACTION_CONFLICT", message)),
+            "40001" | "40P01" if Instant::now() < deadline => pause(RETRY_PAUSE),
+            "40001" | "40P01" => return Ok(refusal("TRANSACTION_CONFLICT", message)),
             "53100" => return Ok(refusal("DISK_FULL", message)),
             "XX000" => return Ok(refusal("INTERNAL_SERVER_ERROR", message)),
             // The connection, the node's resources, or an interruption.
@@ -82,6 +80,10 @@ fn attempt(endpoint: &Endpoint, action: &Action, key: Option<&str>, patience: Du
             let mode = if *is_shared { "_shared" } else { "" };
             session.take_turns(*lock, mode, Duration::from_millis(*pause_ms))?
         }
+        Action::Ledger(ledger::Task::Visit(visit)) if visit.approach == Approach::Watch => {
+            session.watch(visit, &mut Session::open(endpoint, patience)?)?
+        }
+        Action::Ledger(ledger::Task::Visit(visit)) => session.visit(visit)?,
         _ => unreachable!("{action:?} is no block"),
     };
     Ok(Reply { data, errors: Vec::new(), version: None })
@@ -209,6 +211,44 @@ impl Session {
              SELECT {stamp}, {stamp}, count(*), '{payer}', '{payer}' FROM eras"
         ))?;
         self.run(&format!("INSERT INTO payers (name) VALUES ('{payer}') ON CONFLICT DO NOTHING")).map(drop)
+    }
+
+    /// The count of a slot; `None` if it does not exist, or is skipped.
+    fn count(&mut self, slot: u64, lock: &str) -> Result<Option<i64>, Failure> {
+        Ok(self.run(&format!("SELECT count FROM slots WHERE number = {slot} {lock}"))?.parse().ok())
+    }
+
+    fn visit(&mut self, &Visit { stamp, slot, other, approach, pause_ms }: &Visit) -> Result<Value, Failure> {
+        self.run("BEGIN; SAVEPOINT first")?;
+        let lock = if matches!(approach, Approach::Both | Approach::Released) { "FOR UPDATE" } else { "" };
+        let seen = self.count(other, lock)?.unwrap_or(0);
+        if approach == Approach::Released {
+            self.run("ROLLBACK TO first")?;
+        }
+        let read = match approach {
+            Approach::Write => None,
+            Approach::Unlocked => self.count(slot, "")?,
+            Approach::Skip => self.count(slot, "FOR UPDATE SKIP LOCKED")?,
+            _ => self.count(slot, "FOR UPDATE")?,
+        };
+        pause(Duration::from_millis(pause_ms));
+        let sum = read.map_or("slots.count + 1".to_owned(), |count| (count + 1).to_string());
+        let count = self.run(&format!(
+            "INSERT INTO slots (number, count) VALUES ({slot}, 1) ON CONFLICT (number) DO UPDATE SET count = {sum} RETURNING count"
+        ))?;
+        self.run(&format!(
+            "INSERT INTO slot_visits (stamp, slot, count, other, seen) VALUES ({stamp}, {slot}, {count}, {other}, {seen})"
+        ))?;
+        self.run("COMMIT").map(|_| json!({ "visited": true }))
+    }
+
+    /// Lets another session read a slot while this one has locked it.
+    fn watch(&mut self, visit: &Visit, other: &mut Session) -> Result<Value, Failure> {
+        self.run("BEGIN")?;
+        let locked = self.count(visit.slot, "FOR SHARE")?;
+        pause(Duration::from_millis(visit.pause_ms));
+        let later = other.count(visit.slot, "")?;
+        self.run("COMMIT").map(|_| json!({ "locked": locked, "later": later }))
     }
 
     /// Commits two turns under a lock. A holder that is evicted loses its session, and so gives no answer.

@@ -1,5 +1,6 @@
 //! The checker of the workload `ledger`. In every read, holders of a lock took their turns one after the other, numbers
-//! belong to the era that their block saw, references lead to their payers, and all invoices fit the schema.
+//! belong to the era that their block saw, references lead to their payers, and all invoices fit the schema. Visits
+//! have seen the counts of the moment of their commit, and no slot has changed while it was locked.
 
 use super::Violation;
 use crate::answer;
@@ -30,7 +31,10 @@ pub fn check(history: &History) -> Result<(), Violation> {
             }
             Task::Lock { .. } if data["evicted"] == true => check_eviction(history, call),
             Task::Read => check_read(history, call, data),
-            Task::Bill { .. } | Task::Lock { .. } => Ok(()),
+            Task::Visit(_) if !data["locked"].is_null() && data["locked"] != data["later"] => {
+                Err(("changed-while-locked", format!("{task:?} was answered {data}")))
+            }
+            Task::Bill { .. } | Task::Lock { .. } | Task::Visit(_) => Ok(()),
         };
         checked.map_err(|(class, detail)| Violation::new("ledger", class, detail).about([call]))?;
     }
@@ -109,7 +113,39 @@ fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Findin
             return Err(("not-atomic", format!("{task:?} was answered {data}, and a later read says otherwise")));
         }
     }
+    let visits = nodes("slotVisits")?;
+    for (call, task, data) in answered(history) {
+        let is_earlier = call.ended.is_some_and(|ended| ended.order < read.begun.order);
+        if let Task::Visit(visit) = task
+            && is_earlier
+            && data["visited"] == true
+            && !visits.iter().any(|each| each["stamp"] == visit.stamp)
+        {
+            return Err(("lost-visit", format!("{task:?} was committed, and a later read lacks it")));
+        }
+    }
+    check_visits(visits, nodes("slots")?)?;
     check_turns(nodes("turns")?)
+}
+
+/// In the order of their commits, the visits explain each other and the slots.
+fn check_visits(visits: &[Value], slots: &[Value]) -> Result<(), Finding> {
+    let mut visits: Vec<&Value> = visits.iter().collect();
+    visits.sort_by_key(|visit| integer(&visit["_meta"]["version"]));
+    let mut counts: BTreeMap<Option<i64>, i64> = BTreeMap::new();
+    for visit in visits {
+        let count = |name: &str| counts.get(&integer(&visit[name])).copied().unwrap_or(0);
+        let (own, other) = (count("slot") + 1, count("other"));
+        if visit["count"] != own || visit["seen"] != other {
+            return Err(("stale-visit", format!("{visit} should have counted {own} and seen {other}")));
+        }
+        counts.insert(integer(&visit["slot"]), own);
+    }
+    let stored = slots.iter().map(|slot| (integer(&slot["number"]), integer(&slot["count"]).unwrap_or(0)));
+    if BTreeMap::from_iter(stored) != counts || slots.len() != counts.len() {
+        return Err(("wrong-slots", format!("the visits have counted {counts:?}, but the slots are {slots:?}")));
+    }
+    Ok(())
 }
 
 fn check_invoice(invoice: &Value) -> Result<(), Finding> {
@@ -152,6 +188,19 @@ fn integer(value: &Value) -> Option<i64> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn a_visit_must_have_seen_the_visits_before_it() {
+        let class = |seen: u64, count: u64| {
+            let visits = [
+                json!({ "slot": 0, "count": 1, "other": 1, "seen": 0, "_meta": { "version": 1 } }),
+                json!({ "slot": 1, "count": 1, "other": 0, "seen": seen, "_meta": { "version": 2 } }),
+            ];
+            let slots = [json!({ "number": 0, "count": 1 }), json!({ "number": 1, "count": count })];
+            check_visits(&visits, &slots).err().map(|(class, _)| class)
+        };
+        assert_eq!([class(1, 1), class(0, 1), class(1, 2)], [None, Some("stale-visit"), Some("wrong-slots")]);
+    }
 
     #[test]
     fn only_holders_that_share_a_lock_may_interleave() {

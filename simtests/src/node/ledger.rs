@@ -31,6 +31,7 @@ pub(super) async fn run(database: &Database, task: Task, client: &oneshot::Sende
             let lock = AdvisoryLock { key: lock.cast_signed(), is_pair: false, is_shared };
             take_turns(database, lock, Duration::from_millis(pause_ms), deadline).await
         }
+        Task::Visit(visit) => Box::pin(super::visits::run(database, visit, client, deadline)).await,
         Task::Read => unreachable!("it is a GraphQL operation"),
     };
     result.map_or_else(failed, |data| Reply { data, errors: Vec::new(), version: None })

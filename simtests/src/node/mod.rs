@@ -14,6 +14,7 @@ mod schema_edit;
 mod shards;
 mod shop;
 mod sign_in;
+mod visits;
 
 pub use encryption::{MASTER_KEYS, master_keys};
 pub use handle::{AdminResult, NodeHandle};

@@ -1,4 +1,4 @@
-//! The workload `ledger`: blocks with advisory locks, deferred references, restarts of a sequence and DDL over records.
+//! The workload `ledger`: blocks with advisory locks, row locks, deferred references, restarts of a sequence and DDL.
 //!
 //! Each block leaves records that say what it has seen, so a repeated one needs no special handling.
 
@@ -12,11 +12,16 @@ pub const ERA_NUMBERS: i64 = 1_000_000;
 /// Sizes of the pools: small, for contention.
 const PAYERS: u64 = 12;
 const LOCKS: u64 = 2;
+const SLOTS: u64 = 3;
 /// Each client begins with so many locks. Later, a block that stays open nearly always conflicts with a migration.
 const OPENING_STEPS: u64 = 4;
+/// So many visits follow them, so that the clients meet at the slots.
+const OPENING_VISITS: u64 = 4;
 /// A page holds all that a run creates.
 const READ: &str = "query { \
     invoices(first: 1000) { totalCount nodes { stamp amount total dueTotal number era payerName payer { name } } } \
+    slots { totalCount nodes { number count } } \
+    slotVisits(first: 1000) { totalCount nodes { stamp slot count other seen _meta { version } } } \
     turns(first: 1000) { totalCount nodes { lock holder isShared _meta { version } } } }";
 
 /// One step.
@@ -42,8 +47,46 @@ pub enum Task {
         /// The time between the turns.
         pause_ms: u64,
     },
-    /// Reads all invoices and turns.
+    /// One block with row locks.
+    Visit(Visit),
+    /// Reads all invoices, slots, visits and turns.
     Read,
+}
+
+/// A block that reads the count of one slot, adds one to that of another, and records both. `data` has `visited`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Visit {
+    /// Identifies the step.
+    pub stamp: u64,
+    /// The slot that it counts up, or creates.
+    pub slot: u64,
+    /// The slot that it reads first.
+    pub other: u64,
+    /// How it locks them.
+    pub approach: Approach,
+    /// How long it has its own slot.
+    pub pause_ms: u64,
+}
+
+/// How a visit locks its slots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Approach {
+    /// Not at all, so its commit meets the locks of others.
+    Unlocked,
+    /// Its own slot, by writing it.
+    Write,
+    /// Its own slot, with `FOR UPDATE`.
+    Lock,
+    /// The same, with `SKIP LOCKED`.
+    Skip,
+    /// Both slots, which may deadlock.
+    Both,
+    /// Both slots, and it releases the other one by a rollback to a savepoint.
+    Released,
+    /// It shares its own slot, and writes nothing. `data` has the count when it was `locked`, and that which another
+    /// transaction has read `later`, before this one ended.
+    Watch,
 }
 
 /// What a block does besides creating its invoice.
@@ -74,6 +117,7 @@ impl Task {
     pub(super) fn kind(self) -> String {
         match self {
             Task::Bill { with, .. } => format!("Bill {with:?}"),
+            Task::Visit(visit) => format!("Visit {:?}", visit.approach),
             _ => super::action::word(&self),
         }
     }
@@ -88,6 +132,9 @@ impl Task {
 pub(super) fn draw(stamp: u64, number: u64, rng: &mut Rng) -> Task {
     if number <= OPENING_STEPS {
         return Task::Lock { lock: rng.below(LOCKS), is_shared: rng.chance(1, 4), pause_ms: rng.between(16, 256) };
+    }
+    if number <= OPENING_STEPS + OPENING_VISITS || rng.chance(1, 6) {
+        return Task::Visit(draw_visit(stamp, rng));
     }
     let with = match rng.below(24) {
         0 | 1 => return Task::Read,
@@ -105,4 +152,15 @@ pub(super) fn draw(stamp: u64, number: u64, rng: &mut Rng) -> Task {
         _ => Extra::Nothing,
     };
     Task::Bill { stamp, payer: rng.below(PAYERS), with }
+}
+
+fn draw_visit(stamp: u64, rng: &mut Rng) -> Visit {
+    use Approach::{Both, Lock, Released, Skip, Unlocked, Watch, Write};
+    let approaches = [Unlocked, Unlocked, Write, Write, Lock, Lock, Skip, Both, Both, Released, Watch, Watch];
+    let approach = approaches[rng.below(approaches.len() as u64) as usize];
+    let slot = rng.below(SLOTS);
+    let other = (slot + 1 + rng.below(SLOTS - 1)) % SLOTS;
+    // A long pause spans a renewal, or an election.
+    let pause_ms = if approach == Watch && rng.chance(1, 12) { 2500 } else { rng.spread(1, 32) };
+    Visit { stamp, slot, other, approach, pause_ms }
 }
