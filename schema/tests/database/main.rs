@@ -6,6 +6,7 @@ mod access;
 mod api;
 mod auth;
 mod background;
+mod derived;
 mod encryption;
 mod examples;
 mod expiry;

@@ -14,6 +14,7 @@ mod cluster;
 mod column_files;
 mod compaction;
 mod crash;
+mod derived;
 mod dev;
 mod encryption;
 mod files;

@@ -129,7 +129,7 @@ impl Quantifier {
         }
     }
 
-    fn on_relation<R: Record>(&self, targets: &[R]) -> bool {
+    pub(crate) fn on_relation<R: Record>(&self, targets: &[R]) -> bool {
         match self {
             Quantifier::Some(filter) => targets.iter().any(|target| filter.matches(*target)),
             Quantifier::Every(filter) => targets.iter().all(|target| filter.matches(*target)),

@@ -110,7 +110,7 @@ impl GroupOrder {
 }
 
 impl Having {
-    fn evaluate<R: Record>(&self, records: &[R]) -> Truth {
+    pub(crate) fn evaluate<R: Record>(&self, records: &[R]) -> Truth {
         match self {
             Having::And(parts) => and(parts.iter().map(|part| part.evaluate(records))),
             Having::Or(parts) => or(parts.iter().map(|part| part.evaluate(records))),

@@ -6,6 +6,7 @@
 
 pub mod aggregate;
 mod decimal;
+pub mod derived;
 pub mod distance;
 pub mod encrypted;
 pub mod filter;

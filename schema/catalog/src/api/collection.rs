@@ -90,6 +90,16 @@ fn record(catalog: &Catalog, collection: &Collection) -> Definition {
     record
 }
 
+/// Tools tell a derived field by the last line: it has no input, and a record's versions do not contain it.
+fn description(field: &Field) -> Option<String> {
+    const DERIVED: &str = "Computed from other records.";
+    match &field.description {
+        description if !field.is_derived() => description.clone(),
+        Some(description) => Some(format!("{description}\n\n{DERIVED}")),
+        None => Some(DERIVED.to_owned()),
+    }
+}
+
 pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
     let required = if field.is_non_null() { "!" } else { "" };
     let abstract_type = catalog.abstract_types.iter().find(|each| Some(each.name.as_str()) == field.abstract_type());
@@ -100,7 +110,7 @@ pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
         } else {
             Member::of_field(field, format!("{}{required}", each.name))
         };
-        return Member { description: field.description.clone(), ..member };
+        return Member { description: description(field), ..member };
     }
     let of = match &field.list {
         _ if field.is_to_many() => format!("{}!", target(catalog, field).connection_type()),
@@ -111,7 +121,7 @@ pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
         None => format!("{}{required}", value_type(catalog, field)),
     };
     let mut member = Member::of_field(field, of);
-    member.description.clone_from(&field.description);
+    member.description = description(field);
     if field.is_to_many() {
         member.arguments = page_arguments(target(catalog, field));
     } else if field.kind == FieldKind::Scalar(Scalar::Json) && field.list.is_none() {

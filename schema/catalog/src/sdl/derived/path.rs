@@ -2,7 +2,7 @@
 
 use super::DerivedShape;
 use super::shape::compares_references;
-use crate::catalog::{Catalog, Field, FieldKind, Owner, Path, Scalar, owner_below};
+use crate::catalog::{Catalog, FILE_TYPE, Field, FieldKind, FileMember, Owner, Path, Scalar, owner_below};
 use crate::compute::parse::Syntax;
 use crate::compute::{Origin, PathTarget, ResolvedPath};
 use crate::sdl::computed::{scalar_target, unknown_field};
@@ -154,6 +154,9 @@ impl<'a> Paths<'a> {
             let name = format!("{}.{name}", self.type_name(owner));
             if last.hidden && !steps.is_empty() {
                 return Err(hidden(&name));
+            }
+            if (owner, last.id) == (Owner::Embedded(FILE_TYPE), FileMember::URL) {
+                return Err(format!("{name} depends on the version that is read: select it through the relation"));
             }
             if let Some(abstract_type) = last.abstract_type() {
                 return Err(format!(
