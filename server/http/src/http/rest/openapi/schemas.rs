@@ -183,7 +183,7 @@ impl<'a> Schemas<'a> {
 
     fn replacement(&mut self, collection: &'a Collection) -> Value {
         let mut object = Object::with_id();
-        for field in &collection.fields {
+        for field in served_fields(collection) {
             if field.is_updated() {
                 object.add(field, self.input(field, Write::Update));
                 object.required.extend((is_reset(field) && must_be_given(field)).then(|| field.name.clone()));
