@@ -6,7 +6,23 @@ import { post } from './fetch.js';
 import { onDemand } from './on-demand.js';
 import type { Session } from './session.js';
 
-const LOADED = ['signUp', 'signIn', 'refresh'] as const;
+const LOADED = [
+  'signUp',
+  'signIn',
+  'refresh',
+  'sendCode',
+  'sendMail',
+  'verify',
+  'setPassword',
+  'changeEmail',
+  'withProvider',
+  'linkProvider',
+  'finish',
+  'withPasskey',
+  'addPasskey',
+  'methods',
+  'unlink',
+] as const;
 
 export function authOf(session: Session): Auth {
   const auth = {
@@ -24,7 +40,8 @@ export function authOf(session: Session): Auth {
     },
   } as Record<keyof Auth, unknown>;
   for (const name of LOADED) {
-    auth[name] = async (...given: [never]) => (await onDemand(import('./sign-in.js'))).callsOf(session)[name](...given);
+    auth[name] = async (...given: [never, never]) =>
+      (await onDemand(import('./sign-in.js'))).callsOf(session)[name](...given);
   }
   return auth as Auth;
 }
