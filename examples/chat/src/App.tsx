@@ -4,9 +4,16 @@ import { useSession } from '@vivarium-db/client/react';
 import { Alerts } from './Alerts';
 import { Chat } from './Chat';
 import { db } from './db';
+import { MailReturn, ProviderReturn } from './Return';
 import { SignIn } from './SignIn';
 
 export function App() {
   const { user } = useSession(db);
-  return <Alerts>{user ? <Chat key={user.id} /> : <SignIn />}</Alerts>;
+  if (location.pathname === '/mail') return <MailReturn />;
+  return (
+    <Alerts>
+      <ProviderReturn />
+      {user ? <Chat key={user.id} /> : <SignIn />}
+    </Alerts>
+  );
 }

@@ -2,6 +2,7 @@
 
 import type { ChangeEvent } from 'react';
 import { graphql } from '../vivarium/graphql';
+import { Account } from './Account';
 import { useReport } from './Alerts';
 import { Avatar, type Person } from './Avatar';
 import { db } from './db';
@@ -51,6 +52,7 @@ export function Profile({ me }: { me?: (Person & { email: string | null }) | nul
           </p>
         </div>
       )}
+      <Account />
       <button type="button" onClick={() => db.auth.signOut().catch(report)}>
         Sign out
       </button>

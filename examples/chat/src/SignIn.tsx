@@ -1,56 +1,82 @@
-// One form for signing in and signing up.
+// Signing in and up: with a password, a mailed code, a passkey or a provider.
 
-import { type SubmitEvent, useState } from 'react';
+import { useState } from 'react';
+import { CodeForm } from './CodeForm';
 import { db } from './db';
+import { useAction } from './useAction';
+import { optionsOf, useMethods, welcome } from './ways';
+
+type Form = 'password' | 'new' | 'code';
 
 export function SignIn() {
-  const [isNew, setIsNew] = useState(false);
-  const [isBusy, setIsBusy] = useState(false);
-  const [error, setError] = useState<Error>();
+  const [form, setForm] = useState<Form>('password');
+  const [methods] = useMethods();
+  const { error, run } = useAction();
+  const withProvider = (provider: string) => db.auth.withProvider(provider, optionsOf(provider)).then(welcome);
+  return (
+    <div className="sign-in">
+      <h1>{form === 'new' ? 'Join the chat' : 'Sign in to the chat'}</h1>
+      {form === 'code' ? <CodeForm /> : <PasswordForm key={form} isNew={form === 'new'} />}
+      <div className="ways">
+        <button type="button" onClick={() => setForm(form === 'code' ? 'password' : 'code')}>
+          {form === 'code' ? 'Use a password' : 'Use a mailed code'}
+        </button>
+        <button type="button" onClick={() => run(() => db.auth.withPasskey())}>
+          Use a passkey
+        </button>
+        {methods?.providers.map(provider => (
+          <button key={provider} type="button" onClick={() => run(() => withProvider(provider))}>
+            Continue with {provider}
+          </button>
+        ))}
+      </div>
+      {error && <p role="alert">{error.message}</p>}
+      <button type="button" onClick={() => setForm(form === 'new' ? 'password' : 'new')}>
+        {form === 'new' ? 'I have an account' : 'Create an account'}
+      </button>
+    </div>
+  );
+}
 
-  async function submit(event: SubmitEvent<HTMLFormElement>) {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget);
-    const email = String(form.get('email'));
-    const password = String(form.get('password'));
-    setIsBusy(true);
-    try {
-      if (isNew) await db.auth.signUp({ email, password, data: { name: form.get('name') } });
-      else await db.auth.signIn({ email, password });
-    } catch (failure) {
-      setError(failure as Error);
-    }
-    setIsBusy(false);
-  }
+function PasswordForm({ isNew }: { isNew: boolean }) {
+  const [isMailed, setIsMailed] = useState(false);
+  const { isBusy, error, submit } = useAction();
 
-  function toggle() {
-    setIsNew(!isNew);
-    setError(undefined);
-  }
+  const enter = submit(async field => {
+    const [email, password] = [field('email'), field('password')];
+    if (isMailed) await db.auth.verify({ token: field('token').trim(), password });
+    if (isNew && !isMailed) {
+      await db.auth.signUp({ email, password, data: { name: field('name') } });
+      setIsMailed(true);
+    } else await db.auth.signIn({ email, password });
+  });
 
   return (
-    <form className="sign-in" onSubmit={submit}>
-      <h1>{isNew ? 'Join the chat' : 'Sign in to the chat'}</h1>
+    <form onSubmit={enter}>
       {isNew && (
         <label>
           Name
-          <input name="name" autoComplete="nickname" required />
+          <input name="name" autoComplete="nickname" readOnly={isMailed} required />
         </label>
       )}
       <label>
         Email
-        <input name="email" type="email" autoComplete="username" required />
+        <input name="email" type="email" autoComplete="username" readOnly={isMailed} required />
       </label>
       <label>
         Password {isNew && <small>at least 8 characters</small>}
         <input name="password" type="password" autoComplete={isNew ? 'new-password' : 'current-password'} required />
       </label>
+      {isMailed && (
+        <label>
+          Token{' '}
+          <small>{import.meta.env.DEV ? 'from the terminal' : 'or follow the link that we have mailed you'}</small>
+          <input name="token" autoComplete="off" required />
+        </label>
+      )}
       {error && <p role="alert">{error.message}</p>}
       <button type="submit" disabled={isBusy}>
-        {isNew ? 'Sign up' : 'Sign in'}
-      </button>
-      <button type="button" onClick={toggle}>
-        {isNew ? 'I have an account' : 'Create an account'}
+        {isNew && !isMailed ? 'Sign up' : 'Sign in'}
       </button>
     </form>
   );

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { build, preview } from 'vite';
 import { alert, button, composer, launch, online, screenshot, send, shows, signUp, status, submit } from './page.mjs';
-import { emailOf, Project } from './project.mjs';
+import { emailOf, mailed, Project } from './project.mjs';
 
 const WELCOME = 'Welcome! Sign up once more in a private window, and talk to yourself.';
 const OFFLINE_MS_LONG = 65_000;
@@ -61,10 +61,6 @@ async function stored(project, name) {
 async function signingUp({ ada, tab, bob, pages }) {
   await signUp(ada, 'Ada');
   await shows(tab, [WELCOME]);
-  await signUp(bob, 'Ada');
-  await alert(bob, 'has an account');
-  await screenshot(bob, 'sign-up');
-  await button(bob, 'I have an account').click();
   await signUp(bob, 'Bob');
   for (const name of ['Ada', 'Bob']) await online(bob, name).waitFor();
   await send(ada, 'Is the <b>moss</b> & fern order here?');
@@ -269,7 +265,11 @@ async function revoked({ project, ada, tab, bob }) {
   await submit(ada, 'Sign in', 'Ada', 'not the password');
   await alert(ada, /password/);
   await screenshot(ada, 'sign-in');
-  await submit(ada, 'Sign in', 'Ada');
+  await button(ada, 'Use a mailed code').click();
+  await ada.getByLabel('Email').fill(emailOf('Ada'));
+  await button(ada, 'Send a code').click();
+  await ada.getByLabel('Code').fill((await mailed('SIGN_IN', emailOf('Ada'))).code);
+  await button(ada, 'Sign in').click();
   await tab.getByText(emailOf('Ada')).waitFor();
   await bob.reload();
   await send(tab, 'back');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { chromium } from 'playwright-core';
 import { until } from '../../test/deployment.mjs';
-import { emailOf, PASSWORD } from './project.mjs';
+import { emailOf, mailed, PASSWORD } from './project.mjs';
 
 export const button = (page, name) => page.getByRole('button', { name, exact: true });
 export const alert = (page, hasText) => page.getByRole('alert').filter({ hasText }).waitFor();
@@ -40,6 +40,9 @@ export async function signUp(page, name) {
   await button(page, 'Create an account').click();
   await page.getByLabel('Name').fill(name);
   await submit(page, 'Sign up', name);
+  await page.getByLabel('Token').fill((await mailed('VERIFY', emailOf(name))).token);
+  await screenshot(page, 'sign-up');
+  await button(page, 'Sign in').click();
 }
 
 export async function send(page, ...texts) {

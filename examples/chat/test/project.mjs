@@ -14,8 +14,21 @@ export const PASSWORD = 'correct horse battery';
 const BINARY = process.env.VIVARIUM_BINARY ?? assert.fail('VIVARIUM_BINARY is not set: use check.sh');
 const SOURCES = ['index.html', 'package.json', 'tsconfig.json', 'vite.config.ts', 'src', 'vivarium'];
 
+/** What each command of this process has printed. */
+const outputs = [];
+
+/** The token, and any code, of the newest mail that `vivarium dev` has printed for an address. */
+export function mailed(kind, address) {
+  const line = new RegExp(
+    `${kind} mail to "${address}"(?:, with the code (?<code>\\d+))?, for \\S+ (?<token>\\S+)\\n`,
+    'g',
+  );
+  return until(`a ${kind} mail`, () => outputs.flatMap(output => [...output().matchAll(line)]).at(-1)?.groups);
+}
+
 export class Project {
   #stops = [];
+  adminKeyFile = 'vivarium/.dev/admin-key';
 
   /** The copy is below `test/` or `test/long/`, and uses the packages of the folders above it. It ends with the test. */
   constructor(t, { parent = 'test', sources = SOURCES } = {}) {
@@ -69,6 +82,7 @@ export class Project {
   start(program, ...args) {
     const child = spawn(program, args, { cwd: this.folder, env: this.env, detached: true, stdio: 'pipe' });
     let output = '';
+    outputs.push(() => stripVTControlCharacters(output));
     let hasEnded = false;
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', chunk => {
@@ -108,17 +122,19 @@ export class Project {
 
   /** The data of an operation of the admin. */
   async admin(query, variables) {
-    const { data, errors } = await this.post(
-      '/graphql',
-      { query, variables },
-      this.read('vivarium/.dev/admin-key').trim(),
-    );
+    const { data, errors } = await this.post('/graphql', { query, variables }, this.read(this.adminKeyFile).trim());
     assert.equal(errors, undefined);
     return data;
   }
 
-  signUp(name) {
-    return this.post('/auth/sign-up', { email: emailOf(name), password: PASSWORD, data: { name } });
+  /** The session of a new user, whom the admin has verified. Its key exempts the calls from rate limits. */
+  async signUp(name) {
+    const credentials = { email: emailOf(name), password: PASSWORD };
+    const key = this.read(this.adminKeyFile).trim();
+    await this.post('/auth/sign-up', { ...credentials, data: { name } }, key);
+    const data = `{ verifiedAt: "${new Date().toISOString()}" }`;
+    await this.admin(`mutation { updateUser(by: { email: "${emailOf(name)}" }, data: ${data}) { user { id } } }`);
+    return this.post('/auth/sign-in', credentials, key);
   }
 }
 

@@ -37,7 +37,7 @@ const rulesFor = (ada, bob, eve, team) => [
     caller: ada,
     query: '{ users { nodes { email } } }',
     outcome: { users: { nodes: [{ email: null }, { email: emailOf('Ada') }, { email: null }, { email: null }] } },
-    bug: [' @access(to: [READ], where: { _is: "me" })', ''],
+    bug: ['@unique @access(to: [READ], where: { _is: "me" })', '@unique @access(to: [READ], role: "user")'],
   },
   {
     name: 'no user renames another',

@@ -72,3 +72,19 @@ function setAnswer(tx, id, answerStatus, answer) {
     { id, answerStatus, answer },
   );
 }
+
+const MAILS = {
+  VERIFY: ['Confirm your address', 'Confirm it here:'],
+  RESET: ['Choose a new password', 'You have an account already. Choose a new password here:'],
+  SIGN_IN: ['Sign in to the chat', 'Or sign in here:'],
+  NEW_EMAIL: ['Confirm your new address', 'Confirm it in a browser in which you are signed in:'],
+  EMAIL_CHANGED: ['Your address has changed', 'Your account no longer has this address.'],
+};
+
+/** Words the mails of accounts. Under `npm run dev` the terminal shows their codes and tokens too. */
+export function sendMail({ to, kind, token, code }, tx) {
+  if (!tx.env.MAIL_FROM) return;
+  const [subject, words] = MAILS[kind];
+  const lines = [code && `Your code is ${code}.`, words, token && `${tx.env.SITE}/mail#${kind}=${token}`];
+  tx.send('mail', { json: { from: tx.env.MAIL_FROM, to, subject, text: lines.filter(Boolean).join('\n') } });
+}

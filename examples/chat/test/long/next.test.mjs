@@ -19,6 +19,7 @@ async function deploy(t) {
   project.write('limits.toml', `[rate_limits]\nsign_ins_per_minute = ${SIGN_INS_PER_MINUTE}\n`);
   const files = ['--schema=vivarium/schema.graphql', '--functions=vivarium/functions.js'];
   const options = ['--config=limits.toml', '--admin-key-file=key', '--origin=http://localhost:*', '--data=data'];
+  project.adminKeyFile = 'key';
   await project.serve('vivarium', 'serve', ...files, ...options);
   const vivarium = (...args) => project.run('vivarium', ...args, '--key-file=key');
   await vivarium('query', 'vivarium/seed.graphql');
