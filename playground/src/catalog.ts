@@ -42,6 +42,9 @@ export function collectionsOf(schema: GraphQLSchema): Collection[] {
     const type = nodes && getNamedType(nodes.type);
     // A family of collections has an interface or a union as its nodes; it is read through its members.
     if (!isObjectType(type)) continue;
+    const fields = Object.values(type.getFields())
+      .filter(one => one.name !== '_meta')
+      .map(fieldOf);
     found.push({
       name: type.name,
       plural: field.name,
@@ -51,9 +54,8 @@ export function collectionsOf(schema: GraphQLSchema): Collection[] {
       ...writesOf(schema, type.name, field.name, creators),
       isSearchable: field.args.some(arg => arg.name === 'search'),
       description: type.description ?? undefined,
-      fields: Object.values(type.getFields())
-        .filter(one => one.name !== '_meta')
-        .map(fieldOf),
+      fields: fields.filter(one => !one.isDerived),
+      derived: fields.filter(one => one.isDerived),
     });
   }
   return found.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -153,6 +155,9 @@ function creatorsOf(schema: GraphQLSchema): ReadonlyMap<string, string> {
   return found;
 }
 
+/** The server ends the description of such a field with this line. */
+const DERIVED = 'Computed from other records.';
+
 export function fieldOf(field: GraphQLField<unknown, unknown>): Field {
   const named = getNamedType(field.type);
   const kind = kindOf(field.type);
@@ -164,6 +169,7 @@ export function fieldOf(field: GraphQLField<unknown, unknown>): Field {
     list,
     required: isNonNullType(field.type),
     description: field.description ?? undefined,
+    ...(field.description?.endsWith(DERIVED) && { isDerived: true }),
     ...(isFile(named) && { isFile: true }),
   };
 }

@@ -11,6 +11,7 @@ export interface Field {
   list: boolean;
   required: boolean;
   description?: string;
+  isDerived?: boolean;
   /** A value of the type `File`, and not of a declared type with that name. */
   isFile?: true;
 }
@@ -26,7 +27,10 @@ export interface Collection {
   changes?: ChangeList;
   history?: ChangeList;
   description?: string;
+  /** What its records have by themselves: their versions hold these, and nothing else is written or restored. */
   fields: Field[];
+  /** The fields that are computed from other records whenever they are read. */
+  derived: Field[];
   /** What a new record is given, and what an existing one can be changed in. Empty where the API does not allow it. */
   create: Input[];
   update: Input[];
@@ -64,8 +68,13 @@ export interface Input {
   creates: boolean;
 }
 
-export const fieldNamed = ({ fields }: Collection, name: string): Field | undefined =>
-  fields.find(one => one.name === name);
+export const allFieldsOf = ({ fields, derived }: Collection): Field[] => [...fields, ...derived];
+
+export const fieldNamed = ({ fields, derived }: Collection, name: string): Field | undefined =>
+  fields.find(one => one.name === name) ?? derived.find(one => one.name === name);
+
+/** Whether its value can change without a write to its record. */
+export const dependsOnOthers = (field: Field | undefined): boolean => field?.kind === 'many' || !!field?.isDerived;
 
 /** A schema declares no scalars, so the name is never the user's. */
 export const isUpload = ({ kind, type }: Input): boolean => kind === 'scalar' && /^Upload_*$/.test(type);

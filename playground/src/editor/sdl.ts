@@ -77,8 +77,8 @@ export const DIRECTIVES: Directive[] = [
     name: 'computed',
     on: ['field'],
     given: '(expr: "")',
-    info: 'Calculated from other fields.',
-    args: ['expr', 'stored', 'sql'],
+    info: 'Calculated from other fields, or from related records.',
+    args: ['expr', 'stored', 'sql', 'where', 'orderBy'],
   },
   {
     name: 'precision',

@@ -68,7 +68,7 @@ test('a row differs by its values, counts and references, and not by a name or a
     { name: 'owner', kind: 'reference' },
     { name: 'notes', kind: 'many' },
   ];
-  const collection = { fields } as Collection;
+  const collection = { fields, derived: [] as unknown[] } as Collection;
   const row = { id: 'a', stock: 3, owner: { id: 'u', name: 'Ann' }, notes: { totalCount: 2 } };
   const titles = (other: object) =>
     [...(compareRow(collection, 'now', row, { ...row, ...other })?.cells ?? [])].map(([name, mark]) => [

@@ -68,6 +68,7 @@ function toOne(source: Source, name: string, { isNull, ...filter }: Members): st
 
 function toMany(source: Source, name: string, filter: Members): string[] {
   return entriesOf(filter).flatMap(([operator, operand]) => {
+    if (['where', 'having'].includes(operator)) throw new NoSnippet(`The ${operator} of ${name} is not translated.`);
     if (operator === 'count') return counts(countOf(source, name), operand);
     const { target, from, on } = source.related(name);
     const isAny = Object.keys(operand as Members).length === 0 && operator !== 'every';

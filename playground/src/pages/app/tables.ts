@@ -81,7 +81,8 @@ export class Source {
 
   related(fieldName: string): Related {
     const { scope, collection } = this;
-    const type = fieldNamed(collection, fieldName)?.type ?? fieldName;
+    const { type = fieldName, isDerived } = fieldNamed(collection, fieldName) ?? {};
+    if (isDerived) throw new NoSnippet(`${collection.name}.${fieldName} is computed, and has no form in SQL.`);
     const target = scope.source(type);
     const inverse = scope.api.inverses.get(`${collection.name}.${fieldName}`);
     const own = this.below([fieldName]);

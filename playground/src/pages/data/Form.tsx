@@ -6,6 +6,7 @@ import { type Collection, type Input, isUpload } from '../../collection';
 import { parseJson } from '../../json';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
+import { labelOfValue } from '../../ui/FieldDiff';
 import type { Row } from '../../ui/Grid';
 import { Lock } from '../../ui/Lock';
 import { recordsOf } from '../../words';
@@ -122,6 +123,7 @@ export function Form(props: Props) {
           onChange={cell => change(input, cell)}
         />
       ))}
+      {row && <DerivedValues collection={collection} row={row} />}
       {fault && (
         <p class="bad" role="alert">
           {fault}
@@ -134,6 +136,19 @@ export function Form(props: Props) {
       )}
     </form>
   );
+}
+
+/** Computed lists are among the record's relations. */
+function DerivedValues({ collection, row }: { collection: Collection; row: Row }) {
+  const shown = collection.derived.filter(({ name }) => name in row);
+  return shown.map(field => (
+    <p key={field.name} class="form-row" title={field.description}>
+      <span>
+        <span class="field mono">{field.name}</span> <small class="muted">computed</small>
+      </span>
+      <span class="mono">{labelOfValue(row[field.name], field)}</span>
+    </p>
+  ));
 }
 
 const idOf = ({ name }: Input): string => `field-${name}`;

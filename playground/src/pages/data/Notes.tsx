@@ -1,7 +1,7 @@
 //! What is said between the filter and the grid: why nothing is read, what a read costs, and what to do without records.
 
 import type { Index } from '../../api/admin';
-import type { Collection } from '../../collection';
+import { type Collection, fieldNamed } from '../../collection';
 import { asOf } from '../../state/past';
 import { isAdmin, isUnrestricted } from '../../state/session';
 import { recordsOf } from '../../words';
@@ -27,7 +27,8 @@ export function Notes({ collection, query, view, indexes }: Props) {
   const field = first && !['and', 'or', 'not'].includes(first) ? first : undefined;
   // What is looked for within a text, for instance, no index leads to.
   const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
-  const mayHelp = !isIndexed && !(sorted && encryptedFields(declared.value, view.collection).has(sorted));
+  const isDerived = fieldNamed(collection, field ?? '')?.isDerived;
+  const mayHelp = !isIndexed && !isDerived && !(sorted && encryptedFields(declared.value, view.collection).has(sorted));
   const mayAdd = isAdmin.value && !asOf.value;
   const trigrams = mayAdd ? trigramAdvice(warning, collection) : undefined;
   const suggest = mayAdd && !trigrams && field && mayHelp ? () => void suggestIndex(view.collection, field) : undefined;

@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
-import type { Collection } from '../../collection';
+import { allFieldsOf, type Collection, fieldNamed } from '../../collection';
 import { go } from '../../router';
 import { asOf } from '../../state/past';
 import { collections } from '../../state/server';
@@ -18,7 +18,7 @@ import type { Edit } from './edits';
 import { Form } from './Form';
 import type { RestoreTarget } from './history';
 import { RestoreDialog } from './Restore';
-import { filterBack, nameFieldOf } from './read';
+import { filterBack, namingOf } from './read';
 import { Versions } from './Versions';
 
 /** What is open beside the grid. */
@@ -106,7 +106,7 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
 
 function PastFields({ collection, row: { _meta, ...fields } }: { collection: Collection; row: Row }) {
   const label = (name: string, value: unknown) => {
-    const field = collection.fields.find(one => one.name === name);
+    const field = fieldNamed(collection, name);
     return field?.kind === 'many' && value ? countOf(value) : labelOfValue(value, field);
   };
   return (
@@ -134,14 +134,14 @@ const SHOWN = 20;
 function Relations({ collection, row }: { collection: Collection; row: Row }) {
   const [data, setData] = useState<Row>();
   const [fault, setFault] = useState('');
-  const relations = collection.fields.filter(field => field.kind === 'many' || field.kind === 'reference');
+  const relations = allFieldsOf(collection).filter(field => field.kind === 'many' || field.kind === 'reference');
   useEffect(() => {
     if (!collection.single || relations.length === 0) return;
-    const name = (type: string) => nameFieldOf(collections.value.find(one => one.name === type)) ?? '';
+    const naming = (type: string) => `{ __typename ${namingOf(collections.value.find(one => one.name === type))} }`;
     const fields = relations.map(field =>
       field.kind === 'many'
-        ? `${field.name}(first: ${SHOWN}) { totalCount nodes { id ${name(field.type)} } }`
-        : `${field.name} { id ${name(field.type)} }`,
+        ? `${field.name}(first: ${SHOWN}) { totalCount nodes ${naming(field.type)} }`
+        : `${field.name} ${naming(field.type)}`,
     );
     askAsOf(`query ($id: ID!) { ${collection.single}(by: { id: $id }) { ${fields.join(' ')} } }`, { id: row.id }).then(
       answer => setData(answer[collection.single as string]),
@@ -166,7 +166,8 @@ function Relations({ collection, row }: { collection: Collection; row: Row }) {
           <section key={field.name}>
             <h3>
               <span class="field">{field.name}</span> → {field.type}{' '}
-              {field.kind === 'many' && value && (
+              {field.isDerived && value && <span class="muted">{value.totalCount} computed</span>}
+              {!field.isDerived && field.kind === 'many' && value && (
                 <button
                   type="button"
                   class="link"
@@ -182,9 +183,9 @@ function Relations({ collection, row }: { collection: Collection; row: Row }) {
               )}
             </h3>
             <ul class="entries">
-              {records.map(record => (
+              {records.map(({ __typename, ...record }) => (
                 <li key={record.id}>
-                  <button type="button" class="open" onClick={() => open(field.type, one(record.id))}>
+                  <button type="button" class="open" onClick={() => open(__typename, one(record.id))}>
                     {summary(record)}
                   </button>
                 </li>

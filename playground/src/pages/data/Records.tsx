@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Index } from '../../api/admin';
-import { type Collection, type Field, isNumeric } from '../../collection';
+import { allFieldsOf, type Collection, type Field, isNumeric } from '../../collection';
 import { asOf } from '../../state/past';
 import { type Column, Grid, type Row } from '../../ui/Grid';
 import { type Anchor, Menu, type MenuGroups } from '../../ui/Popover';
@@ -71,11 +71,16 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
   const sheet: Sheet = { collection, rows, fields };
   // Columns keep their widths while rows change.
   const fitting = useMemo(
-    () => new Map(collection.fields.map(field => [field.name, fittingWidth(field, stored)])),
+    () => new Map(allFieldsOf(collection).map(field => [field.name, fittingWidth(field, stored)])),
     [collection, useHasHad(stored.length > 0)],
   );
   const readOnly = useMemo(
-    () => new Set(collection.fields.map(field => field.name).filter(name => fixed(collection, name))),
+    () =>
+      new Set(
+        allFieldsOf(collection)
+          .map(field => field.name)
+          .filter(name => fixed(collection, name)),
+      ),
     [collection, asOf.value, declared.value],
   );
   const encrypted = useMemo(() => encryptedFields(declared.value, collection.name), [collection, declared.value]);

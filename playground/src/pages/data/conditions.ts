@@ -2,7 +2,7 @@
 
 import { type GraphQLInputFieldMap, getNamedType, isInputObjectType, Kind, print, type ValueNode } from 'graphql';
 import { inputOf } from '../../catalog';
-import type { Collection, Field, Input } from '../../collection';
+import { allFieldsOf, type Collection, type Field, type Input } from '../../collection';
 import { collections, schema } from '../../state/server';
 import type { Clause } from './clauses';
 import { names } from './linking';
@@ -76,7 +76,9 @@ export function subjectsOf(collection: Collection): Subject[] {
       subject(name, takes, one => !required && one.name === 'isNull'),
     ];
   };
-  return collection.fields.flatMap(of).filter(one => one.operators.length > 0);
+  return allFieldsOf(collection)
+    .flatMap(of)
+    .filter(one => one.operators.length > 0);
 }
 
 /** The type of the value that a condition takes. */

@@ -2,7 +2,7 @@
 //! the fields that differ; otherwise the user decides.
 
 import { computed, signal } from '@preact/signals';
-import { fieldNamed } from '../../collection';
+import { dependsOnOthers, fieldNamed } from '../../collection';
 import { type Difference, differencesOf } from '../../ui/FieldDiff';
 import type { Row } from '../../ui/Grid';
 import { found, readByIds } from './browse';
@@ -29,7 +29,7 @@ const touches = (edit: OfRecord, name: string): boolean =>
 /** Links are added and removed one by one, so those of others stay. */
 const clashesOf = (edit: OfRecord, now: Row): Difference[] =>
   differencesOf(edit.before, now, name => fieldNamed(edit.collection, name)).filter(
-    ({ name, field }) => field?.kind !== 'many' && touches(edit, name),
+    ({ name, field }) => !dependsOnOthers(field) && touches(edit, name),
   );
 
 /** The same change of a newer version. A field that has the wanted value by now is no change any more. */

@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { scoped } from '../../api/connection';
-import type { Collection, Field } from '../../collection';
+import { allFieldsOf, type Collection, type Field } from '../../collection';
 
 export interface Layout {
   order: string[];
@@ -30,7 +30,11 @@ function stored(collection: Collection): Layout {
 /** Fields that the schema has lost are left out; new ones follow the others. The id is always first. */
 export function layoutOf(collection: Collection): Layout {
   const { order, hidden, widths } = changed.value.get(collection.name) ?? stored(collection);
-  const names = new Set(collection.fields.map(field => field.name).filter(name => name !== 'id'));
+  const names = new Set(
+    allFieldsOf(collection)
+      .map(field => field.name)
+      .filter(name => name !== 'id'),
+  );
   return {
     order: [...new Set([...order.filter(name => names.has(name)), ...names])],
     hidden: hidden.filter(name => names.has(name)),
@@ -39,7 +43,7 @@ export function layoutOf(collection: Collection): Layout {
 }
 
 export function shownFields(collection: Collection, { order, hidden }: Layout): Field[] {
-  const byName = new Map(collection.fields.map(field => [field.name, field]));
+  const byName = new Map(allFieldsOf(collection).map(field => [field.name, field]));
   for (const name of hidden) byName.delete(name);
   return ['id', ...order].flatMap(name => byName.get(name) ?? []);
 }

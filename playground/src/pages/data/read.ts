@@ -51,7 +51,11 @@ function valueSelection(schema: GraphQLSchema, type: string, depth: number): str
   return `{ ${inner.join(' ')} }`;
 }
 
-/** The fields of a collection as the grid selects them. */
+/** What names a related record. Without a collection, the relation has the type of a union or an interface. */
+export const namingOf = (target: Collection | undefined): string =>
+  target ? `id ${nameFieldOf(target) ?? ''}` : '... on Node { id }';
+
+/** The fields of a collection as the grid selects them. With `counts` of 0, only those that its records store. */
 export function selectionOf(
   schema: GraphQLSchema,
   collection: Collection,
@@ -67,6 +71,7 @@ export function selectionOf(
       case 'value':
         return `${field.name} ${valueSelection(schema, field.type, 1)}`;
       case 'reference': {
+        if (field.isDerived) return `${field.name} { ${namingOf(all.find(one => one.name === field.type))} }`;
         const name = nameFieldOf(all.find(one => one.name === field.type));
         return `${field.name} { id ${name ?? ''} }`;
       }
@@ -75,7 +80,9 @@ export function selectionOf(
         return counted > counts ? undefined : `${field.name} { totalCount }`;
     }
   };
-  return `${collection.fields.map(select).filter(Boolean).join(' ')} _meta { version }`;
+  // To count a computed list may take a walk over a whole tree.
+  const derived = counts === 0 ? [] : collection.derived.filter(field => field.kind !== 'many');
+  return `${[...collection.fields, ...derived].map(select).filter(Boolean).join(' ')} _meta { version }`;
 }
 
 /** Where a filter is wrong, as a sentence; nothing when it is a literal of the collection's filter language. */

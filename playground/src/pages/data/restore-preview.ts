@@ -1,6 +1,6 @@
 //! What a restore meets, and the rows of its comparison.
 
-import { type Collection, fieldNamed } from '../../collection';
+import { type Collection, dependsOnOthers, fieldNamed } from '../../collection';
 import { type Difference, differencesOf, labelOfValue } from '../../ui/FieldDiff';
 import type { Row } from '../../ui/Grid';
 import { serverNow } from '../past/as-of';
@@ -51,5 +51,5 @@ export function previewedFieldsOf(preview: Shown, old: Row): ComparedField[] {
 /** For callers without previews: how the old version differs from the current one. */
 export const oldFieldsOf = (collection: Collection, old: Row, current: Row | null): ComparedField[] =>
   differencesOf(current, old, name => fieldNamed(collection, name)).filter(
-    one => one.field?.kind !== 'many' && one.after !== undefined,
+    one => !dependsOnOthers(one.field) && one.after !== undefined,
   );

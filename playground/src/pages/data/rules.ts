@@ -43,6 +43,10 @@ const nameOf = (type: TypeNode): string => (type.kind === Kind.NAMED_TYPE ? type
 
 const relation = (field?: FieldDefinitionNode) => field?.directives?.find(one => one.name.value === 'relation');
 
+const isComputed = ({ directives = [] }: FieldDefinitionNode) => directives.some(one => one.name.value === 'computed');
+
+const withoutComputed = (fields: readonly FieldDefinitionNode[] = []) => fields.filter(field => !isComputed(field));
+
 function argument(directive: DirectiveNode | undefined, name: string): string | undefined {
   const value = directive?.arguments?.find(one => one.name.value === name)?.value;
   return value && (value.kind === Kind.STRING || value.kind === Kind.ENUM) ? value.value : undefined;
@@ -91,7 +95,7 @@ export interface Referrer {
 export function referrersOf(sdl: string): (target: string) => Referrer[] {
   const fields = typesOf(sdl)
     .filter(isCollection)
-    .flatMap(({ name, fields = [] }) => fields.map(field => ({ type: name.value, field })));
+    .flatMap(({ name, fields }) => withoutComputed(fields).map(field => ({ type: name.value, field })));
   const isRequired = (field: FieldDefinitionNode) => field.type.kind === Kind.NON_NULL_TYPE;
   return target =>
     fields.flatMap(({ type, field }, at) => {
@@ -114,7 +118,7 @@ export function referrersOf(sdl: string): (target: string) => Referrer[] {
 export function fieldsToFill(sdl: string, type: string): string[] {
   const types = typesOf(sdl);
   const found = (name: string) => types.find(one => one.name.value === name);
-  return (found(type)?.fields ?? []).flatMap(field => {
+  return withoutComputed(found(type)?.fields).flatMap(field => {
     const inner = isList(field.type) ? undefined : found(nameOf(field.type));
     const isEmbedded = inner && !isCollection(inner);
     const members = isEmbedded ? (inner.fields ?? []).map(one => `${field.name.value}.${one.name.value}`) : [];
@@ -242,13 +246,17 @@ export function encryptedFields(sdl: string, name: string): ReadonlySet<string> 
   return new Set(found.map(field => field.name.value));
 }
 
-/** Whether a collection has an encrypted field, or refers to one that has: its rows hold names and keys of that one. */
+/**
+ * Whether a collection has an encrypted field, or refers to one that has: its rows hold names and keys of that one.
+ * A computed field may read any collection that relations lead to.
+ */
 export function touchesEncrypted(sdl: string, name: string): boolean {
   const types = typesOf(sdl);
   const reached = new Set([name]);
+  const isComputing = types.find(one => one.name.value === name)?.fields?.some(isComputed);
   for (const each of reached) {
     const type = types.find(one => one.name.value === each);
-    if (each !== name && type?.directives?.some(one => one.name.value === 'collection')) continue;
+    if (each !== name && !isComputing && isCollection(type)) continue;
     for (const field of type?.fields ?? []) reached.add(nameOf(field.type));
   }
   return [...reached].some(each => encryptedFields(sdl, each).size > 0);

@@ -57,6 +57,7 @@ export const isNullable = (collection: Collection, name: string): boolean => !fi
 /** Why a field of existing records cannot be changed, as a sentence; nothing where it can. */
 export function fixed(collection: Collection, name: string): string | undefined {
   if (asOf.value) return READ_ONLY;
+  if (fieldNamed(collection, name)?.isDerived) return `${name} is computed from other records. It cannot be changed.`;
   if (!collection.writes.update) return `The API does not allow changing ${recordsOf(collection)}.`;
   const input = collection.update.find(one => one.name === name);
   if (!input && session.value && !isUnrestricted.value) return `${name} is read-only, or no rule allows changing it.`;

@@ -1,6 +1,6 @@
 //! One line about the chosen commit: its time, its effects, and what it did to its first records.
 
-import { type Collection, fieldNamed } from '../../collection';
+import { type Collection, dependsOnOthers, fieldNamed } from '../../collection';
 import { differencesOf, FieldDiff } from '../../ui/FieldDiff';
 import { Time } from '../../ui/Time';
 import { useLoaded } from '../../ui/useLoaded';
@@ -22,7 +22,7 @@ async function loadSample(collection: Collection, commit: Commit) {
     return {
       id,
       name: recordName(collection, before ?? after ?? { id }),
-      differences: differences.filter(one => one.field?.kind !== 'many' && !isStamp(one, String(commit.version))),
+      differences: differences.filter(one => !dependsOnOthers(one.field) && !isStamp(one, String(commit.version))),
     };
   });
   return { commit, records };

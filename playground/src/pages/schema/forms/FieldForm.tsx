@@ -3,7 +3,7 @@
 import { SCALARS } from '../../../editor/sdl';
 import { applied } from '../declared';
 import { followField } from '../files';
-import { collectionsIn, type DeclaredField, type DeclaredType, inverseOf, outlineOf } from '../outline';
+import { collectionsIn, type DeclaredField, type DeclaredType, directiveOf, inverseOf, outlineOf } from '../outline';
 import {
   addField,
   changeField,
@@ -18,6 +18,7 @@ import {
 } from './field-values';
 import { Check, type Form, Options, Select, TextInput, useForm } from './inputs';
 import { type FormProps, SdlForm } from './SdlForm';
+import { sourceOf } from './splice';
 
 interface Props extends FormProps {
   type: DeclaredType;
@@ -35,6 +36,7 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
   const relates = isRelation(outline, values);
   const hasWords = type.isCollection && values.type === 'String';
   const inverse = field && inverseOf(outline, type.name, field);
+  const computed = field && directiveOf(field, 'computed');
   // What an input that is not shown holds is not written.
   const setType = (name: string) =>
     form.set(
@@ -87,8 +89,13 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
           collection, not only this field.
         </p>
       )}
-      {relates && type.isCollection && <RelationInputs form={form} owner={type.name} />}
-      {!relates && (
+      {computed && (
+        <p class="muted" role="note">
+          Nothing writes this field. Edit <code>{sourceOf(computed)}</code> in the schema's text.
+        </p>
+      )}
+      {relates && type.isCollection && !computed && <RelationInputs form={form} owner={type.name} />}
+      {!relates && !computed && (
         <TextInput
           label="Default"
           hint={isTime(values) ? 'A value, or now' : values.list ? 'A list, such as []' : undefined}

@@ -26,7 +26,7 @@ export interface Row extends Marked {
   name: string;
   /** As it is written: `[String!]!`. */
   type: string;
-  role?: 'relation' | 'unique' | 'index';
+  role?: 'computed' | 'relation' | 'unique' | 'index';
 }
 
 export interface Card extends Marked {
@@ -113,7 +113,8 @@ function cardOf(outline: Outline, type: DeclaredType, rows: Row[]): Card {
 function rowOf(outline: Outline, field: DeclaredField): Row {
   const key = (['unique', 'index'] as const).find(name => directiveOf(field, name));
   const words = directiveOf(field, 'search') && 'index';
-  const role = outline.types.get(field.type)?.isCollection ? 'relation' : (key ?? words);
+  const relation = outline.types.get(field.type)?.isCollection ? 'relation' : undefined;
+  const role = directiveOf(field, 'computed') ? (key ?? words ?? 'computed') : (relation ?? key ?? words);
   return { name: field.name, type: sourceOf(field.node.type), role };
 }
 
@@ -139,7 +140,8 @@ export function relationsOf(outline: Outline): Relation[] {
   return collectionsIn(outline).flatMap(type =>
     type.fields.flatMap((field): Relation[] => {
       const target = outline.types.get(field.type);
-      if (!target || seen.has(field)) return [];
+      // A computed relation follows the lines of others.
+      if (!target || seen.has(field) || directiveOf(field, 'computed')) return [];
       const inverse = inverseOf(outline, type.name, field);
       seen.add(inverse);
       const here = { collection: type.name, field: field.name, many: inverse?.list ?? !directiveOf(field, 'unique') };
