@@ -10,10 +10,12 @@ from typing import Any, Self
 from .errors import NotFoundError
 
 INTROSPECTION = """
-{ __schema { types { name fields { name type { ...Named } } inputFields { name type { ...Named } } } } }
+{ __schema { types { name fields { name description type { ...Named } } inputFields { name type { ...Named } } } } }
 fragment Named on __Type { kind name ofType { kind name ofType { kind name ofType { name } } } }
 """
 PAGE_INFO = "pageInfo { hasNextPage hasPreviousPage startCursor endCursor }"
+DERIVED = "Computed from other records."
+"""The server ends the description of such a field with this line."""
 META_FIELDS = ("version", "createdAt", "updatedAt")
 
 
@@ -22,12 +24,13 @@ class FieldType:
     name: str
     """The named type; for a list, that of its elements."""
     is_list: bool
+    is_derived: bool
 
 
 class Api:
     def __init__(self, introspection: dict[str, Any]) -> None:
         self._types = {
-            kind["name"]: {field["name"]: _field_type(field["type"]) for field in kind["fields"] or kind["inputFields"]}
+            kind["name"]: {field["name"]: _field_type(field) for field in kind["fields"] or kind["inputFields"]}
             for kind in introspection["__schema"]["types"]
             if kind["fields"] or kind["inputFields"]
         }
@@ -111,6 +114,7 @@ class Api:
             field
             for field, kind in self.fields(name).items()
             if field != "_meta"
+            and not kind.is_derived
             and not self.is_connection(kind.name)
             and not (self.is_record(kind.name) and has_groups and field not in self.fields(f"{name}GroupKey"))
         ]
@@ -124,8 +128,8 @@ def _capitalize(name: str) -> str:
     return name[:1].upper() + name[1:]
 
 
-def _field_type(kind: dict[str, Any]) -> FieldType:
-    is_list = False
+def _field_type(field: dict[str, Any]) -> FieldType:
+    is_list, kind = False, field["type"]
     while not kind["name"]:
         is_list, kind = is_list or kind["kind"] == "LIST", kind["ofType"]
-    return FieldType(kind["name"], is_list)
+    return FieldType(kind["name"], is_list, (field.get("description") or "").endswith(DERIVED))

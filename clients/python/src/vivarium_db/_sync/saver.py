@@ -64,6 +64,9 @@ class Saver(Generic[T]):
             if (current or None) == ({"id": value} if isinstance(value, str) else value or None):
                 del changes[name]
             elif not value and name in self._codec.relations():
+                if name in self._server_set_fields():
+                    del changes[name]
+                    continue
                 # None or a new empty list may be just the attribute's default.
                 advice = "Read the record before you change it, or clear the relation with `patch`"
                 raise ValueError(f"nothing was saved: {name!r} is empty here, but has records. {advice}")
