@@ -33,6 +33,7 @@ pub(crate) fn changed_part(previous: &Catalog, catalog: &Catalog) -> Catalog {
         embedded: catalog.embedded.clone(),
         enums: catalog.enums.clone(),
         abstract_types: catalog.abstract_types.clone(),
+        upload_type: catalog.upload_type.clone(),
         ..Catalog::default()
     }
 }
