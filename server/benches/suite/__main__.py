@@ -42,7 +42,7 @@ from . import (
     visitors,
     writes,
 )
-from .mixed import bulk, feed, orders, pgbench, reports, wide, ycsb
+from .mixed import bulk, contention, feed, orders, pgbench, reports, wide, ycsb
 from .run import FULL, NEW, OLD, SMOKE, Run
 
 FEATURES = {
@@ -69,7 +69,7 @@ def _in_sequence(*pieces: Callable[[Run], None]) -> Callable[[Run], None]:
 DEFAULT_PARTS = {
     "reads": reads.measure,
     "writes": writes.measure,
-    "pgbench": _in_sequence(pgbench.measure, orders.measure),
+    "pgbench": _in_sequence(pgbench.measure, orders.measure, contention.measure),
     "ycsb": _in_sequence(ycsb.measure, wide.measure),
     "feed": feed.measure,
     "scans": scans.measure,

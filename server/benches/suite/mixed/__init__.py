@@ -1,6 +1,6 @@
 """The parts whose workloads are those of applications and of other benchmarks. The training runs none of them.
 
-parts and their pieces: pgbench, orders, ycsb, wide, feed, reports, bulk
+parts and their pieces: pgbench, orders, contention, ycsb, wide, feed, reports, bulk
 measuring: variables, operations, clients
 """
 

@@ -14,16 +14,16 @@ from harness.process import WAIT_SECONDS_MAX, Failure, cpu_seconds
 from harness.vivarium import Node
 
 from ..load import Http, Load, Slice
-from ..run import POSTGRES, Unit
+from ..run import NEW, POSTGRES, Unit
 from ..sides import Sides
 from .operations import Mix
 
 SQL, GRAPHQL = "SQL", "GraphQL"
-PROGRESS = re.compile(r"progress: (\S+) s, (\S+) tps")
+PROGRESS = re.compile(r"progress: (\S+) s, (\S+) tps.* (\d+) retries")
 WARM_UP_REQUESTS_PER_CLIENT = 50
 
 
-@dataclass(frozen=True)
+@dataclass
 class SqlClients:
     """pgbench with prepared statements, which retries a conflict at once. Only commits count as requests.
 
@@ -34,6 +34,9 @@ class SqlClients:
     mix: Mix
     clients: int
     folder: Path
+    # Of all slices.
+    commits: float = 0
+    retries: int = 0
 
     def warm_up(self) -> None:
         """Each slice has its own."""
@@ -60,14 +63,16 @@ class SqlClients:
             options.append(f"--file={script}@{weight}")
         return [str(PROGRAMS / "pgbench"), *options, self.server.url]
 
-    def _measure(self, reports: Iterator[tuple[float, float]], seconds: float) -> Slice:
-        began, _ = next(reports)
+    def _measure(self, reports: Iterator[tuple[float, float, int]], seconds: float) -> Slice:
+        began, _, _ = next(reports)
         before = cpu_seconds([self.server])
         ended, commits = began, 0.0
         while commits < 1 or round(ended - began) < seconds:
-            time, rate = next(reports)
+            time, rate, retries = next(reports)
+            self.retries += retries
             commits += rate * (time - ended)
             ended = time
+        self.commits += commits
         return Slice(round(commits), ended - began, cpu_seconds([self.server]) - before)
 
 
@@ -96,10 +101,14 @@ class GraphqlClients:
         return spent
 
 
-def measure(sides: Sides, case: str, mix: Mix, clients: int, targets: Mapping[str, float]) -> None:
-    """Adds a row for each language of `targets`. Both have PostgreSQL's SQL as their peer."""
+def measure(sides: Sides, case: str, mix: Mix, clients: int, targets: Mapping[str, float]) -> float:
+    """Adds a row for each language of `targets`. Both have PostgreSQL's SQL as their peer.
+
+    Returns the retries of Vivarium's SQL clients for each commit.
+    """
     run, folder = sides.run, sides.run.folder()
-    loads: dict[str, Load] = {side: SqlClients(server, mix, clients, folder) for side, server in sides.servers.items()}
+    sql = {side: SqlClients(server, mix, clients, folder) for side, server in sides.servers.items()}
+    loads: dict[str, Load] = dict(sql)
     if GRAPHQL in targets:
         loads |= {f"{side}, {GRAPHQL}": GraphqlClients(node, mix, clients) for side, node in sides.nodes.items()}
     slices = run.measure(loads)
@@ -107,12 +116,13 @@ def measure(sides: Sides, case: str, mix: Mix, clients: int, targets: Mapping[st
     if GRAPHQL in targets:
         graphql = slices | {side: slices[f"{side}, {GRAPHQL}"] for side in sides.nodes}
         run.report(f"{case}, {GRAPHQL}", Unit.CPU_US, graphql, {POSTGRES: targets[GRAPHQL]})
+    return sql[NEW].retries / sql[NEW].commits
 
 
-def _reports(lines: Iterator[str]) -> Iterator[tuple[float, float]]:
-    """The time of each report, with the rate since the last. It raises if pgbench says anything else."""
+def _reports(lines: Iterator[str]) -> Iterator[tuple[float, float, int]]:
+    """The time of each report, with the rate and the retries since the last. It raises if pgbench says anything else."""
     for line in lines:
         if not (report := PROGRESS.match(line)):
             raise Failure(f"pgbench: {line}")
-        yield float(report[1]), float(report[2])
+        yield float(report[1]), float(report[2]), int(report[3])
     raise Failure("pgbench has ended too early")

@@ -11,6 +11,7 @@ from .operations import Operation, compare
 from .variables import uniform
 
 BRANCHES, TELLERS, ACCOUNTS = 2, 20, 200_000
+RETRIES_PER_COMMIT_MAX = 0.05
 # The statements of `pgbench --show-script`, each with its field of GraphQL.
 SELECT = "SELECT abalance FROM pgbench_accounts WHERE aid = :aid"
 ACCOUNT = (
@@ -52,8 +53,9 @@ def measure(run: Run) -> None:
     compare(sides, [simple_update, tpc_b, select_only], STATE)
     clients.measure(sides, "select-only", [(select_only, 1)], 16, {SQL: 1, GRAPHQL: 1.3})
     clients.measure(sides, "simple-update", [(simple_update, 1)], 16, {SQL: 0.9, GRAPHQL: 1.8})
-    clients.measure(sides, "TPC-B", [(tpc_b, 1)], 16, {SQL: 0.7, GRAPHQL: 1.8})
-    clients.measure(sides, "TPC-B at 64 clients", [(tpc_b, 1)], 64, {SQL: 0.7, GRAPHQL: 1.8})
+    for case, count in (("TPC-B", 16), ("TPC-B at 64 clients", 64)):
+        retries = clients.measure(sides, case, [(tpc_b, 1)], count, {SQL: 0.7, GRAPHQL: 1.8})
+        run.limit(f"{case}, retries for each commit", retries, RETRIES_PER_COMMIT_MAX)
     sides.report_memory("memory after these", MEMORY_TARGET)
     for side, server in sides.servers.items():
         if (found := sql(server.url, IMBALANCES)) != ["0|0"]:
