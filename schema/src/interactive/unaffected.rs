@@ -34,7 +34,9 @@ impl Usage<'_> {
         }
         let Some(later) = new.collection(collection.id) else { return false };
         let has_deleted = self.transaction.has_deleted(Space::Document, &documents)
-            || indexes.iter().any(|index| index.unique && self.transaction.has_deleted(Space::Index, &self.entries(index.id)));
+            || indexes
+                .iter()
+                .any(|index| index.unique && self.transaction.has_deleted(Space::Index, &self.entries(index.id)));
         let is_same = if uses_documents || has_links {
             self.essence(collection) == self.essence(later)
         } else {

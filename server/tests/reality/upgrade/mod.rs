@@ -1,6 +1,7 @@
 //! An earlier release and this one in one cluster. `VIVARIUM_OLDER_RELEASE` names the older binary, which `make upgrade` builds.
 
 mod first_release;
+mod row_locks;
 
 use super::harness::cluster::{self, Cluster, Deployment, until};
 use super::harness::{BINARY, NOTES, run, succeed};
