@@ -4,7 +4,7 @@
 
 use super::Cells;
 use super::target::Target;
-use super::unchecked::{refuse_disabled, unless_skipped};
+use super::unchecked::unless_skipped;
 use super::violation::{dangling, still_referenced};
 use crate::scan::TableSource;
 use crate::session::sqlstate::of_failure;
@@ -62,13 +62,8 @@ pub(crate) fn set_constraints(source: &TableSource, names: Option<&[String]>, mo
     Ok(())
 }
 
-/// Checks the foreign keys before a commit.
+/// Checks the foreign keys that have waited.
 pub(crate) fn check_references(source: &TableSource) -> Result<()> {
-    refuse_disabled(source)?;
-    check_deferred(source)
-}
-
-fn check_deferred(source: &TableSource) -> Result<()> {
     if source.with(|open| Ok(open.references().is_settled()))? {
         return Ok(());
     }
@@ -80,7 +75,7 @@ fn check_deferred(source: &TableSource) -> Result<()> {
 
 /// Refuses DDL while a deferred foreign key is violated: a schema change needs every reference to lead to a row.
 pub(crate) fn refuse_pending_references(source: &TableSource) -> Result<()> {
-    check_deferred(source).map_err(|error| match error.code {
+    check_references(source).map_err(|error| match error.code {
         SqlState::FOREIGN_KEY_VIOLATION => Error::unsupported("DDL while a deferred foreign key is violated")
             .with_detail(error.detail.unwrap_or(error.message))
             .with_hint("Write the missing rows first."),

@@ -10,14 +10,12 @@ use crate::tables::{ForeignKey, Table};
 use sqlparser::ast::{AlterTable, AlterTableOperation as Operation};
 use vivarium_sql_engine::{Error, Result, SqlState, hint, identifier, object_name};
 
-const IN_ONE_BLOCK: &str = "Disable the triggers, write the rows, and enable the triggers in one transaction block.";
-
 /// Whether an `ALTER TABLE` only disables or enables triggers.
 pub(crate) fn switches_triggers(alter: &AlterTable) -> bool {
     matches!(alter.operations[..], [Operation::DisableTrigger { .. } | Operation::EnableTrigger { .. }])
 }
 
-/// Runs such a statement. It lasts for the transaction.
+/// Runs such a statement. Once it is committed, it lasts for the session.
 pub(crate) fn switch_triggers(source: &TableSource, alter: &AlterTable) -> Result<()> {
     let [operation @ (Operation::DisableTrigger { name } | Operation::EnableTrigger { name })] = &alter.operations[..]
     else {
@@ -51,16 +49,6 @@ pub(crate) fn switch_triggers(source: &TableSource, alter: &AlterTable) -> Resul
         }
         Ok(())
     })
-}
-
-/// Refuses a commit that would leave the triggers of a table disabled.
-pub(super) fn refuse_disabled(source: &TableSource) -> Result<()> {
-    let unchecked = source.with(|open| Ok(open.references().modes.unchecked.clone()))?;
-    match unchecked.into_iter().find_map(|collection| source.schema.tables.of_collection(collection)) {
-        Some(table) => Err(Error::unsupported(format_args!("leaving the foreign keys of \"{}\" disabled", table.name))
-            .with_hint(IN_ONE_BLOCK)),
-        None => Ok(()),
-    }
 }
 
 /// The error for a reference that leads to no row. PostgreSQL would keep one that was never checked.

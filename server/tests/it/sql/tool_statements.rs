@@ -229,7 +229,18 @@ fn fixtures_load_in_any_order_while_foreign_keys_are_disabled() {
         session.run("DELETE FROM authors WHERE id = 2");
         assert_eq!(session.rows(BOOKS), "1|1");
     }
-    session.fails("ALTER TABLE books DISABLE TRIGGER ALL", "0A000");
+    // Rails commits after each step.
+    session.run(&both("DISABLE"));
+    session.run(&format!("BEGIN; {}; ROLLBACK", both("ENABLE")));
+    session.run("DELETE FROM authors; INSERT INTO books VALUES (2, 1); INSERT INTO authors VALUES (1)");
+    assert_eq!(session.rows(BOOKS), "1|1 2|1");
+    session.fails("INSERT INTO books VALUES (3, 3)", "0A000");
+    server.session("").fails("INSERT INTO books VALUES (3, 3)", "23503");
+    for end in [both("ENABLE"), "DISCARD ALL".to_owned()] {
+        session.run(&both("DISABLE"));
+        session.run(&end);
+        session.fails("INSERT INTO books VALUES (3, 3)", "23503");
+    }
     session.fails("ALTER TABLE books DISABLE TRIGGER nothing", "42704");
     session.run("ALTER TABLE plain DISABLE TRIGGER ALL; ALTER TABLE books DISABLE TRIGGER USER");
     assert_consistent(&server);
