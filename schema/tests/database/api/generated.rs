@@ -28,14 +28,10 @@ fn the_api_keeps_everything_that_an_existing_client_knows() {
     assert_eq!(Vec::from_iter(known.difference(&current)), Vec::<&String>::new());
 }
 
-/// Each client downloads the API, and each role has its own copy in memory. Computed fields are extra.
+/// Each client downloads the API, and each role has its own copy in memory.
 #[test]
 fn the_api_of_the_shop_stays_small() {
-    let mut shop = declare(include_str!("../../../../examples/shop/schema.graphql"));
-    for collection in &mut shop.collections {
-        collection.derived.clear();
-    }
-    let bytes = api::generate(&shop).len();
+    let bytes = generate(include_str!("../../../../examples/shop/schema.graphql")).len();
     assert!(bytes <= 95_000, "{bytes} bytes");
 }
 
