@@ -18,7 +18,8 @@ pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member
         Member::new("where", where_type).described("Which records: all when nothing is said."),
         Member::new("orderBy", format!("[{order_type}!]"))
             .described("By id when nothing is said. Text sorts by code point: Z before a."),
-        Member::new("first", "Int").described(format!("The size of the page. Default: {PAGE_DEFAULT}, unless configured.")),
+        Member::new("first", "Int")
+            .described(format!("The size of the page. Default: {PAGE_DEFAULT}, unless configured.")),
         Member::new("after", "String").described("Begins behind this cursor, such as the last page's `endCursor`."),
         Member::new("last", "Int").described("The size of a page at the end, instead of `first`."),
         Member::new("before", "String").described("Ends in front of this cursor."),

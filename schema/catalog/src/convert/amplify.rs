@@ -30,9 +30,7 @@ fn search(each: &mut Type) {
     let owners = amplify_rule::owner_fields(each);
     let texts = each.fields.iter_mut().filter(|it| it.of == "String" && !it.is_source_id && !it.is_left_out);
     texts.filter(|it| !owners.contains(&it.head.name)).for_each(|it| it.head.ours.push("@search".to_owned()));
-    each.head
-        .notes
-        .say("In place of @searchable, texts have @search, and every list has filters and groups.");
+    each.head.notes.say("In place of @searchable, texts have @search, and every list has filters and groups.");
 }
 
 /// The primary key becomes the first index.
