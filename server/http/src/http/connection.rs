@@ -3,6 +3,7 @@
 //! Invariant: a connection closes in bounded time if its client is idle, trickles a request, or does not read its
 //! response.
 
+use super::stalls::{Stall, WriteStalls};
 use super::tls::{ClientStream, Tls};
 use crate::metrics::Metrics;
 use poem::http::uri::Scheme;
@@ -89,6 +90,7 @@ pub struct Connections {
     pub idle_max: Duration,
     pub request_max: Duration,
     pub exemptions: Arc<TimeoutExemptions>,
+    pub stalls: Arc<WriteStalls>,
 }
 
 /// A connection in transit from the listener to the threads that serve it.
@@ -142,6 +144,8 @@ impl Acceptor for Connections {
             stream: ClientStream::new(TcpStream::from_std(stream)?, tls.as_deref()),
             client,
             exemptions: Arc::clone(&self.exemptions),
+            stalls: Arc::clone(&self.stalls),
+            stall: None,
             timer: Box::pin(tokio::time::sleep(self.idle_max.min(IDLE_WHEN_FULL))),
             idle_max: self.idle_max,
             request_max: self.request_max,
@@ -161,6 +165,9 @@ pub struct Connection {
     stream: ClientStream,
     client: SocketAddr,
     exemptions: Arc<TimeoutExemptions>,
+    stalls: Arc<WriteStalls>,
+    /// From a write that would block until the next flush, which hyper begins when its buffer is empty.
+    stall: Option<Stall>,
     /// Armed for the earliest possible deadline and reset only when it fires, which keeps requests cheap.
     timer: Pin<Box<Sleep>>,
     idle_max: Duration,
@@ -202,6 +209,8 @@ impl Connection {
         if poll.is_ready() {
             self.request_since = None;
             self.last_activity = Instant::now();
+        } else if self.stall.is_none() {
+            self.stall = Some(self.stalls.begin(self.client));
         }
         self.within_deadline(context, poll)
     }
@@ -252,6 +261,7 @@ impl AsyncWrite for Connection {
         self.written(context, poll)
     }
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.stall = None;
         // poem keeps a connection until a write fails, which for a quiet subscription takes two keep-alives.
         if self.is_abandoned {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
@@ -300,6 +310,7 @@ mod tests {
             idle_max: Duration::from_millis(idle_ms),
             request_max: Duration::from_millis(request_ms),
             exemptions: Arc::default(),
+            stalls: Arc::default(),
         };
         (connections.accept().await.unwrap().0, peer)
     }

@@ -144,6 +144,7 @@ impl Listener {
             // A request may arrive slowly and then run for as long as an operation may.
             request_max: options.http.arrival_max() + options.operation_max,
             exemptions: service.exemptions(),
+            stalls: Arc::clone(service.stalls()),
         };
         (connections, self.tasks)
     }
@@ -161,6 +162,7 @@ fn short_connections(
         idle_max: settings.idle_max(),
         request_max: settings.arrival_max(),
         exemptions: Arc::default(),
+        stalls: Arc::default(),
     }
 }
 

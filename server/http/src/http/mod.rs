@@ -48,6 +48,7 @@ mod service;
 mod simulation;
 mod sql;
 mod sql_guard;
+mod stalls;
 mod stream;
 mod supervision;
 mod tls;

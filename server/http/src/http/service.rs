@@ -10,6 +10,7 @@ use super::request_id::RequestIds;
 use super::response::HttpError;
 use super::response_memory::ResponseMemory;
 use super::sql::SqlConsole;
+use super::stalls::WriteStalls;
 use crate::auth::{AttemptLog, Caller, OutsideServices, PasswordPool, RateLimiter, SlowLane};
 use crate::config::{HttpSettings, RateLimitSettings, Settings, SqlSettings};
 use crate::metrics::{Counters, Metrics};
@@ -89,6 +90,7 @@ struct Inner {
     admission: Admission,
     response_memory: ResponseMemory,
     exemptions: Arc<TimeoutExemptions>,
+    stalls: Arc<WriteStalls>,
     occupancy: Occupancy,
     stopping: watch::Sender<bool>,
     services: OutsideServices,
@@ -123,6 +125,7 @@ impl HttpService {
             admission: Admission::new(&options.http, limits).with_memory(memory.clone(), query_bytes),
             response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX), &memory),
             exemptions: Arc::default(),
+            stalls: Arc::default(),
             occupancy: Occupancy::new(options.http.connections_max),
             stopping: watch::Sender::new(false),
             services,
@@ -236,6 +239,10 @@ impl HttpService {
     }
     pub(super) fn exemptions(&self) -> Arc<TimeoutExemptions> {
         Arc::clone(&self.inner.exemptions)
+    }
+
+    pub(super) fn stalls(&self) -> &Arc<WriteStalls> {
+        &self.inner.stalls
     }
     pub(super) fn admission(&self) -> &Admission {
         &self.inner.admission

@@ -51,7 +51,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
     if range.is_empty() || request.method() == Method::HEAD {
         return Ok(response.finish());
     }
-    Ok(response.body(Pieces::body(service, download, range).await?))
+    Ok(response.body(Pieces::body(context, download, range).await?))
 }
 
 /// The headers that do not depend on the request.

@@ -3,11 +3,13 @@
 //! Invariant: a download that waits for its client holds one piece. Its chunk is counted among the node's responses, and
 //! is read again if the client is slow or that memory is full.
 
+use crate::http::context::RequestContext;
 use crate::http::response_memory::SharedReservation;
 use crate::http::service::HttpService;
 use bytes::Bytes;
 use poem::Body;
 use std::io;
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,10 +26,11 @@ const PROMPT: Duration = Duration::from_millis(100);
 /// What remains of a download.
 pub struct Pieces {
     service: HttpService,
+    client: Option<SocketAddr>,
     download: Download,
     rest: Range<usize>,
     chunk: Option<Chunk>,
-    /// Its one permit is with the piece that the connection has.
+    /// Its one permit is with the piece that the connection has. HTTP/2 keeps that until the stream's window has room.
     turn: Arc<Semaphore>,
 }
 
@@ -50,9 +53,14 @@ impl AsRef<[u8]> for Piece {
 
 impl Pieces {
     /// The body for a range that is not empty. Its first piece is read at once, so that a failure gets its status.
-    pub async fn body(service: &HttpService, download: Download, rest: Range<usize>) -> Result<Body, TransactionError> {
+    pub async fn body(
+        context: &RequestContext<'_>,
+        download: Download,
+        rest: Range<usize>,
+    ) -> Result<Body, TransactionError> {
         let turn = Arc::new(Semaphore::new(1));
-        let mut pieces = Pieces { service: service.clone(), download, rest, chunk: None, turn };
+        let mut pieces =
+            Pieces { service: context.service.clone(), client: context.client, download, rest, chunk: None, turn };
         let first = pieces.next().await?;
         let stream = futures_util::stream::try_unfold((pieces, Some(first)), |(mut pieces, ready)| async move {
             let piece = match ready {
@@ -86,11 +94,17 @@ impl Pieces {
 
     /// Waits until the connection has written the previous piece.
     async fn wait_for_turn(&mut self) -> OwnedSemaphorePermit {
-        let turn = match tokio::time::timeout(PROMPT, Arc::clone(&self.turn).acquire_owned()).await {
+        let mut written = std::pin::pin!(async {
+            if let Some(client) = self.client {
+                self.service.stalls().until_written(client).await;
+            }
+            Arc::clone(&self.turn).acquire_owned().await
+        });
+        let turn = match tokio::time::timeout(PROMPT, &mut written).await {
             Ok(turn) => turn,
             Err(_) => {
                 self.chunk = None;
-                Arc::clone(&self.turn).acquire_owned().await
+                written.await
             }
         };
         turn.expect("the semaphore is never closed")
