@@ -26,7 +26,7 @@ impl FileAddress {
     }
 
     /// Reads a file's `url`, as it is stored or as a history shows it.
-    pub(crate) fn of_url(url: &str) -> Option<FileAddress> {
+    pub fn of_url(url: &str) -> Option<FileAddress> {
         FileAddress::parse(url.strip_prefix(ROUTE)?)
     }
 

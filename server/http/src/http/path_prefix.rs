@@ -1,10 +1,12 @@
 //! The path under which a proxy publishes the server. The proxy may remove it from requests, or leave it.
 //!
-//! Invariant: no route begins like the prefix, so a path has one reading. Routing never sees it, and links have it.
+//! Invariant: no route begins like the prefix, so a path has one reading. Only that of files may, since a file's URL is
+//! told by its form. Routing never sees the prefix, and links have it.
 
 use super::route::Route;
 use poem::Request;
 use poem::http::Uri;
+use vivarium_schema::file::FileAddress;
 
 /// The first segments of the paths that are not in the routing table.
 const OTHER_ROOTS: [&str; 2] = ["health", "playground"];
@@ -27,7 +29,7 @@ pub fn check(prefix: &str) -> Result<(), String> {
         ));
     };
     let first = path.split('/').next().unwrap_or(path);
-    if OTHER_ROOTS.contains(&first) || Route::is_root(first) {
+    if OTHER_ROOTS.contains(&first) || Route::is_root(first) && first != "files" {
         return Err(format!("The path prefix \"{prefix}\" begins like the route /{first}. Choose another one."));
     }
     Ok(())
@@ -41,7 +43,7 @@ pub(super) fn remove(prefix: &str, request: &mut Request) {
 }
 
 fn without(prefix: &str, uri: &Uri) -> Option<Uri> {
-    if prefix.is_empty() {
+    if prefix.is_empty() || FileAddress::of_url(uri.path()).is_some() {
         return None;
     }
     let rest = uri.path_and_query()?.as_str().strip_prefix(prefix)?;
@@ -69,8 +71,16 @@ mod tests {
     }
 
     #[test]
+    fn a_file_is_found_with_and_without_the_prefix_files() {
+        let removed = |uri: &str| without("/files", &uri.parse().unwrap()).map(|uri| uri.to_string());
+        let file = format!("/files/User/AAAAAQGDxZGotXQEomyWvKJtx_Q/avatar/{:032x}/ada.png", 7);
+        assert_eq!(removed("/files/graphql").unwrap(), "/graphql");
+        assert_eq!([removed(&file), removed(&format!("/files{file}"))], [None, Some(file)]);
+    }
+
+    #[test]
     fn a_prefix_is_a_plain_path_that_no_route_begins_with() {
-        assert!(["", "/vivarium", "/apis/db", "/v1.0"].iter().all(|prefix| check(prefix).is_ok()));
+        assert!(["", "/vivarium", "/apis/db", "/v1.0", "/files"].iter().all(|prefix| check(prefix).is_ok()));
         for prefix in ["vivarium", "//a", "/a/../b", "/a\"", "/db", "/admin/x", "/health", "/graphql"] {
             assert!(check(prefix).is_err(), "{prefix}");
         }
