@@ -286,7 +286,7 @@ fn owner(
             }
             collection
         }
-        (Space::Document, Some(collection), _) => CollectionId(collection),
+        (Space::Document, Some(collection), _) => CollectionId(collection).owner(),
         (Space::Index, Some(index), _) if change.migrated.has_index(IndexId(index)) || change.drops(IndexId(index)) => {
             return Ok(None);
         }

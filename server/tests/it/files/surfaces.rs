@@ -81,3 +81,19 @@ fn sql_reads_the_members_and_its_writes_and_deletes_reach_the_bytes() {
     assert_eq!(statuses(), [404; 5]);
     assert_verified(&server);
 }
+
+#[test]
+fn deletes_that_commit_with_an_online_migration_reach_the_bytes() {
+    let server = SqlServer::with(&format!("{DOCS} type Score @collection {{ id: ID! n: Int }}"), "");
+    put(&server, "a", &Sample::large());
+    put(&server, "b", &Sample::text("b"));
+    mutate(&server, "createScore(data: { n: 1 })");
+    let mut sql = server.session("");
+    sql.run("BEGIN; ALTER TABLE scores ADD level int NOT NULL DEFAULT 1");
+    sql.run("DELETE FROM docs WHERE name = 'a'; UPDATE docs SET file_url = NULL WHERE name = 'b'");
+    // The migration conflicts with this, and goes online.
+    mutate(&server, "createScore(data: { n: 2 })");
+    sql.run("COMMIT");
+    assert_eq!(sql.rows("SELECT name FROM docs WHERE file_url IS NULL"), "b");
+    assert_verified(&server);
+}
