@@ -136,6 +136,11 @@ fn a_lone_sql_write_begins_at_its_node_and_answers_as_of_the_newest_state() {
     assert_eq!(far.rows(&format!("DELETE FROM notes WHERE number = ({last}) RETURNING number")), "2");
     far.fails("INSERT INTO notes (number, text) VALUES (0, '')", "23505");
     assert_eq!(far.run("DELETE FROM notes WHERE pg_try_advisory_lock(1) AND text = ''"), "DELETE 0");
+    far.run("CREATE TABLE marks (id serial PRIMARY KEY, number bigint)");
+    near.run("INSERT INTO marks (number) VALUES (0)");
+    let seed = "SELECT setval('marks_id_seq', 1000000) WHERE NOT EXISTS (SELECT 1 FROM marks)";
+    assert_eq!(far.run(&format!("INSERT INTO marks (number) {seed}")), "INSERT 0 0");
+    assert_eq!(near.rows("SELECT last_value < 1000000 FROM marks_id_seq"), "t", "no replay undoes a setval");
     takes_fewer_than(2, "an update crosses once", || drop(far.run("UPDATE notes SET pair = coalesce(pair, 0) + 1")));
     takes_fewer_than(1, "a query of constants is local", || assert_eq!(far.rows("SELECT 1"), "1"));
 

@@ -136,6 +136,7 @@ impl TableSource {
         let [Value::Int(last), is_called @ ..] = rest else { return self.next_number(owned) };
         let last = owned.check(*last, SqlState::NUMERIC_VALUE_OUT_OF_RANGE)?;
         let state = SequenceState { last, is_called: *is_called != [Value::Bool(false)] };
+        self.context.refuse_if_speculative()?;
         self.wait(async |open| open.set_sequence(owned.place, state).await)?;
         lock(&self.context.numbers).current.extend(state.is_called.then_some((owned.place, last)));
         Ok(last.into())

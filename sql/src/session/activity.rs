@@ -54,6 +54,7 @@ impl Context {
     /// `pg_cancel_backend` and `pg_terminate_backend`.
     pub(super) fn signal(&self, pid: i64, signal: Signal) -> Result<bool> {
         let Ok(id) = u32::try_from(pid) else { return Ok(false) };
+        self.refuse_if_speculative()?;
         let is_sent = self.guard.signal(id, signal).map_err(of_failure)?;
         // It may have signalled itself.
         self.check().map(|()| is_sent)

@@ -86,7 +86,7 @@ impl Context {
     }
 
     /// Precedes whatever a replay could not undo. The error causes that replay.
-    pub(super) fn refuse_if_speculative(&self) -> Result<()> {
+    pub fn refuse_if_speculative(&self) -> Result<()> {
         if self.is_speculative() && !mutant("sql-speculation-is-not-confirmed") { Err(unconfirmed()) } else { Ok(()) }
     }
 }
