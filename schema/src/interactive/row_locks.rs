@@ -80,6 +80,14 @@ impl Interactive {
         self.transaction.is_behind_locks()
     }
 
+    /// Checks its locks without a round trip.
+    ///
+    /// # Errors
+    /// `Lock` if it is known to have lost them.
+    pub fn check_locks(&self) -> Result<(), TransactionError> {
+        Ok(self.transaction.check_locks()?)
+    }
+
     /// The locks so far.
     pub fn lock_mark(&self) -> LockMark {
         self.transaction.lock_mark()

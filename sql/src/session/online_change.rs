@@ -23,6 +23,8 @@ impl Session<'_> {
     /// Commits a transaction that has changed the schema. `open` is its snapshot, if that has writes.
     pub(super) fn commit_schema_change(&mut self, change: &SchemaChange, open: Option<Interactive>) -> Result<()> {
         let Some(mut open) = open else { return Ok(()) };
+        // An online change knows nothing of them.
+        open.check_locks().map_err(of_abort)?;
         let online = change.online.as_deref().filter(|_| !open.has_moved_own_sequence());
         if let Some(reason) = open.postponed() {
             let online = online.ok_or_else(|| too_large(reason))?;

@@ -249,6 +249,17 @@ fn an_idle_block_loses_a_row_that_it_has_only_written() {
 }
 
 #[test]
+fn a_block_that_has_lost_a_row_does_not_commit_online() {
+    let server = SqlServer::start();
+    let (mut idle, mut other) = (server.session(ACCOUNTS), server.session(""));
+    idle.run("CREATE TABLE tags (id int PRIMARY KEY, name text); INSERT INTO tags VALUES (1, 'a')");
+    idle.run("BEGIN; UPDATE accounts SET balance = 1 WHERE id = 1; CREATE INDEX ON tags (name)");
+    other.run("BEGIN; SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE; COMMIT");
+    assert!(idle.fails("COMMIT", "40001").contains("a row lock was lost"));
+    assert_eq!(other.rows(BALANCES), "100 100 100");
+}
+
+#[test]
 fn locks_exclude_across_nodes_and_end_with_their_leader() {
     let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
     deployment.arguments.extend(["--sql-listen", "127.0.0.1:0"].map(str::to_owned));
