@@ -34,7 +34,7 @@ impl Session<'_> {
         mut source: TableSource,
     ) -> Result<StatementResult, SessionError> {
         if statement.has_locking_clause() {
-            source = self.snapshot_to_lock(syntax, source)?;
+            source = self.snapshot_to_lock(statement, source)?;
             // No commit validates the rows that `SKIP LOCKED` has passed over, or has not found.
             self.context.refuse_if_speculative()?;
         }
@@ -83,8 +83,8 @@ impl Session<'_> {
     }
 
     /// A snapshot that can move: it records its reads, and no cursor reads from it.
-    fn snapshot_to_lock(&mut self, syntax: &ast::Statement, source: TableSource) -> Result<TableSource> {
-        if !matches!(syntax, ast::Statement::Explain { .. }) {
+    fn snapshot_to_lock(&mut self, statement: &Statement, source: TableSource) -> Result<TableSource> {
+        if !matches!(&*statement.plan(&source)?, Plan::Explain { analyze: false, .. }) {
             self.refuse_if_read_only()?;
         }
         self.portals.hold_all(self.context.held_bytes_max())?;

@@ -183,6 +183,7 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         ("SELECT 1 FROM accounts a FOR UPDATE OF accounts", "42P01"),
         ("SELECT 1 FROM accounts FOR UPDATE OF public.accounts", "42601"),
         ("BEGIN READ ONLY; SELECT 1 FROM accounts FOR SHARE", "25006"),
+        ("ROLLBACK; BEGIN READ ONLY; EXPLAIN ANALYZE SELECT 1 FROM accounts FOR UPDATE", "25006"),
     ] {
         holder.fails(text, code);
     }
