@@ -6,7 +6,7 @@ use super::Origin;
 use super::hidden::Hidden;
 use super::revision::Revision;
 use super::working_set::WorkingSet;
-use crate::catalog::{Collection, Field};
+use crate::catalog::{Collection, Field, FileMember};
 use crate::file::{Content, FILE_BYTES_MAX, FILES_MAX, File, FileAddress, Upload, Uploads};
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, PathItem, TransactionError};
@@ -78,6 +78,18 @@ pub(super) fn changes(
     collection.file_fields().filter_map(change).collect()
 }
 
+/// The sum of the sizes of a record's files.
+fn record_bytes(collection: &Collection, fields: &DocumentBuilder) -> i64 {
+    let size = |field: &Field| {
+        let Value::Record(members) = fields.get(field.id)? else { return None };
+        members.iter().find_map(|member| match member {
+            (FileMember::SIZE, Value::Int(size)) => Some(*size),
+            _ => None,
+        })
+    };
+    collection.file_fields().filter_map(size).fold(0, i64::saturating_add)
+}
+
 impl WorkingSet<'_> {
     /// Sets the fields of a record to their uploads. `stored` is the record that is updated, with what its caller cannot
     /// read of it.
@@ -109,6 +121,14 @@ impl WorkingSet<'_> {
                 },
             };
             fields.set(field.id, file.map_or(Value::Null, File::into_value));
+        }
+        // An import or `undrop` writes a record with all its files in one commit.
+        if let Some(last) = given.last().filter(|_| record_bytes(collection, fields) > FILE_BYTES_MAX as i64) {
+            let message = format!(
+                "The files of one {} have at most {FILE_BYTES_MAX} bytes together: put some into a related collection.",
+                collection.name
+            );
+            self.deferred.refuse(InputPath::Root(&last.path).fail(Code::BadUserInput, message));
         }
     }
 

@@ -257,3 +257,18 @@ fn long_the_largest_file_is_stored_and_a_download_outlives_its_replacement_but_n
     assert!(Reply::read(erased).is_err());
     assert_verified(server);
 }
+
+#[test]
+#[ignore = "make long"]
+fn long_the_files_of_one_record_fit_one_commit() {
+    let instance = Instance::open();
+    instance.declare("main", "type Doc @collection { id: ID! name: String! @unique file: File scan: File }");
+    let (server, half) = (&instance.server, Sample::of_size(FILE_BYTES_MAX / 2 + 1));
+    put(server, "a", &half);
+    let add_scan = |more: &str| {
+        let update = format!(r#"updateDoc(by: {{ name: "a" }}, data: {{ scan: $file {more} }}) {{ __typename }}"#);
+        send_form(server, None, &form(&format!("mutation ($file: Upload) {{ {update} }}"), json!({}), &half))
+    };
+    assert!(add_scan("").text().contains("The files of one Doc have at most 15728640 bytes together"));
+    data(&add_scan("file: null"));
+}
