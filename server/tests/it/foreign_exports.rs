@@ -188,6 +188,28 @@ fn inference_finds_the_records_in_each_wrapper_or_asks() {
 }
 
 #[test]
+fn a_response_with_types_and_times_keeps_all_its_members() {
+    let test_dir = TestDir::new();
+    let hit =
+        |kind: &str| json!({ "__typename": kind, "createdAt": "a", "updatedAt": "b", "PO#": "x", "_deleted": true });
+    let sdl = infer(&test_dir, "hits.json", &json!([hit("Issue"), hit("Pull")]), &[]);
+    assert!(sdl.contains("typename: String!") && sdl.contains("po: String!"), "{sdl}");
+    let table = test_dir.write("hits.csv", "__typename,_version,_lastChangedAt,Order #\nIssue,1,5,7\n");
+    assert!(succeed(&["schema", "infer", &table]).contains("order: Int!"));
+    let moved = Move::with(
+        test_dir,
+        "type Hit @collection {
+           id: ID! typename: String createdAt: String updatedAt: String po: String deleted: Boolean
+         }",
+    );
+    moved.import(&[&moved.lines("Hit.jsonl", &[hit("Issue")])]);
+    assert_eq!(
+        moved.read("{ hits { nodes { typename po deleted } } }"),
+        "{hits:{nodes:[{typename:Issue,po:x,deleted:true}]}}"
+    );
+}
+
+#[test]
 fn inference_gives_amounts_times_ids_and_doubles_their_types() {
     let test_dir = TestDir::new();
     let bank = test_dir.write("bank.csv", "payee,sum,note\nAnn,\"$1,036.47\",rent\nBob,-$5.00\n");

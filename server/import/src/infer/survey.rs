@@ -66,9 +66,10 @@ impl FileSurvey {
     }
 
     fn add_table(&mut self, file: &InputFile, titles: &[String], options: &ReadOptions) -> Result<(), InferError> {
-        let is_model = amplify::is_model(&Vec::from_iter(titles.iter().map(String::as_str)));
+        let written = Vec::from_iter(titles.iter().map(String::as_str));
+        let is_model = amplify::is_versioned(&written);
         let mut titles = renamed(titles, options);
-        self.left_out.extend(titles.extract_if(.., |title| is_model && amplify::is_bookkeeping(title)));
+        self.left_out.extend(titles.extract_if(.., |title| is_model && amplify::is_bookkeeping(title, &written)));
         let mut data_titles = DataTitles::of(&titles, options).map_err(|error| refusal(file, &error))?;
         let catalog = declaration::texts(&titles);
         titles.iter().for_each(|title| _ = member(&mut self.columns, title));

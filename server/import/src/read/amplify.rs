@@ -10,29 +10,37 @@ use vivarium_storage::runtime::mutant;
 const TYPE: &str = "__typename";
 /// With conflict detection, a deleted item stays in its table with this mark.
 pub const DELETED: &str = "_deleted";
-const BOOKKEEPING: [&str; 5] = [TYPE, "_version", "_lastChangedAt", DELETED, "_ttl"];
+const CHANGED: &str = "_lastChangedAt";
+const CONFLICT_DETECTION: [&str; 4] = ["_version", CHANGED, DELETED, "_ttl"];
 /// Joins the names of a composite sort key, whose attribute repeats their values.
 const COMPOSITE: char = '#';
 
-/// Whether these are the members or the columns of a model's records.
-pub fn is_model(titles: &[&str]) -> bool {
-    let has_all = |names: &[&str]| names.iter().all(|name| titles.contains(name));
-    has_all(&["_version", "_lastChangedAt"]) || has_all(&[TYPE, "createdAt", "updatedAt"])
+/// Whether these are the members or the columns of a model with conflict detection.
+pub fn is_versioned(titles: &[&str]) -> bool {
+    titles.contains(&"_version") && titles.contains(&CHANGED)
+}
+
+/// Whether these are the members or the columns of a model's records. The responses of any GraphQL server have a type
+/// and times too, so those count only if no field takes the type.
+pub fn is_model(titles: &[&str], targets: &Targets) -> bool {
+    let is_typed = [TYPE, "createdAt", "updatedAt"].iter().all(|name| titles.contains(name));
+    is_versioned(titles) || (is_typed && (targets.skips(TYPE) || !targets.takes(TYPE)))
 }
 
 /// As [`is_model`], for an item of DynamoDB.
 pub fn is_item(titles: &[&str]) -> bool {
-    titles.contains(&TYPE) || is_model(titles)
+    titles.contains(&TYPE) || is_versioned(titles)
 }
 
-/// Whether Amplify writes a member for its own use.
-pub fn is_bookkeeping(title: &str) -> bool {
-    BOOKKEEPING.contains(&title) || title.contains(COMPOSITE)
+/// Whether Amplify writes one of `titles` for its own use.
+pub fn is_bookkeeping(title: &str, titles: &[&str]) -> bool {
+    let is_composite = title.contains(COMPOSITE) && title.split(COMPOSITE).all(|part| titles.contains(&part));
+    title == TYPE || is_composite || (CONFLICT_DETECTION.contains(&title) && titles.contains(&CHANGED))
 }
 
 /// The bookkeeping among `titles` that no field of the collection is meant for.
 pub fn unclaimed(titles: &[&str], targets: &Targets) -> Vec<String> {
-    let own = titles.iter().filter(|title| is_bookkeeping(title) && !targets.claims(title, titles));
+    let own = titles.iter().filter(|title| is_bookkeeping(title, titles) && !targets.claims(title, titles));
     own.map(|title| (*title).to_owned()).collect()
 }
 

@@ -74,7 +74,7 @@ impl Origin {
             Origin::Firestore { is_wrapped: false }
         } else if is_airtable(first) && !is_stored_whole {
             Origin::Airtable
-        } else if amplify::is_model(&titles(first)) {
+        } else if amplify::is_model(&titles(first), targets) {
             Origin::Amplify(Model::default())
         } else {
             predicate(first).map_or(Origin::Plain, |name| Origin::Dgraph(name.to_owned()))

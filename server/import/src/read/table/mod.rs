@@ -301,7 +301,7 @@ impl Table {
 /// Leaves out the columns that Amplify keeps for itself. Returns the position of the one that marks deleted items.
 fn omit_bookkeeping(titles: &[String], targets: &mut Targets) -> Option<usize> {
     let titles = Vec::from_iter(titles.iter().map(|title| title.trim()));
-    if !amplify::is_model(&titles) {
+    if !amplify::is_model(&titles, targets) {
         return None;
     }
     let unclaimed = amplify::unclaimed(&titles, targets);
