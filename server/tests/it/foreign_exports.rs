@@ -173,6 +173,9 @@ fn inference_finds_the_records_in_each_wrapper_or_asks() {
         ),
         (json!({ "Notes": [{ "PutRequest": { "Item": { "n": { "N": "1" } } } }] }), "id: ID!\n  n: Int!\n}"),
         (json!({ "name": "a", "places": { "home": { "city": "b" }, "work": { "city": "c" } } }), "places: NotePlaces!"),
+        (json!({ "data": { "total": 1, "items": [{ "n": 1 }] }, "meta": { "total": 1 } }), "id: ID!\n  n: Int!\n}"),
+        (json!({ "fields": [{ "n": 1 }], "createTime": "x" }), "id: ID!\n  n: Int!\n}"),
+        (json!([{ "id": "recipe-1", "fields": { "n": 1 } }, { "id": "soup", "fields": { "n": 2 } }]), "NoteFields!"),
         (json!({ "data": [{ "n": 1 }], "included": keyed }), "id: ID!\n  n: Int!\n}"),
     ] {
         let sdl = infer(&test_dir, "notes.json", &content, &[]);

@@ -17,6 +17,7 @@ type Members = Map<String, Value>;
 pub const DGRAPH: &str = "An export of Dgraph has an entry for each value and not for each record, so it cannot be \
                           imported. Query each type instead, as in { queryPost { id title author { id } } }, save the \
                           response as Post.json, and import that.";
+const AIRTABLE_ID_BYTES: usize = 17;
 const INCREMENTAL: &str =
     "This is an incremental export of DynamoDB, which lists changes and not records. Import a full export.";
 
@@ -182,8 +183,10 @@ fn titles(members: &Members) -> Vec<&str> {
 }
 
 fn is_airtable(members: &Members) -> bool {
+    let is_generated = |id: &str| id.len() == AIRTABLE_ID_BYTES && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    let is_id = |id: &str| id.starts_with("rec") && (members.contains_key("createdTime") || is_generated(id));
     members.keys().all(|name| matches!(name.as_str(), "id" | "createdTime" | "fields" | "commentCount"))
-        && members.get("id").and_then(Value::as_str).is_some_and(|id| id.starts_with("rec"))
+        && members.get("id").and_then(Value::as_str).is_some_and(is_id)
         && members.get("fields").is_some_and(Value::is_object)
 }
 

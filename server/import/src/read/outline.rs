@@ -20,6 +20,8 @@ const NAME_BYTES_MAX: usize = 1_000;
 const SHOWN_MAX: usize = 8;
 /// A name of this length with a digit in it is taken for a generated id.
 const ID_BYTES_MIN: usize = 16;
+/// The names under which responses have their content. They are no ids of records.
+const PAYLOADS: [&str; 4] = ["data", "result", "results", "response"];
 
 /// The value of `--records` for an object that is itself a record.
 const ITSELF: &str = ".";
@@ -120,8 +122,10 @@ impl Outline {
     pub fn wrapper(&self, targets: &Targets) -> Result<Wrapper, InputError> {
         let has = |name: &str| self.names.iter().any(|known| known == name);
         let has_time = ["createdTime", "createTime"].into_iter().any(has);
+        let is_list = |name: &str| self.places.iter().any(|place| place.kind == Kind::List && place.path == [name]);
+        let has_fields = has("fields") && !is_list("fields");
         let is_document =
-            has("_id") || has("@doc") || ((has("ref") || has("coll")) && has("ts")) || (has("fields") && has_time);
+            has("_id") || has("@doc") || ((has("ref") || has("coll")) && has("ts")) || (has_fields && has_time);
         let places = self.likely_places();
         let are_fields = targets.known(self.names.iter().map(String::as_str)) == self.names.len();
         let may_be_record = places.iter().any(|place| match place.path[0].as_str() {
@@ -194,7 +198,9 @@ impl Outline {
         if !self.has_only_objects {
             return others;
         }
-        others.retain(|place| !alike.iter().any(|outer| place.path.starts_with(fixed(&outer.path))));
+        let is_payload = |place: &Place| place.kind == Kind::List && PAYLOADS.contains(&place.path[0].as_str());
+        others
+            .retain(|place| is_payload(place) || !alike.iter().any(|outer| place.path.starts_with(fixed(&outer.path))));
         // The outermost were closed last.
         if others.is_empty() { alike.into_iter().rev().collect() } else { others }
     }
