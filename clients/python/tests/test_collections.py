@@ -81,6 +81,16 @@ def test_pages_are_read_as_they_are_needed(db: Vivarium) -> None:
     assert tags.find(name="none").first() is None
 
 
+def test_a_seed_shuffles_all_pages_alike(db: Vivarium) -> None:
+    tags = db.collection("tags")
+    ascending = [f"{number:02}" for number in range(25)]
+    tags.create_many({"name": name} for name in ascending)
+    shuffled = names(tags.find(order_by={"_random": 7}, page_size=10))
+    assert shuffled != ascending
+    assert sorted(shuffled) == ascending
+    assert names(tags.find(order_by={"_random": 7})) == shuffled
+
+
 def test_a_snapshot_hides_writes_between_its_pages(customers: Collection[Record]) -> None:
     records = iter(customers.find(page_size=1, consistency="snapshot"))
     next(records)

@@ -40,7 +40,9 @@ def filter_params(codec: Codec[Any], where: Mapping[str, Any] | None, filters: M
     return params if where is None else params | {"where": dumps(where)}
 
 
-def order_params(codec: Codec[Any], order_by: str | Sequence[str]) -> dict[str, str]:
+def order_params(codec: Codec[Any], order_by: str | Sequence[str] | Mapping[str, Any]) -> dict[str, str]:
+    if isinstance(order_by, Mapping):
+        return {"orderBy": dumps(order_by)} if order_by else {}
     keys = [
         ("-" if key.startswith("-") else "") + ".".join(codec.path(key.removeprefix("-").replace("__", ".").split(".")))
         for key in ([order_by] if isinstance(order_by, str) else order_by)

@@ -38,7 +38,7 @@ class AsyncCollection(Generic[T]):
         where: Mapping[str, Any] | None = None,
         /,
         *,
-        order_by: str | Sequence[str] = (),
+        order_by: str | Sequence[str] | Mapping[str, Any] = (),
         limit: int | None = None,
         page_size: int = 100,
         consistency: Literal["strong", "stale", "snapshot"] | None = None,

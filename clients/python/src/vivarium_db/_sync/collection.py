@@ -39,7 +39,7 @@ class Collection(Generic[T]):
         where: Mapping[str, Any] | None = None,
         /,
         *,
-        order_by: str | Sequence[str] = (),
+        order_by: str | Sequence[str] | Mapping[str, Any] = (),
         limit: int | None = None,
         page_size: int = 100,
         consistency: Literal["strong", "stale", "snapshot"] | None = None,
