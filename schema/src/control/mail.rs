@@ -221,7 +221,8 @@ impl Attempt<'_> {
 
     /// Notes that the caller has proved a user's address. The first proof evicts. The caller saves the account.
     pub(super) async fn prove_address(&mut self, account: &mut Account) -> Result<(), TransactionError> {
-        if account.user.verified(&self.catalog) != Some(false) {
+        // Without `verified`, any proof may be the first.
+        if account.user.verified(&self.catalog) == Some(true) {
             return Ok(());
         }
         account.evict(&mut self.transaction)?;

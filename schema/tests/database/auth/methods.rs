@@ -97,6 +97,20 @@ fn after_ten_wrong_codes_in_a_day_only_links_work() {
 }
 
 #[test]
+fn without_verified_a_reset_removes_the_passkeys_of_a_stranger() {
+    run(async {
+        let host = Host::open(&USERS.replace(r#"subject: "subject""#, "methods: [PASSWORD, PASSKEY]")).await;
+        let stranger = host.sign_up(ANN).await;
+        host.add_passkey(&bearer(&stranger.token), "key").await.unwrap();
+        let mail = host.mail(ANN, MailKind::Reset).await.unwrap();
+        let owner = host.accounts().reset_password(token(&mail.token), &hash("owner")).await.unwrap();
+        assert_eq!(code(host.by_passkey(stranger.user, passkey("key", 0)).await), Code::Unauthenticated);
+        assert!(host.accepts(&bearer(&owner.token)).await);
+        assert_eq!(host.password(ANN).await.as_deref(), Some("owner"));
+    });
+}
+
+#[test]
 fn the_first_proof_of_an_address_evicts_whoever_held_it() {
     run(async {
         let host = Host::open(ALL_METHODS).await;
