@@ -1,6 +1,7 @@
 //! The keys of credential cells: `[0b][owner u32][kind][id]`. See docs/internals/format.md, "Credentials".
 
 use crate::meta;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{DatabaseId, Key, KeyRange, MetaKind};
 
 /// What a credential cell holds. The numbers are stored, and never reused.
@@ -31,6 +32,7 @@ impl CellKind {
     /// Whether backups leave it out, so that a restore cannot revive what was ended or used since.
     pub(crate) fn is_transient(self) -> bool {
         matches!(self, CellKind::SessionToken | CellKind::MailToken | CellKind::SignInMails | CellKind::SpentFlow)
+            || (self == CellKind::Identity && mutant("backup-omits-identities"))
     }
 
     /// The owner, kind and id of a key; `None` for other keys, and for kinds of later releases.
