@@ -233,6 +233,10 @@ impl DataSource for TableSource {
     }
 
     fn row_id_column(&self, table: &Table) -> Result<Option<usize>> {
+        // No statement writes their rows, and a transaction that has read them depends on the catalog.
+        if is_system(table) {
+            return Ok(None);
+        }
         let found = self.schema.tables.table_in(&table.schema, &table.name).and_then(|table| table.id_column);
         let refusal = || Error::unsupported(format_args!("locking rows of {}, which are not records,", table.name));
         found.map(Some).ok_or_else(refusal)

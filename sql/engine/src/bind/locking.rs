@@ -7,7 +7,7 @@ use sqlparser::ast;
 use super::{Binder, Typed};
 use crate::{
     Error, LockStrength, LockWait, Result, RowLock, SqlState, deeper, identifier, object_name,
-    plan::{From, JoinKind, Leaf, LockTarget, Node},
+    plan::{Expr, From, JoinKind, Leaf, LockTarget, Node},
 };
 
 /// The locking clauses of a `SELECT`, each with the name after its `OF`.
@@ -52,6 +52,11 @@ impl LockClauses {
         }
     }
 
+    /// Whether a clause has `SKIP LOCKED`.
+    pub fn skips(&self) -> bool {
+        self.0.iter().any(|(_, lock)| lock.wait == LockWait::Skip)
+    }
+
     /// A subquery in `FROM` with the clause that applies to it, if one does.
     pub fn inherited(&self, subquery: &ast::Query, alias: Option<&ast::TableAlias>) -> Result<Option<ast::Query>> {
         let name = alias.map(|alias| identifier(&alias.name));
@@ -59,9 +64,10 @@ impl LockClauses {
         else {
             return Ok(None);
         };
-        // Otherwise it would also lock the rows that the query around it drops.
-        if subquery.limit_clause.is_none() && subquery.fetch.is_none() {
-            let error = Error::unsupported("FOR UPDATE or FOR SHARE of a subquery without LIMIT");
+        // It may also lock rows that the query around it drops. That changes no result as long as others wait.
+        let has_rows = !matches!(&*subquery.body, ast::SetExpr::Select(select) if select.from.is_empty());
+        if has_rows && lock.wait != LockWait::Wait && subquery.limit_clause.is_none() && subquery.fetch.is_none() {
+            let error = Error::unsupported("NOWAIT or SKIP LOCKED of a subquery without LIMIT");
             return Err(error.with_hint("Put the clause into the subquery, or name the other tables after OF."));
         }
         let lock_type = if lock.strength == LockStrength::Share { ast::LockType::Share } else { ast::LockType::Update };
@@ -97,6 +103,7 @@ impl Binder<'_> {
     pub(super) fn lock_targets(
         &mut self,
         from: &mut From,
+        conditions: &[Expr],
         outputs: &mut Vec<(String, Typed)>,
     ) -> Result<Vec<LockTarget>> {
         let clauses = std::mem::take(&mut self.scope().locks);
@@ -114,7 +121,8 @@ impl Binder<'_> {
             clauses.refuse([(present.is_none(), "the name of a join after OF")])?;
         }
         let mut targets = Vec::new();
-        for Relation { leaf, fields, is_nullable } in relations(from) {
+        let mut tested = Vec::from_iter(conditions.iter().flat_map(Expr::slots));
+        for Relation { leaf, fields, is_nullable } in relations(from, &mut tested) {
             let name =
                 names.iter().find(|(present, _)| *present == Some(fields.end - 1)).map(|(_, name)| name.as_str());
             let Some(lock) = clauses.lock_of(name) else { continue };
@@ -123,7 +131,10 @@ impl Binder<'_> {
                     .refuse([(clauses.names().any(|of| Some(of) == name), "a function or a WITH query after OF")])?;
                 continue;
             }
-            clauses.refuse([(is_nullable, "the nullable side of an outer join")])?;
+            // PostgreSQL makes an inner join of one whose nulls a condition drops. If some stay, locking refuses them.
+            let own = &self.scope().fields[fields.clone()];
+            let is_tested = own.iter().any(|field| field.slot.is_some_and(|slot| tested.contains(&slot)));
+            clauses.refuse([(is_nullable && !is_tested, "the nullable side of an outer join")])?;
             let Leaf::Table(table) = leaf else { continue };
             let Some(id) = self.source.row_id_column(table)? else { continue };
             Arc::make_mut(table).skips_locked = lock.wait == LockWait::Skip;
@@ -134,14 +145,34 @@ impl Binder<'_> {
     }
 }
 
-/// In the order in which they are joined.
-fn relations(from: &mut From) -> Vec<Relation<'_>> {
+/// A query in parentheses with the locking clause and the rest of the tail after them, as PostgreSQL reads it.
+pub(super) fn without_parentheses(query: &ast::Query) -> Option<ast::Query> {
+    let ast::SetExpr::Query(inner) = &*query.body else { return None };
+    let is_repeated = (query.order_by.is_some() && inner.order_by.is_some())
+        || (query.limit_clause.is_some() && inner.limit_clause.is_some())
+        || (query.fetch.is_some() && inner.fetch.is_some());
+    if query.locks.is_empty() || is_repeated {
+        return None;
+    }
+    let mut merged = deeper(|| ast::Query::clone(inner));
+    merged.locks.extend(query.locks.iter().cloned());
+    merged.order_by = merged.order_by.take().or_else(|| query.order_by.clone());
+    merged.limit_clause = merged.limit_clause.take().or_else(|| query.limit_clause.clone());
+    merged.fetch = merged.fetch.take().or_else(|| query.fetch.clone());
+    Some(merged)
+}
+
+/// In the order in which they are joined. Adds the slots that inner joins test in all rows to `tested`.
+fn relations<'f>(from: &'f mut From, tested: &mut Vec<usize>) -> Vec<Relation<'f>> {
     let mut pending = vec![(from, false)];
     let mut relations = Vec::new();
     while let Some((from, is_nullable)) = pending.pop() {
         match from {
             From::Leaf(leaf, fields) => relations.push(Relation { leaf, fields: fields.clone(), is_nullable }),
-            From::Inner(items, _) => pending.extend(items.iter_mut().rev().map(|item| (item, is_nullable))),
+            From::Inner(items, on) => {
+                tested.extend(on.iter().filter(|_| !is_nullable).flat_map(Expr::slots));
+                pending.extend(items.iter_mut().rev().map(|item| (item, is_nullable)));
+            }
             From::Outer(kind, sides, _) => {
                 let [left, right] = &mut **sides;
                 pending.extend([(right, true), (left, is_nullable || *kind == JoinKind::Full)]);

@@ -12,7 +12,7 @@ use super::{
     call::sort_key,
     coerce::matched_type,
     from::rename,
-    locking::LockClauses,
+    locking::{LockClauses, without_parentheses},
     refuse,
     scope::{Capture, Clause},
     select::{check_columns, output_position},
@@ -66,6 +66,9 @@ impl Binder<'_> {
     }
 
     pub(super) fn after_with(&mut self, query: &ast::Query, targets: Option<&[Column]>) -> Result<Bound> {
+        if let Some(merged) = without_parentheses(query) {
+            return self.bind_query(&merged, targets);
+        }
         let tail = self.tail(query)?;
         match &*query.body {
             SetExpr::Select(select) => self.select(select, tail),
@@ -296,7 +299,7 @@ impl Binder<'_> {
             ties: query.fetch.as_ref().is_some_and(|fetch| fetch.with_ties).then(Vec::new),
         };
         let locks = LockClauses::of(&query.locks)?;
-        locks.refuse([(limit.ties.is_some(), "WITH TIES")])?;
+        locks.refuse([(limit.ties.is_some() && locks.skips(), "SKIP LOCKED and WITH TIES")])?;
         Ok(Tail {
             order,
             limit: (limit.count.is_some() || limit.offset.is_some()).then_some(limit),
@@ -334,7 +337,7 @@ pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usi
 
 /// Applies the tail of a query that is not a plain `SELECT`.
 fn order_result(bound: Bound, tail: Tail) -> Result<Bound> {
-    tail.locks.refuse([(true, "UNION, INTERSECT, EXCEPT, VALUES or a query in parentheses")])?;
+    tail.locks.refuse([(true, "UNION, INTERSECT, EXCEPT or VALUES")])?;
     let outputs: Vec<_> = bound
         .columns
         .iter()

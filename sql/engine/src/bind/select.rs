@@ -153,7 +153,7 @@ impl<'a> Binder<'a> {
             (!scope.windows.is_empty(), "a window function"),
             (!scope.expansions.is_empty(), "a function that returns rows in the select list"),
         ])?;
-        let locked = self.lock_targets(&mut from, &mut outputs)?;
+        let locked = self.lock_targets(&mut from, &conditions, &mut outputs)?;
         Ok(Clauses { from, conditions, grouping, having, outputs, visible, order, distinct, locked })
     }
 

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use super::{Env, Pushdown, Stream};
 use crate::{
-    LockWait, Result, Row,
+    Error, LockWait, Result, Row, Value,
     plan::{Locking, Plan},
 };
 
@@ -29,6 +29,9 @@ impl Env {
             for row in self.open(input, &[], request)?.take(asked) {
                 let row = row?;
                 let ids: Row = locking.targets.iter().map(|target| row[target.column].clone()).collect();
+                if ids.iter().any(Value::is_null) {
+                    return Err(Error::unsupported("FOR UPDATE or FOR SHARE with the nullable side of an outer join"));
+                }
                 let earlier = tried.get(&ids).copied().unwrap_or(0);
                 let count = seen.entry(ids).or_default();
                 *count += 1;
