@@ -1,6 +1,7 @@
 //! A flow: a sign-in that takes two requests. The client keeps it, under a MAC, so any node can finish it.
 //!
-//! Invariant: a flow is finished at most once, since the commit that finishes it writes its digest.
+//! Invariant: a flow is finished at most once, since the commit that finishes it writes its digest. Backups omit
+//! the digests, so the MAC covers the cluster's id, which every restore changes.
 
 use super::cells::CellKind;
 use super::time::{HOUR, MINUTE};
@@ -53,18 +54,24 @@ struct Content {
 }
 
 impl Flow {
-    pub(crate) fn start(key: &[u8; 32], purpose: FlowPurpose, session: Option<u64>, runtime: &Runtime) -> Flow {
+    pub(crate) fn start(
+        key: &[u8; 32],
+        cluster: &[u8; 16],
+        purpose: FlowPurpose,
+        session: Option<u64>,
+        runtime: &Runtime,
+    ) -> Flow {
         let expires_at = runtime.now_micros() + LIFETIME;
         let content = Content { purpose, session, expires_at, random: Digest(runtime.random_bytes()) };
         let body = URL_SAFE_NO_PAD.encode(serde_json::to_vec(&content).expect("a flow has a JSON form"));
-        let tag = URL_SAFE_NO_PAD.encode(mac(key, &body).finalize().into_bytes());
+        let tag = URL_SAFE_NO_PAD.encode(mac(key, &body).chain_update(cluster).finalize().into_bytes());
         Flow { text: Secret::new(format!("{body}.{tag}")), content }
     }
 
-    /// The flow of a text that was signed with this key.
-    pub(crate) fn open(key: &[u8; 32], text: &Secret) -> Result<Flow, ApiError> {
+    /// The flow of a text that was signed with this key in this cluster.
+    pub(crate) fn open(key: &[u8; 32], cluster: &[u8; 16], text: &Secret) -> Result<Flow, ApiError> {
         let content = text.expose().split_once('.').and_then(|(body, tag)| {
-            mac(key, body).verify_slice(&URL_SAFE_NO_PAD.decode(tag).ok()?).ok()?;
+            mac(key, body).chain_update(cluster).verify_slice(&URL_SAFE_NO_PAD.decode(tag).ok()?).ok()?;
             serde_json::from_slice(&URL_SAFE_NO_PAD.decode(body).ok()?).ok()
         });
         Ok(Flow {

@@ -59,7 +59,8 @@ impl<'f> Accounts<'f> {
                         auth::create_cursor_key(&mut attempt.transaction, database.id(), runtime)?;
                         let key = auth::cursor_key(&mut attempt.transaction, database.id()).await?;
                         let key = key.expect("the key was just created");
-                        let flow = Flow::start(&key, purpose.clone(), own.as_ref().map(|(id, _)| *id), runtime);
+                        let (cluster, began_in) = (attempt.transaction.cluster(), own.as_ref().map(|(id, _)| *id));
+                        let flow = Flow::start(&key, cluster.as_bytes(), purpose.clone(), began_in, runtime);
                         let owner = own.map(|(_, Account { user, state })| PasskeyOwner {
                             user: user.id,
                             login: user.login(&attempt.catalog).unwrap_or_default().to_owned(),
@@ -80,7 +81,8 @@ impl<'f> Accounts<'f> {
         Box::pin(async move {
             let mut attempt = self.database.begin_read().await?;
             let key = auth::cursor_key(&mut attempt.transaction, self.database.id()).await?;
-            let flow = Flow::open(&key.ok_or_else(|| invalid_proof("the database has started no flow"))?, text)?;
+            let key = key.ok_or_else(|| invalid_proof("the database has started no flow"))?;
+            let flow = Flow::open(&key, attempt.transaction.cluster().as_bytes(), text)?;
             attempt.require_method(method_of(flow.purpose()))?;
             flow.check(&mut attempt.transaction, self.database.id(), attempt.now)?;
             attempt.owner_of_flow(&flow, session).await?;

@@ -2,6 +2,7 @@
 
 use super::databases::notes;
 use super::fixture::*;
+use super::ways::{ALL_METHODS, identity, visitor};
 use vivarium_schema::auth::{KeyInfo, MailKind, Scope};
 use vivarium_schema::control::{Accounts, Keys, Users};
 use vivarium_schema::{Code, Session};
@@ -21,6 +22,25 @@ fn a_restore_keeps_keys_and_passwords_and_ends_sessions() {
             Code::Unauthenticated
         );
         assert!(copy.accepts(&copy.sign_in(ANN).await.unwrap()).await);
+    });
+}
+
+#[test]
+fn a_restore_ends_the_flows_that_were_finished_before_or_after_the_backup() {
+    run(async {
+        let host = Host::open(ALL_METHODS).await;
+        let proved = identity("1", Some(ANN));
+        let before = host.provider_flow(&visitor()).await.unwrap();
+        host.accounts().finish_provider(&visitor(), &before, &proved, None).await.unwrap();
+        for only in [None, Some(host.main.id())] {
+            let after = host.provider_flow(&visitor()).await.unwrap();
+            let copy = host.restored(only).await;
+            host.accounts().finish_provider(&visitor(), &after, &proved, None).await.unwrap();
+            for flow in [&before, &after] {
+                assert_eq!(code(copy.accounts().open_flow(&visitor(), flow.text()).await), Code::Unauthenticated);
+            }
+            copy.by_provider(&proved).await.unwrap();
+        }
     });
 }
 
