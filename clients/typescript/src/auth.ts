@@ -1,4 +1,4 @@
-// `db.auth`. Signing out is here, and the other calls are loaded at their first use.
+// `db.auth`. Signing out is here, and the other calls are loaded on demand.
 
 import type { Auth } from './auth-types.js';
 import { errorOf, OutcomeUnknownError } from './errors.js';

@@ -19,7 +19,8 @@ import type {
 } from './live-types.js';
 import type { Message } from './message.js';
 import { type Observable, type Operation, observable } from './observable.js';
-import { onDemand } from './on-demand.js';
+import { onDemand, preload } from './on-demand.js';
+import { isBrowser } from './platform.js';
 import { type Options, Session, type SessionState } from './session.js';
 import { sessionStore } from './session-store.js';
 import type { Store } from './store.js';
@@ -94,9 +95,10 @@ export interface Client {
   ): LiveStore<LiveListState<NodeOf<Data>>, ListResult<NodeOf<Data>>>;
 }
 
-/** Creates a client for one database. It sends no request, and does not need to be closed. */
+/** Creates a client for one database. It sends no request to it, and does not need to be closed. */
 export function connect(options: Options): Client {
   const session = new Session(options);
+  if (isBrowser()) preload();
   const stores = storesOf(session);
   const [url] = session.nodes;
   return {
