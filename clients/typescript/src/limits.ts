@@ -14,6 +14,10 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 // The choice of a node
 export const SURVEY_INTERVAL_MS = 300_000;
+/** How long a survey serves other clients. Below the interval, so that no client gets its own again. */
+export const SURVEY_SHARED_MS = 240_000;
+/** How many lists of nodes have their survey kept, for each `fetch`. */
+export const SURVEYS_MAX = 64;
 /** Of each node. The first may include a DNS lookup. */
 export const PROBES = 3;
 /** For all probes of a node. */

@@ -1,11 +1,15 @@
 // Finds the nodes that are nearest to the client. That chooses only where a request goes, never its result.
 
-import { NEAR_FACTOR, NEAR_MS, PROBE_MS_MAX, PROBES } from './limits.js';
+import { NEAR_FACTOR, NEAR_MS, PROBE_MS_MAX, PROBES, SURVEY_SHARED_MS, SURVEYS_MAX } from './limits.js';
 import type { Session } from './session.js';
 
-/** Times all nodes, and moves the session to one of the nearest unless it is at one. */
+/** The newest surveys, by `fetch` and origins. An app's server may create a client for each request. */
+const surveys = new WeakMap<object, Map<string, { endsAt: number; timesMs: Promise<number[]> }>>();
+
+/** Groups the nodes by their times, and moves the session to one of the nearest unless it is at one. */
 export async function survey(session: Session): Promise<void> {
-  const timed = await Promise.all(session.nodes.map(async node => ({ node, ms: await leastMs(session, node) })));
+  const timesMs = await sharedTimesMs(session);
+  const timed = session.nodes.map((node, nth) => ({ node, ms: timesMs[nth] ?? Number.POSITIVE_INFINITY }));
   const groups: string[][] = [];
   for (let left = timed; left.length > 0; ) {
     const boundMs = Math.min(...left.map(({ ms }) => ms)) * NEAR_FACTOR + NEAR_MS;
@@ -19,9 +23,25 @@ export async function survey(session: Session): Promise<void> {
   }
 }
 
+/** Times all nodes, unless a client has done so lately. */
+function sharedTimesMs(session: Session): Promise<number[]> {
+  const send = session.options.fetch ?? fetch;
+  const known = surveys.get(send) ?? new Map();
+  surveys.set(send, known);
+  const urls = session.nodes.map(node => `${node.replace(/\/db\/[^/]+$/, '')}/health/live`);
+  const key = urls.join(' ');
+  const last = known.get(key);
+  if (last && performance.now() < last.endsAt) return last.timesMs;
+  known.delete(key);
+  if (known.size >= SURVEYS_MAX) known.delete(known.keys().next().value);
+  const endsAt = performance.now() + SURVEY_SHARED_MS;
+  const timesMs = Promise.all(urls.map(url => leastMs(session, url)));
+  known.set(key, { endsAt, timesMs });
+  return timesMs;
+}
+
 /** Infinite for a node that does not respond. */
-async function leastMs(session: Session, node: string): Promise<number> {
-  const url = `${node.replace(/\/db\/[^/]+$/, '')}/health/live`;
+async function leastMs(session: Session, url: string): Promise<number> {
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(), PROBE_MS_MAX);
   let least = Number.POSITIVE_INFINITY;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@vivarium-db/client';
 import { until } from '../../../server/tests/clients/src/server.js';
 
@@ -68,4 +69,26 @@ test('the leader is spared only for a node that is as near', async t => {
   assert.equal(await served(), 'far');
   world.nowMs += 61_000;
   assert.deepEqual([await served(), await served()], ['far', 'far']);
+});
+
+test('clients with the same nodes and the same fetch share a survey, and 64 surveys are kept', async () => {
+  let probes = 0;
+  const counting = (): typeof fetch => async url => {
+    if (String(url).endsWith('/health/live')) probes++;
+    return Response.json({ data: {} });
+  };
+  const shared = counting();
+  const probesOf = async (name: string, fetch = shared, database = 'shop') => {
+    probes = 0;
+    const db = connect({ url: ['http://first.test', `http://${name}.test`], database, fetch });
+    await db.request('{ __typename }');
+    await sleep(5);
+    return probes;
+  };
+  await probesOf('loads-the-part');
+  await until('the part is loaded', () => probes === 6);
+  assert.deepEqual([await probesOf('a'), await probesOf('a'), await probesOf('a', shared, 'other')], [6, 0, 0]);
+  assert.equal(await probesOf('a', counting()), 6);
+  for (let nth = 0; nth < 63; nth++) assert.equal(await probesOf(`n${nth}`), 6);
+  assert.deepEqual([await probesOf('a'), await probesOf('last'), await probesOf('a')], [0, 6, 6]);
 });
