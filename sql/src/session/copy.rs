@@ -16,7 +16,7 @@ use sqlparser::ast::{self, CopySource, CopyTarget};
 use std::borrow::Cow;
 use std::rc::Rc;
 use vivarium_schema::interactive::Mode;
-use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, Rows, SqlState, Value, parse};
+use vivarium_sql_engine::{Binder, Column, Error, Query, Result, Row, SqlState, Value, parse};
 
 /// A bound `COPY`.
 pub(super) struct Copy {
@@ -62,6 +62,12 @@ impl Copy {
         };
         let format = format(query.columns.iter().map(|column| column.name.as_str()).collect())?;
         Ok(Copy { format, direction: Direction::Out(query) })
+    }
+
+    /// The query of a `COPY TO`.
+    pub fn query(&self) -> &Query {
+        let Direction::Out(query) = &self.direction else { unreachable!("COPY FROM is received first") };
+        query
     }
 
     /// The number of fields of a line.
@@ -121,10 +127,9 @@ impl Session<'_> {
         &mut self,
         copy: &Copy,
         source: &TableSource,
-        execution: &Execution,
+        rows: impl Iterator<Item = Result<Row>>,
     ) -> Result<StatementResult, SessionError> {
-        let Direction::Out(query) = &copy.direction else { unreachable!("COPY FROM is received first") };
-        let (rows, mut count) = (execution.rows(query)?, 0_u64);
+        let (query, mut count) = (copy.query(), 0_u64);
         let format = self.wire_format(copy)?;
         self.wire.output.copy_response(b'H', query.columns.len(), format);
         if copy.format.is_binary {
@@ -238,7 +243,11 @@ impl Session<'_> {
     }
 
     /// As in PostgreSQL, the header is in one message with what follows it.
-    fn copy_out_binary(&mut self, rows: Rows, columns: &[Column]) -> Result<StatementResult, SessionError> {
+    fn copy_out_binary(
+        &mut self,
+        rows: impl Iterator<Item = Result<Row>>,
+        columns: &[Column],
+    ) -> Result<StatementResult, SessionError> {
         let (mut data, mut count) = (copy_binary::HEADER.to_vec(), 0_u64);
         for row in rows {
             copy_binary::write_row(&row?, columns, &mut data)?;

@@ -158,6 +158,7 @@ impl Session<'_> {
         syntax: &ast::Statement,
         parameters: Row,
     ) -> Result<StatementResult, SessionError> {
+        let is_first = self.transaction.is_blank();
         let source = match syntax {
             _ if write::is_write(syntax) => self.snapshot_to_write()?,
             // No write can follow the last statement, so its reads need not be recorded.
@@ -166,7 +167,8 @@ impl Session<'_> {
         };
         let plan = statement.plan(&source)?;
         if self.locks_rows(statement, &plan) {
-            return self.run_locking(statement, syntax, parameters, source);
+            let is_alone = is_first && self.is_last_statement() && !self.transaction.has_changes();
+            return self.run_locking(statement, syntax, parameters, source, is_alone);
         }
         self.run_planned(statement, syntax, &plan, parameters, source)
     }
@@ -216,7 +218,11 @@ impl Session<'_> {
                 self.portals.check_bounds(self.context.held_bytes_max())?;
                 StatementResult::done("DECLARE CURSOR")
             }
-            (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
+            // It may have to run again, so `run_locking` sends the rows.
+            (Plan::Copy(copy), _) if statement.has_locking_clause() => {
+                self.selected(statement, copy.query().columns[..].into(), execution.rows(copy.query())?, source)?
+            }
+            (Plan::Copy(copy), _) => self.copy_out(copy, &source, execution.rows(copy.query())?)?,
             (Plan::Declare(_), _) => unreachable!("the plan matches its statement"),
         })
     }

@@ -26,7 +26,46 @@ impl Session<'_> {
             || self.transaction.block != Block::None && matches!(plan, Plan::Write(write) if write.changes_rows())
     }
 
+    /// `is_alone` says that it is the only statement of its transaction and writes nothing, so its locks end at once.
     pub(super) fn run_locking(
+        &mut self,
+        statement: &Statement,
+        syntax: &ast::Statement,
+        parameters: Row,
+        source: TableSource,
+        is_alone: bool,
+    ) -> Result<StatementResult, SessionError> {
+        if let Some(refusal) = statement.inexact_lock().filter(|_| !is_alone) {
+            return Err(refusal.into());
+        }
+        let is_query = matches!(syntax, ast::Statement::Query(_) | ast::Statement::Copy { .. });
+        let fallback = (is_alone && is_query).then(|| (parameters.clone(), self.context.session_locks()));
+        let mut result = match (self.repeat_until_locked(statement, syntax, parameters, source), fallback) {
+            // It has more rows than can be locked or held.
+            (Err(SessionError::Failed(error)), Some((parameters, advisory_locks)))
+                if matches!(error.code, SqlState::PROGRAM_LIMIT_EXCEEDED | SqlState::OUT_OF_MEMORY)
+                    && self.context.session_locks() == advisory_locks =>
+            {
+                self.transaction.release();
+                let (plain, source) = (statement.without_plain_locks(), self.snapshot_to_run(Mode::ReadOnly)?);
+                let plan = plain.plan(&source)?;
+                if plain.has_locking_clause() {
+                    return Err(SessionError::Failed(error));
+                }
+                return self.run_planned(&plain, syntax, &plan, parameters, source);
+            }
+            (result, _) => result?,
+        };
+        if let ast::Statement::Copy { .. } = syntax
+            && let Some(source) = result.source.clone()
+            && let Plan::Copy(copy) = &*statement.plan(&source)?
+        {
+            return self.copy_out(copy, &source, std::iter::from_fn(|| result.next().transpose()));
+        }
+        Ok(result)
+    }
+
+    fn repeat_until_locked(
         &mut self,
         statement: &Statement,
         syntax: &ast::Statement,

@@ -42,6 +42,8 @@ pub(super) struct Statement {
     described: Option<Rc<[Column]>>,
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
     has_locking_clause: Cell<bool>,
+    ignores_plain_locks: bool,
+    inexact_lock: RefCell<Option<Error>>,
     /// The memory of its tree, which it shares with the other statements of its text.
     trees: Option<Rc<Trees>>,
     /// The memory of its plan, and the account that holds it.
@@ -85,6 +87,8 @@ impl Statement {
             described: None,
             plan: RefCell::default(),
             has_locking_clause: Cell::new(false),
+            ignores_plain_locks: false,
+            inexact_lock: RefCell::default(),
             trees: None,
             plan_memory: RefCell::default(),
         }
@@ -143,6 +147,21 @@ impl Statement {
         self.has_locking_clause.get()
     }
 
+    /// See [`Binder::inexact_lock`]. Known once it is planned.
+    pub fn inexact_lock(&self) -> Option<Error> {
+        self.inexact_lock.borrow().clone()
+    }
+
+    /// The same statement without those locking clauses that have neither `NOWAIT` nor `SKIP LOCKED`.
+    pub fn without_plain_locks(&self) -> Statement {
+        Statement {
+            is_inner: self.is_inner,
+            described: self.described.clone(),
+            ignores_plain_locks: true,
+            ..self.inner(self.bytes, self.parameters.clone())
+        }
+    }
+
     /// The columns of a prepared statement that has a plan.
     pub fn columns(&self) -> Option<&Rc<[Column]>> {
         self.described.as_ref()
@@ -171,10 +190,11 @@ impl Statement {
 
     fn bind(&self, source: &TableSource) -> Result<(Plan, Vec<Type>)> {
         let mut binder = Binder::new(source, &self.parameters);
-        let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
-        if binder.has_locks() && matches!(plan, Plan::Copy(_)) {
-            return Err(Error::unsupported("FOR UPDATE or FOR SHARE in COPY"));
+        if self.ignores_plain_locks {
+            binder.ignore_plain_locks();
         }
+        let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
+        self.inexact_lock.replace(binder.inexact_lock());
         self.has_locking_clause.set(binder.has_locks());
         let parameters = binder.parameters();
         let (bytes, account) = binder.into_memory()?;

@@ -168,6 +168,14 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         ("(SELECT id FROM accounts) ORDER BY id LIMIT 1 FOR UPDATE".to_owned(), "2 3", "1 2"),
         ("SELECT 1 FROM cards ORDER BY account FETCH FIRST 1 ROW WITH TIES FOR UPDATE".to_owned(), "1 2 3", ""),
         (format!("{} WHERE c.id = 1 FOR UPDATE", join.replace("JOIN", "LEFT JOIN")), "1 3", "2"),
+        (
+            "SELECT 1 FROM cards c LEFT JOIN accounts a ON a.id = c.account LEFT JOIN cards d ON d.account = a.id \
+             WHERE d.id = 1 FOR UPDATE OF a"
+                .to_owned(),
+            "1 3",
+            "1 2",
+        ),
+        ("COPY (SELECT 1 FROM accounts WHERE id = 2 FOR UPDATE) TO STDOUT".to_owned(), "1 3", "1 2"),
         ("SELECT 1 FROM pg_class FOR UPDATE".to_owned(), "1 2 3", "1 2"),
         ("WITH a AS (SELECT id FROM accounts WHERE id = 3 FOR UPDATE) SELECT count(*) FROM a".to_owned(), "1 2", "1 2"),
         ("SELECT 1 FROM cards WHERE account IN (SELECT id FROM accounts) FOR UPDATE".to_owned(), "1 2 3", ""),
@@ -183,9 +191,8 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         ("SELECT id FROM accounts UNION SELECT 1 FOR UPDATE", "0A000"),
         ("SELECT 1 FROM accounts a LEFT JOIN cards c ON c.account = a.id FOR UPDATE", "0A000"),
         ("SELECT 1 FROM accounts a LEFT JOIN cards c ON c.account = a.id WHERE c.id IS NULL FOR UPDATE", "0A000"),
-        ("SELECT 1 FROM (SELECT * FROM accounts) a FOR UPDATE SKIP LOCKED", "0A000"),
+        ("SELECT 1 FROM (SELECT * FROM accounts) a FOR UPDATE SKIP LOCKED; SELECT 1", "0A000"),
         ("SELECT 1 FROM accounts FOR KEY SHARE", "0A000"),
-        ("COPY (SELECT 1 FROM accounts FOR UPDATE) TO STDOUT", "0A000"),
         ("SELECT 1 FROM accounts a FOR UPDATE OF accounts", "42P01"),
         ("SELECT 1 FROM accounts FOR UPDATE OF public.accounts", "42601"),
         ("BEGIN READ ONLY; SELECT 1 FROM accounts FOR SHARE", "25006"),
@@ -193,6 +200,41 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
     ] {
         holder.fails(text, code);
     }
+}
+
+#[test]
+fn a_copy_that_has_waited_sends_its_rows_once() {
+    let server = SqlServer::start();
+    let (mut holder, mut waiter) = (server.session(ACCOUNTS), server.session(""));
+    holder.run(LOCK_FIRST);
+    start_waiting(&server, &mut waiter, &format!("COPY ({BALANCES} FOR UPDATE) TO STDOUT"));
+    holder.run("UPDATE accounts SET balance = 7 WHERE id = 1; COMMIT");
+    let answer = waiter.answer();
+    assert_eq!(answer.bodies(b'H').count(), 1);
+    assert_eq!(Vec::from_iter(answer.bodies(b'd')).concat(), b"7\n100\n100\n");
+}
+
+#[test]
+fn a_lone_query_skips_or_refuses_the_locked_rows_of_a_subquery() {
+    let server = SqlServer::start();
+    let (mut holder, mut other) = (server.session(ACCOUNTS), server.session(""));
+    holder.run(LOCK_FIRST);
+    let query = "SELECT id FROM (SELECT * FROM accounts) a ORDER BY id FOR UPDATE";
+    assert_eq!(other.rows(&format!("{query} SKIP LOCKED")), "2 3");
+    other.fails(&format!("{query} NOWAIT"), "55P03");
+    other.fails(&format!("BEGIN; {query} SKIP LOCKED"), "0A000");
+}
+
+#[test]
+fn a_lone_query_returns_more_rows_than_can_be_locked() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE jobs (id int PRIMARY KEY)");
+    for first in (0..66_000).step_by(6_000) {
+        session.run(&format!("INSERT INTO jobs SELECT generate_series({first}, {first} + 5999)"));
+    }
+    assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE"), "SELECT 66000");
+    session.fails("SELECT id FROM jobs FOR UPDATE NOWAIT", "54000");
+    session.fails("BEGIN; SELECT id FROM jobs FOR UPDATE", "54000");
 }
 
 #[test]

@@ -164,7 +164,7 @@ impl Binder<'_> {
                 self.functions("unnest", args, *with_ordinality, alias.as_ref())
             }
             TableFactor::Derived { lateral, subquery, alias, sample: None } => {
-                let locking = self.scope().locks.inherited(subquery, alias.as_ref())?;
+                let locking = self.with_inherited_lock(subquery, alias.as_ref());
                 let bind = |binder: &mut Self| binder.settled_query(locking.as_ref().unwrap_or(subquery));
                 let (bound, captures) =
                     if *lateral { self.looped(bind)? } else { self.seeing(Vec::new(), |binder| binder.framed(bind))? };

@@ -1,6 +1,6 @@
 //! Binds `FOR UPDATE` and `FOR SHARE`: finds the tables that they apply to, and adds the ids of their rows as outputs.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use sqlparser::ast;
 
@@ -57,30 +57,6 @@ impl LockClauses {
         self.0.iter().any(|(_, lock)| lock.wait == LockWait::Skip)
     }
 
-    /// A subquery in `FROM` with the clause that applies to it, if one does.
-    pub fn inherited(&self, subquery: &ast::Query, alias: Option<&ast::TableAlias>) -> Result<Option<ast::Query>> {
-        let name = alias.map(|alias| identifier(&alias.name));
-        let Some(lock) = self.lock_of(name.as_deref()).filter(|_| !matches!(*subquery.body, ast::SetExpr::Values(_)))
-        else {
-            return Ok(None);
-        };
-        // It may also lock rows that the query around it drops. That changes no result as long as others wait.
-        let has_rows = !matches!(&*subquery.body, ast::SetExpr::Select(select) if select.from.is_empty());
-        if has_rows && lock.wait != LockWait::Wait && subquery.limit_clause.is_none() && subquery.fetch.is_none() {
-            let error = Error::unsupported("NOWAIT or SKIP LOCKED of a subquery without LIMIT");
-            return Err(error.with_hint("Put the clause into the subquery, or name the other tables after OF."));
-        }
-        let lock_type = if lock.strength == LockStrength::Share { ast::LockType::Share } else { ast::LockType::Update };
-        let nonblock = match lock.wait {
-            LockWait::Wait => None,
-            LockWait::Skip => Some(ast::NonBlock::SkipLocked),
-            LockWait::Fail => Some(ast::NonBlock::Nowait),
-        };
-        let mut locking = deeper(|| subquery.clone());
-        locking.locks.push(ast::LockClause { lock_type, of: None, nonblock });
-        Ok(Some(locking))
-    }
-
     /// As in PostgreSQL, the strongest of several clauses applies.
     fn lock_of(&self, name: Option<&str>) -> Option<RowLock> {
         let locks = self.0.iter().filter(|(of, _)| of.is_none() || of.as_deref() == name).map(|(_, lock)| *lock);
@@ -99,6 +75,46 @@ impl Binder<'_> {
         self.has_locks
     }
 
+    /// The refusal of a clause that locks too few or too many rows, which is harmless only if the locks end at once.
+    pub fn inexact_lock(&self) -> Option<Error> {
+        self.inexact_lock.clone()
+    }
+
+    /// Makes it ignore the locking clauses of each `SELECT` that has neither `NOWAIT` nor `SKIP LOCKED`.
+    pub fn ignore_plain_locks(&mut self) {
+        self.ignores_plain_locks = true;
+    }
+
+    /// A subquery in `FROM` with the clause that applies to it, if one does.
+    pub(super) fn with_inherited_lock(
+        &mut self,
+        subquery: &ast::Query,
+        alias: Option<&ast::TableAlias>,
+    ) -> Option<ast::Query> {
+        let name = alias.map(|alias| identifier(&alias.name));
+        let lock = self
+            .scope()
+            .locks
+            .lock_of(name.as_deref())
+            .filter(|_| !matches!(*subquery.body, ast::SetExpr::Values(_)))?;
+        // It may also lock rows that the query around it drops. That changes no result as long as others wait.
+        let has_rows = !matches!(&*subquery.body, ast::SetExpr::Select(select) if select.from.is_empty());
+        if has_rows && lock.wait != LockWait::Wait && subquery.limit_clause.is_none() && subquery.fetch.is_none() {
+            let error = Error::unsupported("NOWAIT or SKIP LOCKED of a subquery without LIMIT");
+            self.inexact_lock =
+                Some(error.with_hint("Put the clause into the subquery, or name the other tables after OF."));
+        }
+        let lock_type = if lock.strength == LockStrength::Share { ast::LockType::Share } else { ast::LockType::Update };
+        let nonblock = match lock.wait {
+            LockWait::Wait => None,
+            LockWait::Skip => Some(ast::NonBlock::SkipLocked),
+            LockWait::Fail => Some(ast::NonBlock::Nowait),
+        };
+        let mut locking = deeper(|| subquery.clone());
+        locking.locks.push(ast::LockClause { lock_type, of: None, nonblock });
+        Some(locking)
+    }
+
     /// The tables that the current `SELECT` locks. Their ids are appended to `outputs`.
     pub(super) fn lock_targets(
         &mut self,
@@ -107,7 +123,7 @@ impl Binder<'_> {
         outputs: &mut Vec<(String, Typed)>,
     ) -> Result<Vec<LockTarget>> {
         let clauses = std::mem::take(&mut self.scope().locks);
-        if clauses.0.is_empty() {
+        if clauses.0.iter().all(|(_, lock)| self.ignores_plain_locks && lock.wait == LockWait::Wait) {
             return Ok(Vec::new());
         }
         self.has_locks = true;
@@ -121,8 +137,8 @@ impl Binder<'_> {
             clauses.refuse([(present.is_none(), "the name of a join after OF")])?;
         }
         let mut targets = Vec::new();
-        let mut tested = Vec::from_iter(conditions.iter().flat_map(Expr::slots));
-        for Relation { leaf, fields, is_nullable } in relations(from, &mut tested) {
+        let slots = Vec::from_iter(self.scope().fields.iter().map(|field| field.slot));
+        for Relation { leaf, fields, is_nullable } in relations(from, conditions, &slots) {
             let name =
                 names.iter().find(|(present, _)| *present == Some(fields.end - 1)).map(|(_, name)| name.as_str());
             let Some(lock) = clauses.lock_of(name) else { continue };
@@ -131,12 +147,16 @@ impl Binder<'_> {
                     .refuse([(clauses.names().any(|of| Some(of) == name), "a function or a WITH query after OF")])?;
                 continue;
             }
-            // PostgreSQL makes an inner join of one whose nulls a condition drops. If some stay, locking refuses them.
-            let own = &self.scope().fields[fields.clone()];
-            let is_tested = own.iter().any(|field| field.slot.is_some_and(|slot| tested.contains(&slot)));
-            clauses.refuse([(is_nullable && !is_tested, "the nullable side of an outer join")])?;
+            clauses.refuse([(is_nullable, "the nullable side of an outer join")])?;
             let Leaf::Table(table) = leaf else { continue };
-            let Some(id) = self.source.row_id_column(table)? else { continue };
+            let id = match self.source.row_id_column(table) {
+                Err(refusal) if lock.wait == LockWait::Wait => {
+                    self.inexact_lock = Some(refusal);
+                    None
+                }
+                id => id?,
+            };
+            let Some(id) = id else { continue };
             Arc::make_mut(table).skips_locked = lock.wait == LockWait::Skip;
             targets.push(LockTarget { table: table.clone(), column: outputs.len(), lock });
             outputs.push((String::new(), self.field(self.scopes.len() - 1, fields.start + id)?));
@@ -162,24 +182,42 @@ pub(super) fn without_parentheses(query: &ast::Query) -> Option<ast::Query> {
     Some(merged)
 }
 
-/// In the order in which they are joined. Adds the slots that inner joins test in all rows to `tested`.
-fn relations<'f>(from: &'f mut From, tested: &mut Vec<usize>) -> Vec<Relation<'f>> {
+/// In the order in which they are joined. `slots` has the slot of each field.
+///
+/// PostgreSQL makes an inner join of one whose nulls a condition drops. Here any condition on that side counts, and
+/// locking refuses the nulls that stay.
+fn relations<'f>(from: &'f mut From, conditions: &[Expr], slots: &[Option<usize>]) -> Vec<Relation<'f>> {
+    let mut tested = BTreeSet::from_iter(conditions.iter().flat_map(Expr::slots));
     let mut pending = vec![(from, false)];
     let mut relations = Vec::new();
     while let Some((from, is_nullable)) = pending.pop() {
         match from {
             From::Leaf(leaf, fields) => relations.push(Relation { leaf, fields: fields.clone(), is_nullable }),
             From::Inner(items, on) => {
-                tested.extend(on.iter().filter(|_| !is_nullable).flat_map(Expr::slots));
+                tested.extend(on.iter().flat_map(Expr::slots));
                 pending.extend(items.iter_mut().rev().map(|item| (item, is_nullable)));
             }
-            From::Outer(kind, sides, _) => {
+            From::Outer(kind, sides, on) => {
                 let [left, right] = &mut **sides;
-                pending.extend([(right, true), (left, is_nullable || *kind == JoinKind::Full)]);
+                let pads_left = *kind == JoinKind::Full && !is_tested(left, &tested, slots);
+                let pads_right = !is_tested(right, &tested, slots);
+                if !pads_left && !pads_right {
+                    tested.extend(on.iter().flat_map(Expr::slots));
+                }
+                pending.extend([(right, is_nullable || pads_right), (left, is_nullable || pads_left)]);
             }
         }
     }
     relations
+}
+
+/// Whether a field of `side` has one of the `tested` slots.
+fn is_tested(side: &From, tested: &BTreeSet<usize>, slots: &[Option<usize>]) -> bool {
+    deeper(|| match side {
+        From::Leaf(_, fields) => slots[fields.clone()].iter().flatten().any(|slot| tested.contains(slot)),
+        From::Inner(items, _) => items.iter().any(|item| is_tested(item, tested, slots)),
+        From::Outer(_, sides, _) => sides.iter().any(|item| is_tested(item, tested, slots)),
+    })
 }
 
 /// Whether a computed relation is a subquery, which has got the clause itself, and not a function or a `WITH` query.

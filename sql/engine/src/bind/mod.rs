@@ -53,6 +53,8 @@ pub struct Binder<'a> {
     /// Whether the next `SELECT` is one whose columns nobody reads.
     ignores_columns: bool,
     has_locks: bool,
+    ignores_plain_locks: bool,
+    inexact_lock: Option<Error>,
 }
 
 /// An expression and its type. One of type `Unknown` is a literal or a parameter.
@@ -89,6 +91,8 @@ impl<'a> Binder<'a> {
             volatile_calls: 0,
             ignores_columns: false,
             has_locks: false,
+            ignores_plain_locks: false,
+            inexact_lock: None,
         }
     }
 
