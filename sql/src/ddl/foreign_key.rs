@@ -96,19 +96,16 @@ impl Schema {
         Ok(())
     }
 
-    /// Spells out the types of the foreign keys to a column, before it gets the type `new`.
-    pub(super) fn pin_reference_types(&mut self, table: &str, column: &str, new: Type) -> Result<()> {
+    /// Spells out the types of the foreign keys to a column, before its own type changes. One whose type then no longer
+    /// fits (see [`can_refer`]) shows the key's. It stores no value, so none is lost.
+    pub(super) fn pin_reference_types(&mut self, table: &str, column: &str) {
         let keys = self.references_to(table).filter(|(_, key)| key.target_columns.iter().any(|each| each == column));
         for (from, key) in Vec::from_iter(keys.map(|(from, key)| (from.clone(), key.clone()))) {
             // Links and embedded references have no directive, and follow their key.
             if let (Ok(field), Ok(types)) = (self.own_field(&from, &key.columns[0]), self.types(&from, &key.columns)) {
-                for (own, _) in key.columns.iter().zip(&key.target_columns).filter(|(_, there)| *there == column) {
-                    refuse_incompatible((own, self.column(&from, own)?.sql.ty), (column, new))?;
-                }
                 set_foreign_key_argument(self.member(&from, &field), "types", Some(one_or_list(&types)));
             }
         }
-        Ok(())
     }
 
     /// `None` where the reference says it all.

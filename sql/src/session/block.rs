@@ -102,7 +102,9 @@ impl Session<'_> {
     ) -> Result<Option<Vec<BlockStep>>, SessionError> {
         for (test, steps) in branches {
             let statement = Rc::new(Statement::simple(test, frame.text.clone()));
-            if self.execute(&statement, Vec::new())?.unwrap_or_default().next()?.is_some() {
+            let outcome = self.execute(&statement, Vec::new()).map_err(|error| frame.refuse_variable(error))?;
+            let row = outcome.unwrap_or_default().next()?;
+            if matches!(row.as_deref(), Some([Value::Bool(true)])) {
                 return Ok(Some(steps));
             }
         }
@@ -134,6 +136,22 @@ impl Session<'_> {
 }
 
 impl Frame<'_> {
+    /// Turns the error for an unknown column into a refusal if PostgreSQL would have read a variable of that name.
+    fn refuse_variable(&self, error: SessionError) -> SessionError {
+        let unknown = match &error {
+            SessionError::Failed(failed) if failed.code == SqlState::UNDEFINED_COLUMN => failed.message.clone(),
+            _ => return error,
+        };
+        let implicit: &[&str] = if self.caught.is_some() { &["found", "sqlstate", "sqlerrm"] } else { &["found"] };
+        let mut names = implicit.iter().copied().chain(self.variables.iter().map(|variable| variable.name.as_str()));
+        let Some(name) = names.find(|name| unknown == format!("column \"{name}\" does not exist")) else {
+            return error;
+        };
+        Error::unsupported(format_args!("reading the variable \"{name}\""))
+            .with_hint("Test the rows with IF EXISTS (SELECT ...).")
+            .into()
+    }
+
     /// Sets a variable to a row of these columns, or to null.
     fn assign(&mut self, name: &str, columns: &[Column], row: Option<Row>) -> Result<()> {
         let variable = self.variables.iter_mut().find(|variable| variable.name == name);

@@ -5,7 +5,6 @@ use super::deferred::undeferred;
 use super::target::Target;
 use super::violation::dangling;
 use crate::scan::{TableScan, UsedKeys, document_id};
-use crate::tables::names::literal;
 use crate::tables::{Column, ForeignKey, Index, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +12,7 @@ use vivarium_schema::catalog::{Field, FieldKind, FileMember, Scalar};
 use vivarium_schema::spelling::{MEMBER, names};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
-use vivarium_sql_engine::{
-    self as engine, Comparison, Error, Filter, NO_MODIFIER, Result, Row, Scan, SqlState, Type, Utc, Value,
-};
+use vivarium_sql_engine::{self as engine, Comparison, Error, Filter, Result, Row, Scan, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each foreign key of a table, the records that the values of its columns lead to.
@@ -173,20 +170,11 @@ impl Target<'_> {
             key.iter().zip(pairs).map(|(value, (own, there))| respell(value, own, there)).collect()
         };
         let found = self.find(target, columns, keys.iter().filter_map(respelled).collect())?;
-        let mut records = BTreeMap::new();
-        for key in keys {
-            let Some((stored, id)) = respelled(&key).and_then(|wanted| found.get_key_value(&wanted)) else { continue };
-            for ((value, stored), (own, there)) in key.iter().zip(stored).zip(pairs) {
-                let shown = stored.clone().assign(there.ty, own, &Utc)?.to_text(own.ty, &Utc)?;
-                if shown != value.to_text(own.ty, &Utc)? {
-                    let what = format_args!("a value of \"{}\" that is written otherwise than its key", own.name);
-                    let hint = format!("A foreign key shows the key that it refers to: write {}.", literal(&shown));
-                    return Err(Error::unsupported(what).with_hint(hint));
-                }
-            }
-            records.insert(key, *id);
-        }
-        Ok(records)
+        let with_id = |key: Row| -> Option<(Row, DocumentId)> {
+            let id = *found.get(&respelled(&key)?)?;
+            Some((key, id))
+        };
+        Ok(keys.into_iter().filter_map(with_id).collect())
     }
 
     /// The records of a table that have these keys. `columns` are those of the key, and then the id.
@@ -331,10 +319,9 @@ impl Target<'_> {
     }
 }
 
-/// Whether a column and the key that it refers to differ in the spaces or the zeros at the end of a value.
+/// Whether a column and the key that it refers to differ in the spaces at the end of a value.
 fn is_spelled_apart(own: &engine::Column, key: &engine::Column) -> bool {
-    let is_padded = [own.ty, key.ty].contains(&Type::Bpchar) || (own.ty, own.modifier) == (Type::Numeric, NO_MODIFIER);
-    is_padded && (own.ty, own.modifier) != (key.ty, key.modifier)
+    [own.ty, key.ty].contains(&Type::Bpchar) && (own.ty, own.modifier) != (key.ty, key.modifier)
 }
 
 /// The value of the key that equals one of a column; `None` if the key's type has none.

@@ -44,6 +44,11 @@ fn a_condition_sees_what_its_block_has_done_and_chooses_one_branch() {
         assert_eq!(session.rows("SELECT DISTINCT up FROM accounts"), up);
     }
     session.fails("DO $$ BEGIN DELETE FROM accounts; IF true THEN EXECUTE 'SELECT 1'; END IF; END $$", "0A000");
+    session.fails("DO $$ BEGIN DELETE FROM accounts; IF FOUND THEN NULL; END IF; END $$", "0A000");
+    session.fails("DO $$ BEGIN IF NOT FOUND THEN NULL; END IF; EXCEPTION WHEN undefined_column THEN END $$", "0A000");
+    session.fails("DO $$ BEGIN IF lost THEN NULL; END IF; END $$", "42703");
+    session.run("DO $$ BEGIN IF count(*) > 0 THEN UPDATE accounts SET up = 1; END IF; END $$");
+    assert_eq!(session.rows("SELECT DISTINCT up FROM accounts"), "1");
     session.run("DO $$ BEGIN ALTER TABLE accounts ADD down int REFERENCES accounts DEFERRABLE; END $$");
     assert_eq!(
         session.rows("SELECT count(*), (SELECT count(*) FROM accounts) FROM pg_constraint WHERE condeferrable"),

@@ -48,7 +48,10 @@ fn a_foreign_key_holds_and_shows_values_of_its_own_type() {
         assert_eq!(session.rows(&format!("SELECT concat(k, '|') FROM c{n} WHERE k = {value}")), shown, "{child}");
         assert_eq!(session.rows(&format!("SELECT count(*) FROM c{n} JOIN p{n} USING (k)")), "2", "{child}");
     }
-    session.fails("INSERT INTO c0 VALUES ('two ')", "0A000");
+    session.run("INSERT INTO c0 VALUES ('two       '); CREATE TABLE e (k numeric REFERENCES p3)");
+    assert_eq!(session.rows("SELECT count(*) FROM c0 WHERE k = 'two'"), "2");
+    session.run("INSERT INTO p3 VALUES (1.5); INSERT INTO e VALUES (1.5)");
+    assert_eq!(session.rows("SELECT count(*) FROM e WHERE k = 1.5"), "1");
     session.fails("CREATE TABLE d (k int REFERENCES p3)", "0A000");
     session.fails("CREATE TABLE d (k text REFERENCES p3)", "42804");
     session.run(
@@ -70,7 +73,6 @@ fn a_key_gets_a_new_type_and_keeps_its_rows() {
     session.run("ALTER TABLE files ALTER cipher TYPE varchar(9); ALTER TABLE ciphers ALTER uuid TYPE varchar(9)");
     session.run("INSERT INTO ciphers VALUES ('abcdefghi'); INSERT INTO files VALUES ('abcdefghi')");
     assert_eq!(session.rows("SELECT concat(cipher, '|') FROM files ORDER BY cipher"), "ab| abcdefghi|");
-    session.fails("ALTER TABLE users ALTER id DROP DEFAULT, ALTER id TYPE text", "42804");
     session.fails("ALTER TABLE posts DROP CONSTRAINT posts_author_fkey; ALTER TABLE users ALTER id TYPE text", "0A000");
     session.run(
         "ALTER TABLE posts DROP CONSTRAINT posts_author_fkey; ALTER TABLE posts ALTER author TYPE text;
@@ -83,13 +85,37 @@ fn a_key_gets_a_new_type_and_keeps_its_rows() {
 }
 
 #[test]
-fn a_new_type_loses_no_validation_and_calls_no_valid_text_malformed() {
+fn a_foreign_key_follows_its_key_to_a_type_that_its_own_does_not_fit() {
+    let server = SqlServer::start();
+    let mut session = server.session("");
+    for (n, (old, new, value, shown)) in [
+        ("timestamp", "timestamptz", "'2020-01-01'", "2020-01-01 00:00:00+00"),
+        ("int", "numeric", "1", "1"),
+        ("int", "text", "1", "1"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        session.run(&format!(
+            "CREATE TABLE p{n} (k {old} PRIMARY KEY); CREATE TABLE c{n} (k {old} REFERENCES p{n});
+             INSERT INTO p{n} VALUES ({value}); INSERT INTO c{n} VALUES ({value})"
+        ));
+        for table in ["p", "c"] {
+            session.run(&format!("ALTER TABLE {table}{n} ALTER k TYPE {new}"));
+            assert_eq!(session.rows(&format!("SELECT k::text FROM c{n}")), shown, "{new}");
+        }
+    }
+    assert_consistent(&server);
+}
+
+#[test]
+fn the_same_type_loses_no_validation_and_a_new_one_calls_no_valid_text_malformed() {
     let server = SqlServer::with("type Member @collection { id: ID! mail: Email }", "");
     let mut session = server.session("CREATE TABLE t (n text); INSERT INTO t VALUES (' 12 ')");
     session.run("ALTER TABLE members ALTER mail TYPE text");
-    session.fails("ALTER TABLE members ALTER mail TYPE varchar(99)", "0A000");
     let created = server.ask(r#"mutation { createMember(data: { mail: "none" }) { member { id } } }"#, json!({}));
     assert!(created["errors"].is_array(), "{created}");
+    session.run("ALTER TABLE members ALTER mail TYPE varchar(99)");
     let change = "ALTER TABLE t ALTER n TYPE int USING n::int";
     session.fails(change, "0A000");
     session.run("INSERT INTO t VALUES ('twelve')");

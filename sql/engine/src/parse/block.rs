@@ -1,7 +1,7 @@
 //! The part of PL/pgSQL that is supported: one block of writes, DDL and `IF`, with handlers for the errors of its statements.
 
 use sqlparser::{
-    ast::{Expr, SetExpr, Statement},
+    ast::{Expr, SelectItem, SetExpr, Statement},
     dialect::PostgreSqlDialect,
     parser::{Parser, ParserError},
     tokenizer::Token,
@@ -49,7 +49,7 @@ pub enum BlockStep {
     Sql(Box<Statement>, Option<String>),
     /// `GET STACKED DIAGNOSTICS variable = PG_EXCEPTION_DETAIL`.
     GetDetail(String),
-    /// `IF`: for each condition, a query that has a row if it holds, and its statements. Then those of `ELSE`.
+    /// `IF`: for each condition, a query of its value, and its statements. Then those of `ELSE`.
     If(Vec<(Statement, Vec<BlockStep>)>, Vec<BlockStep>),
 }
 
@@ -116,7 +116,7 @@ fn steps(parser: &mut Parser, depth: usize) -> Result<Vec<BlockStep>, ParserErro
 fn branches(parser: &mut Parser, depth: usize) -> Result<BlockStep, ParserError> {
     let mut branches = Vec::new();
     while branches.is_empty() || take(parser, "elsif") || take(parser, "elseif") {
-        let test = query_where(parser.parse_expr()?)?;
+        let test = query_of(parser.parse_expr()?)?;
         expect(parser, "then")?;
         branches.push((test, steps(parser, depth)?));
     }
@@ -124,11 +124,11 @@ fn branches(parser: &mut Parser, depth: usize) -> Result<BlockStep, ParserError>
     expect(parser, "end if").map(|()| BlockStep::If(branches, otherwise))
 }
 
-/// A query that has a row if a condition holds.
-fn query_where(condition: Expr) -> Result<Statement, ParserError> {
-    let mut query = Parser::new(&PostgreSqlDialect {}).try_with_sql("SELECT 1 WHERE NULL::boolean")?.parse_query()?;
+/// A query of the value of a condition. As in PostgreSQL, that may have aggregates, which see one row.
+fn query_of(condition: Expr) -> Result<Statement, ParserError> {
+    let mut query = Parser::new(&PostgreSqlDialect {}).try_with_sql("SELECT NULL::boolean")?.parse_query()?;
     if let SetExpr::Select(select) = &mut *query.body
-        && let Some(Expr::Cast { expr, .. }) = &mut select.selection
+        && let Some(SelectItem::UnnamedExpr(Expr::Cast { expr, .. })) = select.projection.first_mut()
     {
         **expr = Expr::Nested(Box::new(condition));
     }
