@@ -174,7 +174,9 @@ mod tests {
     fn the_steps_of_all_features_are_valid_side_by_side() {
         let (first, _) = accepted(None, &mut {
             let mut rng = Rng::stream(1, "all features");
-            move || Design(Slot::all().map(|slot| (slot, rng.next())).collect())
+            // It has no steps, and the compiler refuses it beside a tree and a trigger.
+            let has_place = |slot: &Slot| slot.feature().name != "expiry";
+            move || Design(Slot::all().filter(has_place).map(|slot| (slot, rng.next())).collect())
         });
         assert!(Drawn { first, next: None }.load().workload().warnings().is_empty());
     }
