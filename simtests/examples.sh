@@ -56,7 +56,7 @@ example notes 3 NoCommentOfHiddenNote 'Unshare .*breaks NoCommentOfHiddenNote' '
 example tenants 3 OwnOrgOnly 'as user [0-9] org=.* Write .*breaks OwnOrgOnly' 'answer +to user [0-9] org='
 example profile 20 stale-read '^FAIL stale-read:Show ' 'Save '
 example booking 3 SeatsAddUp '^FAIL SeatsAddUp ' 'Cancel ' 'job +release .*writes Show; breaks SeatsAddUp'
-example hold 3 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .*breaks SoldOnce'
+example hold 10 SoldOnce 'waits +for' 'expiry +Hold +written by Reserve' 'Sell .*breaks SoldOnce'
 [ "$only" = mends ] || length=(--time 3s)
 example charge 3 ChargedOnce 'job +chase .*queues request 2' 'payments +request [12] .*equals request [12]; breaks ChargedOnce'
 only=mends example gift
