@@ -32,6 +32,8 @@ impl NewRecords {
             Space::Index if key.starts_with(&NO_DATABASE) => {
                 seen.store(!mutant("dead-link-counts-as-new"), Ordering::Relaxed);
             }
+            // A new chunk has the id of a record that may be old.
+            Space::Document if crate::key::is_chunk(key) => {}
             Space::Document if !existed && value.is_some() && before.holdings.is_complete() => {
                 self.0.extend(owner(key).filter(|_| !seen.load(Ordering::Relaxed)));
             }

@@ -155,6 +155,18 @@ fn a_dead_link_keeps_its_history_when_its_record_returns() {
 }
 
 #[test]
+fn the_first_chunk_of_a_file_does_not_make_its_record_new() {
+    let put = |space, key: &[u8], value: &[u8]| Mutation { space, key: key.into(), value: Some(value.into()) };
+    let stored_in = |collection| put(Space::Document, &key::document(DATABASE, collection, id(1)), &document(1));
+    let entry = [Key::from([entries_of(1), id(1).0.to_vec()].concat())];
+    let dir = scratch();
+    let store = Store::open(&dir.path().join("store"), options()).unwrap();
+    write(&store, &[stored_in(CollectionId(1)), put(Space::Index, &entry[0], b"")]);
+    write(&store, &[stored_in(CollectionId(1).of_chunks(FIELD, 0)), put(Space::Index, &entry[0], b"")]);
+    assert!(store.snapshot().get_many(Space::Index, &entry, Version(1)).unwrap()[0].is_some());
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
     for bug in [
