@@ -33,12 +33,14 @@ FAILED = re.compile(r"number of failed transactions: (\d+)")
 def measure(run: Run) -> None:
     sides, script = Sides(run), run.folder() / "block.sql"
     sides.fill(TABLES + inserts("posts", "i, 0, 0", POSTS) + inserts("jobs", "i, false", BLOCKS))
+    counts = []
     for case, (block, after, share_max) in CASES.items():
         statements = "\n\\sleep 2 ms\n".join(["BEGIN;", *block, "COMMIT;", *after])
         script.write_text(f"\\set post random(1, {POSTS})\n{statements}\n")
         failed = {side: _failed(script, server.url) for side, server in sides.servers.items()}
-        run.notes.append(f"Of {BLOCKS} blocks with {case}, these fail: {failed}.")
+        counts.append(f"{' and '.join(map(str, failed.values()))} with {case}")
         run.limit(f"blocks that fail with {case}", failed[NEW], share_max * BLOCKS)
+    run.notes.append(f"Of {BLOCKS} blocks, these fail in {' and '.join(sides.servers)}: {'; '.join(counts)}.")
 
 
 def _failed(script: Path, url: str) -> int:
