@@ -52,7 +52,8 @@ fn term(cluster: &Cluster, number: usize) -> String {
 }
 
 #[test]
-fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
+#[ignore = "make long"]
+fn long_a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
     let (cluster, leader) = cluster(600_000);
     let follower = if leader == 1 { 2 } else { 1 };
     cluster.delay_fsync(follower, FsyncDelay { log_ms: 600_000, store_ms: 0 });
