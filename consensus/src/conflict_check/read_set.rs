@@ -12,6 +12,8 @@ const KEYS_MAX: usize = 1 << 16;
 const RANGES_MAX: usize = 1 << 12;
 /// Adjacent keys that are merged into one range when there are too many.
 const KEYS_WIDENED: usize = 32;
+/// What a key or a range takes in a transaction, with an ordinary length.
+const READ_BYTES: usize = 96;
 /// Keys and ranges per space of a watch, which may stay in memory for days.
 const WATCHED_KEYS_MAX: usize = 2_000;
 const WATCHED_RANGES_MAX: usize = 500;
@@ -120,7 +122,7 @@ impl ReadSet {
     }
 
     /// Whether a key in a range was read.
-    pub(crate) fn has_read(&self, space: Space, range: &KeyRange) -> bool {
+    pub fn has_read(&self, space: Space, range: &KeyRange) -> bool {
         let reads = &self.spaces[space_index(space)];
         reads.keys.iter().any(|key| range.covers(key))
             || reads.ranges.iter().any(|read| read.start < range.end && range.start < read.end)
@@ -152,6 +154,11 @@ impl ReadSet {
     /// The number of its keys and ranges.
     pub fn count(&self) -> usize {
         self.spaces.iter().map(|reads| reads.keys.len() + reads.ranges.len()).sum()
+    }
+
+    /// Its estimated memory usage in a transaction.
+    pub fn memory_bytes(&self) -> usize {
+        self.count() * READ_BYTES
     }
 
     /// Its estimated memory usage while it is watched.

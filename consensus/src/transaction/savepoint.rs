@@ -10,8 +10,6 @@ use vivarium_storage::Space;
 const UNDO_FACTOR: usize = 4;
 /// What an entry of the write set or of the undo log takes besides its key and value.
 const WRITE_BYTES: usize = 128;
-/// What an entry of the read set takes, with a key of ordinary length.
-const READ_BYTES: usize = 96;
 /// What a locked row takes, here and on the leader.
 const LOCK_BYTES: usize = 384;
 
@@ -98,7 +96,7 @@ impl Transaction {
         bytes * 2
             + last.bytes
             + writes * WRITE_BYTES
-            + self.read_set.count() * READ_BYTES
+            + self.read_set.memory_bytes()
             + self.locked_rows() * LOCK_BYTES
     }
 

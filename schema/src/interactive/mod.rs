@@ -201,7 +201,7 @@ impl Interactive {
     /// `Lock` if it has lost its row locks.
     pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
-            self.restore_reads();
+            self.end_pieces();
             self.transaction.check_locks()?;
             let recent = Consistency::Within(REVOCATION_LAG_MAX);
             let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
@@ -257,8 +257,7 @@ impl Interactive {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
-            self.give_back_reads();
-            self.restore_reads();
+            self.gather_reads();
             self.refuse_dangling().await?;
             if !self.has_writes() {
                 self.transaction.confirm_locks(deadline).await?;

@@ -23,8 +23,8 @@ pub(super) struct Migrating<'a> {
 }
 
 impl ReadsAside {
-    pub(super) fn count(&self) -> usize {
-        self.own.count() + self.of_migrations.count()
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.own.memory_bytes() + self.of_migrations.memory_bytes()
     }
 }
 
@@ -78,7 +78,7 @@ impl Interactive {
     /// `TooLarge` if they depend on the migration, or are of a kind that cannot wait; node errors.
     pub fn hold_writes(&mut self) -> BoxFuture<'_, Result<Option<HeldWrites>, SchemaRefusal>> {
         Box::pin(async move {
-            self.restore_reads();
+            self.end_pieces();
             let Some(change) = &self.change else { return Ok(None) };
             let aside = self.aside.get_or_insert_default();
             aside.own.absorb(self.transaction.take_reads());
@@ -89,8 +89,8 @@ impl Interactive {
         })
     }
 
-    /// Makes the read set whole again.
-    pub(super) fn give_back_reads(&mut self) {
+    /// Stops telling its own reads from those of its migrations.
+    pub(super) fn merge_migration_reads(&mut self) {
         if let Some(aside) = self.aside.take() {
             self.transaction.give_back_reads(aside.own);
             self.transaction.give_back_reads(aside.of_migrations);

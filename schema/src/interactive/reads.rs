@@ -39,7 +39,7 @@ impl Interactive {
 
     /// Ends a piece of work whose results have no effect, and forgets which records and index entries it has read.
     pub fn forget_reads(&mut self, mark: ReadMark) {
-        drop(self.take_reads(mark));
+        drop(self.take_piece(mark));
     }
 
     /// Ends a piece of work that has used only these fields of the records that it has fetched from these collections.
@@ -52,7 +52,7 @@ impl Interactive {
         used: &'f BTreeMap<CollectionId, Vec<FieldId>>,
     ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
-            let mut reads = self.take_reads(mark);
+            let mut reads = self.take_piece(mark);
             let mut fetched = Vec::new();
             for (collection, fields) in used {
                 if self.view().shows_as_stored(*collection) {
@@ -113,12 +113,18 @@ impl Interactive {
     }
 
     /// Ends all pieces of work.
-    pub(super) fn restore_reads(&mut self) {
+    pub(super) fn end_pieces(&mut self) {
         self.keep_reads(ReadMark(0));
     }
 
+    /// Makes the read set whole, for a validation.
+    pub(super) fn gather_reads(&mut self) {
+        self.end_pieces();
+        self.merge_migration_reads();
+    }
+
     /// Ends a piece of work, and takes its reads. They stay if it has been ended before.
-    fn take_reads(&mut self, mark: ReadMark) -> ReadSet {
+    fn take_piece(&mut self, mark: ReadMark) -> ReadSet {
         if self.marked_reads.len() <= mark.0 {
             return ReadSet::default();
         }

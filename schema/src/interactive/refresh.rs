@@ -20,11 +20,10 @@ impl Interactive {
     /// `Conflict` if it cannot; those of [`Interactive::begin`].
     pub fn refresh(&mut self) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
-            self.restore_reads();
             if self.mode == Mode::ReadOnly || self.change.is_some() {
                 return Err(Error::Conflict.into());
             }
-            self.give_back_reads();
+            self.gather_reads();
             self.transaction.await_locked_rows(self.deadline).await?;
             let (caller, newer) = self.database.authorize_at(&self.session, Consistency::Stale, self.deadline).await?;
             let has_new_schema = caller.schema.version != self.caller.schema.version;

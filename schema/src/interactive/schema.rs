@@ -12,8 +12,6 @@ use vivarium_storage::runtime::BoxFuture;
 
 /// The estimated memory of a catalog, and of what a caller derives from it, for each byte of its SDL.
 const BYTES_PER_SDL_BYTE: usize = 30;
-/// The estimated memory of a read that is kept aside.
-const READ_BYTES: usize = 96;
 
 impl Interactive {
     /// Fires the triggers of the writes so far, changes the schema, and migrates the records that the transaction sees.
@@ -99,7 +97,7 @@ impl Interactive {
             Vec::from_iter(self.savepoints.iter().filter_map(|(_, change)| change.as_ref()).chain([current]));
         kept.dedup_by_key(|change| Arc::as_ptr(change));
         let texts: usize = kept.iter().map(|change| change.schema.catalog.sdl.len()).sum();
-        texts * BYTES_PER_SDL_BYTE + self.aside.as_ref().map_or(0, |aside| aside.count()) * READ_BYTES
+        texts * BYTES_PER_SDL_BYTE + self.aside.as_ref().map_or(0, |aside| aside.memory_bytes())
     }
 
     pub(super) fn set_change(&mut self, change: Option<Arc<BufferedChange>>) {
@@ -109,7 +107,7 @@ impl Interactive {
             (None, None) => {}
         }
         if change.is_none() {
-            self.give_back_reads();
+            self.merge_migration_reads();
         }
         self.change = change;
     }

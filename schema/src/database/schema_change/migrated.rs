@@ -48,15 +48,10 @@ impl Migrated {
 
     /// The name of one whose records or index entries are among the reads.
     pub(super) fn among(&self, database: DatabaseId, reads: &ReadSet) -> Option<&str> {
-        let is_read = |space: Space, part: KeyRange| {
-            let (keys, ranges) = reads.in_space(space);
-            keys.iter().any(|key| part.covers(key))
-                || ranges.iter().any(|it| it.start < part.end && part.start < it.end)
-        };
         let entries = |index: &IndexId| KeyRange::prefix(&key::index(database, *index));
         let found = self.0.iter().find(|(id, migrated)| {
-            is_read(Space::Document, key::documents(database, **id))
-                || migrated.indexes.iter().any(|index| is_read(Space::Index, entries(index)))
+            reads.has_read(Space::Document, &key::documents(database, **id))
+                || migrated.indexes.iter().any(|index| reads.has_read(Space::Index, &entries(index)))
         });
         found.map(|(_, migrated)| migrated.name.as_str())
     }
