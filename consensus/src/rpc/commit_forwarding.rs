@@ -32,8 +32,13 @@ impl LeaderClient {
     ) -> BoxFuture<'f, Result<CommitOutcome>> {
         Box::pin(async move {
             let contender = commit.contender;
+            let own = holder.as_ref().map(|holder| holder.claim().holder);
+            let writers = self.locks.contention.writers(commit.written.iter().map(|(_, key)| key), own);
+            if !writers.is_empty() {
+                Box::pin(self.lock_for(writers, deadline)).await;
+            }
             loop {
-                commit.claim = holder.as_ref().map(|holder| holder.claim());
+                commit.claim = holder.as_ref().filter(|holder| holder.has_asked()).map(|holder| holder.claim());
                 self.wait_if_contended(&commit, deadline).await?;
                 match self.route_commit(commit, deadline).await {
                     Ok(outcome) => {
@@ -67,7 +72,7 @@ impl LeaderClient {
     ) -> Result<()> {
         sometimes("a commit waits for a locked row");
         commit.contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
-        self.locks.note_contention(&row);
+        self.locks.contention.note(&row);
         let (mode, policy, timeout) = (LockMode::Commit, LockPolicy::Wait, commit.lock_timeout);
         let wanted = Wanted { mode, policy, snapshot: commit.snapshot, timeout, deadline };
         let Err(error) = holder.get_or_insert_with(|| RowLocks::new(self)).acquire(&[row], wanted).await else {
@@ -95,7 +100,7 @@ impl LeaderClient {
     ) -> Error {
         let within = |space| conflict.contended.as_ref().filter(|contended| contended.space == space);
         let rows = within(Space::Document).map(|contended| &contended.range);
-        rows.into_iter().for_each(|rows| self.locks.note_contention(&rows.start));
+        rows.into_iter().for_each(|rows| self.locks.contention.note(&rows.start));
         holder.take_if(|holder| holder.claim().tenure.is_none() && !rows.is_some_and(|rows| holder.has_row_in(rows)));
         // A transaction that has met a new catalog may go on under it.
         if holder.is_some() || contender.is_none() && within(Space::Meta).is_some() {

@@ -1,6 +1,7 @@
 //! Requests between nodes, and the client that routes leader-only operations to the leader, local or remote.
 
 mod commit_forwarding;
+mod contention;
 mod leader_client;
 mod local_leader;
 mod message;

@@ -2,6 +2,7 @@
 //!
 //! Invariant: once a lock is granted, every request and the commit name its tenure, and fail if the leader has ended that.
 
+use super::contention::{Contention, UnlockedWriters};
 use super::leader_client::{LeaderClient, LeaderLocation};
 use super::message::{Request, Response};
 use crate::conflict_check::{
@@ -25,9 +26,6 @@ const REMOTE_WAITS_MAX: usize = 24;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The rows of one request. The leader commits nothing while it handles them.
 const ROWS_AT_ONCE: usize = 256;
-/// How long a collection counts as contended after a conflict or a wait.
-const CONTENTION_TIME: Duration = Duration::from_secs(60);
-const CONTENDED_MAX: usize = 1_000;
 
 /// What the holders of a node share.
 pub(crate) struct NodeLocks {
@@ -35,8 +33,7 @@ pub(crate) struct NodeLocks {
     pub granted: Arc<LeaderLocks>,
     runtime: Runtime,
     remote_waits: Semaphore,
-    /// Until when each collection is contended, by the prefix of its keys.
-    contended: Mutex<BTreeMap<[u8; 8], Instant>>,
+    pub contention: Contention,
 }
 
 /// A request for locks.
@@ -63,6 +60,12 @@ struct State {
     last_acquired: u64,
     /// Each with the sequence number of its request.
     rows: BTreeMap<Key, (LockMode, u64)>,
+    /// The rows that it has written without a lock, each with a sequence number as if it had asked for one.
+    unlocked: BTreeMap<Key, u64>,
+    /// The leader may know of it.
+    has_asked: bool,
+    /// Another transaction has asked for some of those on its behalf.
+    is_represented: bool,
     /// The tenure that it relies on, and the sequence number of its first lock.
     tenure: Option<(Tenure, u64)>,
     /// The highest [`Granted::changed`].
@@ -75,34 +78,20 @@ struct State {
 
 impl NodeLocks {
     pub fn new(granted: Arc<LeaderLocks>, runtime: Runtime) -> NodeLocks {
-        NodeLocks { granted, runtime, remote_waits: Semaphore::new(REMOTE_WAITS_MAX), contended: Mutex::default() }
-    }
-
-    /// Notes that transactions have met at a row.
-    pub(super) fn note_contention(&self, row: &[u8]) {
-        let Some(collection) = row.first_chunk() else { return };
-        let mut contended = self.contended.lock().unwrap_or_else(PoisonError::into_inner);
-        contended.insert(*collection, now() + CONTENTION_TIME);
-        if contended.len() > CONTENDED_MAX
-            && let Some(oldest) = contended.iter().min_by_key(|(_, until)| **until).map(|(collection, _)| *collection)
-        {
-            contended.remove(&oldest);
-        }
-    }
-
-    fn is_contended(&self, row: &[u8]) -> bool {
-        let contended = self.contended.lock().unwrap_or_else(PoisonError::into_inner);
-        row.first_chunk::<8>().and_then(|collection| contended.get(collection)).is_some_and(|until| now() < *until)
+        NodeLocks { granted, runtime, remote_waits: Semaphore::new(REMOTE_WAITS_MAX), contention: Contention::default() }
     }
 }
 
 impl LeaderClient {
-    /// Whether a writer should lock this row: always if that needs no round trip, and otherwise under contention.
-    pub fn is_worth_locking(&self, row: &[u8]) -> bool {
-        match self.location() {
-            LeaderLocation::Local => true,
-            LeaderLocation::Remote(_) => self.locks.is_contended(row),
-            LeaderLocation::Unknown => false,
+    /// Locks the rows that other transactions of this node have written without a lock, on their behalf. The caller,
+    /// which wants those rows too, then waits for them instead of making them fail.
+    pub(super) async fn lock_for(&self, writers: UnlockedWriters, deadline: Instant) {
+        for (id, (writer, rows)) in writers {
+            self.locks.contention.note(&rows[0]);
+            if let Some(writer) = writer.upgrade() {
+                writer.take_place(rows.clone(), deadline).await;
+            }
+            self.locks.contention.forget(rows.iter(), id);
         }
     }
 
@@ -137,6 +126,9 @@ impl RowLocks {
             sequence: 0,
             last_acquired: 0,
             rows: BTreeMap::new(),
+            unlocked: BTreeMap::new(),
+            has_asked: false,
+            is_represented: false,
             tenure: None,
             changed: Version(0),
             is_lost: false,
@@ -151,9 +143,36 @@ impl RowLocks {
         LockClaim { holder: self.id, tenure: self.state().tenure.map(|(tenure, _)| tenure) }
     }
 
-    /// The number of its rows.
+    /// Whether the leader may know of it.
+    pub(super) fn has_asked(&self) -> bool {
+        self.state().has_asked
+    }
+
+    /// The number of its rows, with those that it has written without a lock.
     pub fn count(&self) -> usize {
-        self.state().rows.len()
+        let state = self.state();
+        state.rows.len() + state.unlocked.len()
+    }
+
+    /// Notes that it writes rows of one collection without asking a remote leader. False if it should lock them: they
+    /// are contended, or its client has asked for locks.
+    pub fn write_unlocked(self: &Arc<Self>, rows: &[Key]) -> bool {
+        let mut state = self.state();
+        let is_admitted = !state.rows.values().any(|(mode, _)| *mode >= LockMode::Shared)
+            && self.leader.locks.contention.admit(rows, self.id, &Arc::downgrade(self));
+        if is_admitted {
+            let sequence = state.sequence + 1;
+            (state.sequence, state.last_acquired) = (sequence, sequence);
+            for row in rows {
+                state.unlocked.entry(row.clone()).or_insert(sequence);
+            }
+        }
+        is_admitted
+    }
+
+    /// Notes a conflict at an unknown row, which may be one of those that it has written without a lock.
+    pub fn note_conflict(&self) {
+        self.state().unlocked.keys().for_each(|row| self.leader.locks.contention.note(row));
     }
 
     /// Whether it has locked a row in this range.
@@ -197,6 +216,10 @@ impl RowLocks {
     /// # Errors
     /// `Lock`, `DeadlineExceeded`, `Unavailable`, `Stopped`.
     pub async fn acquire(self: &Arc<Self>, rows: &[Key], mut wanted: Wanted) -> Result<Vec<usize>> {
+        let writers = self.leader.locks.contention.writers(rows.iter(), Some(self.id));
+        if !writers.is_empty() {
+            Box::pin(self.leader.lock_for(writers, wanted.deadline)).await;
+        }
         let mut held = Vec::new();
         for (chunk, rows) in rows.chunks(ROWS_AT_ONCE).enumerate() {
             let granted = match self.has_all(rows, wanted) {
@@ -235,10 +258,16 @@ impl RowLocks {
                 return;
             }
             state.rows.retain(|_, (_, sequence)| *sequence <= kept);
+            let undone = state.unlocked.iter().filter(|(_, sequence)| **sequence > kept);
+            self.leader.locks.contention.forget(undone.map(|(row, _)| row), self.id);
+            state.unlocked.retain(|_, sequence| *sequence <= kept);
             state.tenure.take_if(|(_, first)| *first > kept);
             state.is_lost &= state.tenure.is_some();
             (state.last_acquired, state.changed) = (kept, Version(0));
             state.sequence += 1;
+            if !state.has_asked {
+                return;
+            }
             state.sequence
         };
         let release = LockRequest::Release { holder: self.id, sequence, kept };
@@ -265,7 +294,11 @@ impl RowLocks {
 
     /// Notes that the leader has released the locks with the commit.
     pub(super) fn note_commit(&self) {
-        if let Some(renewal) = self.state().renewal.take() {
+        let mut state = self.state();
+        // A request on its behalf may have arrived after the commit.
+        if !state.is_represented
+            && let Some(renewal) = state.renewal.take()
+        {
             // The task may have ended with the node.
             let _ = renewal.send(());
         }
@@ -273,6 +306,33 @@ impl RowLocks {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Gets those of the rows that are free, as a commit that keeps its place does. Its own transaction may run
+    /// meanwhile, so this relies on nothing, and overtakes no request.
+    async fn take_place(self: &Arc<Self>, mut rows: Vec<Key>, deadline: Instant) {
+        let sequence = {
+            let mut state = self.state();
+            rows.retain(|row| state.unlocked.contains_key(row));
+            (state.is_represented, state.has_asked) = (true, true);
+            state.sequence
+        };
+        self.keep_alive();
+        for rows in rows.chunks(ROWS_AT_ONCE) {
+            let request = Acquisition {
+                claim: self.claim(),
+                sequence,
+                rows: rows.to_vec(),
+                mode: LockMode::Commit,
+                policy: LockPolicy::Skip(rows.len()),
+                snapshot: 0,
+                wait: Duration::ZERO,
+            };
+            if let Err(error) = self.leader.call_locks(LockRequest::Acquire(request), deadline).await {
+                tracing::debug!(%error, "rows could not be locked for their writer");
+                return;
+            }
+        }
     }
 
     /// Whether no request is needed. The place of a commit may have been yielded.
@@ -291,7 +351,7 @@ impl RowLocks {
             if let Some(granted) = answer {
                 return Ok(granted);
             }
-            self.leader.locks.note_contention(&rows[0]);
+            self.leader.locks.contention.note(&rows[0]);
             self.leader.progress.check()?;
             if gives_up.is_some_and(|at| now() >= at) {
                 return Err(LockFailure::TimedOut.into());
@@ -331,7 +391,7 @@ impl RowLocks {
         // The leader may have changed during the call.
         self.keep_alive();
         if granted.changed > snapshot.0 {
-            self.leader.locks.note_contention(&rows[0]);
+            self.leader.locks.contention.note(&rows[0]);
         }
         let mut state = self.state();
         for row in granted.rows.iter().filter_map(|at| rows.get(*at)) {
@@ -350,6 +410,7 @@ impl RowLocks {
     fn begin_request(self: &Arc<Self>) -> u64 {
         self.keep_alive();
         let mut state = self.state();
+        state.has_asked = true;
         state.sequence += 1;
         (state.last_acquired, state.active_at) = (state.sequence, now());
         state.sequence
@@ -368,6 +429,7 @@ impl RowLocks {
 
 impl Drop for RowLocks {
     fn drop(&mut self) {
+        self.leader.locks.contention.forget(self.state().unlocked.keys(), self.id);
         // If another node leads, the task that renews the locks ends them.
         let _ = self.leader.locks.granted.answer(&LockRequest::End(self.id));
     }

@@ -4,14 +4,16 @@
 
 use super::Transaction;
 use crate::conflict_check::{LockMode, LockPolicy};
-use crate::rpc::{RowLocks, Wanted};
+use crate::rpc::{LeaderLocation, RowLocks, Wanted};
 use crate::{Error, LockFailure, Result};
 use std::time::Duration;
-use vivarium_storage::Key;
+use vivarium_storage::{Key, Space};
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
 /// A transaction locks rows before it writes them only up to this number. Its commit checks all others.
 const WRITE_LOCKS_MAX: usize = 1_000;
+/// So many of the rows that a statement writes without a lock are looked up in the node's newest snapshot.
+const COMPARED_ROWS_MAX: usize = 16;
 
 /// The locks that a transaction had at some point; by default none.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,7 +51,7 @@ impl Transaction {
     pub fn lock_for_write<'f>(&'f mut self, rows: &'f [Key], deadline: Instant) -> BoxFuture<'f, Result<()>> {
         Box::pin(async move {
             let rows = &rows[..rows.len().min(WRITE_LOCKS_MAX.saturating_sub(self.locked_rows()))];
-            if !rows.first().is_some_and(|row| self.node.leader.is_worth_locking(row)) {
+            if rows.is_empty() || !self.is_worth_locking(rows) {
                 return Ok(());
             }
             match self.lock_rows(rows, (LockMode::Write, LockPolicy::Wait), deadline).await {
@@ -59,7 +61,7 @@ impl Transaction {
         })
     }
 
-    /// The number of rows that it has locked.
+    /// The number of rows that it has locked, or has noted as written.
     pub fn locked_rows(&self) -> usize {
         self.locks.as_ref().map_or(0, |locks| locks.count())
     }
@@ -115,5 +117,29 @@ impl Transaction {
             let Some(locks) = &self.locks else { return };
             locks.release(kept.0).await;
         })
+    }
+
+    /// Always if a lock needs no round trip, and otherwise under contention.
+    fn is_worth_locking(&mut self, rows: &[Key]) -> bool {
+        let leader = &self.node.leader;
+        match leader.location() {
+            LeaderLocation::Local => true,
+            LeaderLocation::Unknown => false,
+            // In this order: an earlier writer of this node stays listed until the store has its commit.
+            LeaderLocation::Remote(_) => {
+                !self.locks.get_or_insert_with(|| RowLocks::new(leader)).write_unlocked(rows)
+                    || self.is_outdated(&rows[..rows.len().min(COMPARED_ROWS_MAX)])
+            }
+        }
+    }
+
+    /// Whether this node's store shows that one of the documents has changed since the snapshot.
+    fn is_outdated(&self, rows: &[Key]) -> bool {
+        let newest = self.node.store.snapshot();
+        newest.version() > self.version
+            && newest.holdings().is_complete()
+            && newest
+                .get_many(Space::Document, rows, newest.version())
+                .is_ok_and(|cells| cells.iter().flatten().any(|cell| cell.version > self.version))
     }
 }

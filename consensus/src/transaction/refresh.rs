@@ -34,7 +34,10 @@ impl Transaction {
             let request = LockRequest::Validate { snapshot: self.version.0, term, read_set };
             match self.node.leader.call_locks(request, deadline).await {
                 Err(Error::Conflict) if mutant("refresh-skips-validation") => {}
-                Err(Error::Lock(LockFailure::OlderLeader)) => return Err(Error::Conflict),
+                Err(Error::Conflict | Error::Lock(LockFailure::OlderLeader)) => {
+                    self.locks.iter().for_each(|locks| locks.note_conflict());
+                    return Err(Error::Conflict);
+                }
                 validated => drop(validated?),
             }
             sometimes("a transaction moves to a newer snapshot");

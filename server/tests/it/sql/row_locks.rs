@@ -1,7 +1,7 @@
 //! Row locks: `FOR UPDATE` and its relatives, the turns of writers, and what happens when a lock is lost.
 
 use super::client::{Client, statement};
-use super::fixture::{ACCOUNTS, SqlServer, sql_address};
+use super::fixture::{ACCOUNTS, SqlServer};
 use crate::app::{create_key, first_key};
 use crate::harness::Server;
 use crate::harness::cluster::{Cluster, Deployment, until};
@@ -308,12 +308,72 @@ fn a_block_that_has_lost_a_row_does_not_commit_online() {
     assert_eq!(other.rows(BALANCES), "100 100 100");
 }
 
+fn three_nodes() -> Cluster {
+    Cluster::bootstrap(Deployment { has_sql: true, ..Deployment::new(3, "type Note @collection { id: ID! text: String }") })
+}
+
+fn session_at(cluster: &Cluster, node: usize) -> Client {
+    Client::connect(&cluster.endpoint(node).unwrap().sql.unwrap()).sign_in(&[("user", "someone")], "").unwrap()
+}
+
+#[test]
+fn the_first_blocks_that_meet_on_a_follower_take_turns() {
+    let cluster = three_nodes();
+    let connect = |node| session_at(&cluster, node);
+    let mut round = 0;
+    // On a busy machine the leader may change by itself, and the locks are then lost.
+    until("the leader stays", || {
+        round += 1;
+        let leader = cluster.leader(&[1, 2, 3]);
+        let gauge = |name: &str| cluster.with(leader, |server| gauge_line(server, &format!("vivarium_node_{name} ")));
+        let term = gauge("term");
+        let [mut first, mut second, mut near] = [leader % 3 + 1, leader % 3 + 1, leader].map(connect);
+        // Each case has a table of its own, which has had no contention.
+        let [a, b, c, d, e, f, g] = ["a", "b", "c", "d", "e", "f", "g"].map(|name| format!("{name}{round}"));
+        let create = |table: &String| format!("CREATE TABLE {table} (id int PRIMARY KEY, n int);");
+        let fill = |table: &String| format!("INSERT INTO {table} VALUES (1, 0), (2, 0);");
+        let add = |table: &String| format!("UPDATE {table} SET n = n + 1 WHERE id = 1 RETURNING n");
+        let mut seen = vec![near.query(&[&a, &b, &c, &d, &e, &f, &g].map(|it| create(it) + &fill(it)).concat()).code()];
+        for (table, rival) in [
+            (&a, format!("BEGIN; {}; COMMIT", add(&a))),
+            (&b, format!("BEGIN; SELECT n + 1 FROM {b} WHERE id = 1 FOR UPDATE; COMMIT")),
+            (&c, add(&c)),
+        ] {
+            seen.push(first.query(&format!("BEGIN; {}", add(table))).rows());
+            seen.push(gauge("row_locks"));
+            second.start(&rival);
+            until("it waits", || (gauge("row_lock_waiters").ends_with('1') || gauge("term") != term).then_some(()));
+            seen.extend([first.query("COMMIT").code(), second.answer().rows()]);
+            until("the row is free", || gauge("row_locks").ends_with(" 0").then_some(()));
+        }
+        // The node has the commit that has overtaken a block.
+        first.query(&format!("BEGIN; SELECT 1 FROM {d} WHERE id = 2"));
+        second.query(&add(&d));
+        seen.push(first.query(&format!("{}; COMMIT", add(&d))).rows());
+        // A conflict with another node, which only a later lock reveals, counts as contention too.
+        first.query(&format!("BEGIN; {}", add(&e)));
+        near.query(&format!("UPDATE {e} SET n = 5"));
+        seen.push(first.query(&format!("SELECT 1 FROM {e} WHERE id = 2 FOR UPDATE")).code());
+        first.query(&format!("ROLLBACK; BEGIN; {}", add(&e)));
+        seen.push(near.query(&format!("SELECT id FROM {e} FOR UPDATE SKIP LOCKED")).rows());
+        // A rollback to a savepoint frees a row, whether or not a rival has locked it for its writer.
+        let take = |table: &String| format!("SELECT n FROM {table} WHERE id = 1 FOR UPDATE NOWAIT");
+        first.query(&format!("ROLLBACK; BEGIN; SAVEPOINT s; {}; ROLLBACK TO s", add(&f)));
+        seen.push(second.query(&take(&f)).rows());
+        first.query(&add(&g));
+        seen.push(second.query(&take(&g)).code());
+        first.query("ROLLBACK TO s");
+        seen.push(second.query(&take(&g)).rows());
+        first.query("ROLLBACK");
+        let turns = ["1", "vivarium_node_row_locks 0", "", "2"].repeat(3);
+        (gauge("term") == term).then(|| assert_eq!(seen, [&[""][..], &turns, &["2", "40001", "2", "0", "55P03", "0"]].concat()))
+    });
+}
+
 #[test]
 fn locks_exclude_across_nodes_and_end_with_their_leader() {
-    let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
-    deployment.arguments.extend(["--sql-listen", "127.0.0.1:0"].map(str::to_owned));
-    let cluster = Cluster::bootstrap(deployment);
-    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
+    let cluster = three_nodes();
+    let connect = |node| session_at(&cluster, node);
     connect(1).run(ACCOUNTS);
     // On a busy machine the leader may change by itself, and the locks are then lost too early.
     let (leader, [mut holder, _waiter]) = until("the leader stays", || {
