@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::{Instant, mutant, now, sometimes};
-use vivarium_storage::{Key, Space};
+use vivarium_storage::{DocumentId, Key, Space};
 
 /// The rows that one transaction can lock.
 pub const LOCKED_ROWS_MAX: usize = 1 << 16;
@@ -237,8 +237,8 @@ impl LockTable {
             return None;
         }
         let is_blocked = |row: &Row| row.holders.iter().any(|holder| Some(*holder) != id);
-        let documents = written.iter().filter(|(space, _)| *space == Space::Document);
-        documents.map(|(_, key)| key).find(|key| self.rows.get(*key).is_some_and(is_blocked))
+        let rows = written.iter().filter(|(space, key)| *space == space_of(key));
+        rows.map(|(_, key)| key).find(|key| self.rows.get(*key).is_some_and(is_blocked))
     }
 
     /// The rows of a holder whose client has asked for locks.
@@ -323,6 +323,12 @@ impl LockTable {
         }
         None
     }
+}
+
+/// The space in which a commit writes a row. A row is a document, its deletion mark, or an index entry of a link. Only
+/// that has room for two ids.
+pub(super) fn space_of(row: &[u8]) -> Space {
+    if row.len() > 2 * size_of::<DocumentId>() { Space::Index } else { Space::Document }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Invariant: a transaction that has been granted a lock commits only if it still has it, also without a write.
 
 use super::Transaction;
-use crate::conflict_check::{LockMode, LockPolicy};
+use crate::conflict_check::{LockMode, LockPolicy, deletion_mark};
 use crate::rpc::{LeaderLocation, RowLocks, Wanted};
 use crate::{Error, LockFailure, Result};
 use std::time::Duration;
@@ -25,7 +25,7 @@ impl Transaction {
         self.lock_timeout = timeout;
     }
 
-    /// Locks documents in their order, and returns the positions of those that it holds. Its snapshot may then be
+    /// Locks documents or links in their order, and returns the positions of those that it holds. Its snapshot may then be
     /// [behind](Transaction::is_behind_locks). After an error or a cancellation, call [`Transaction::unlock_rows`] or
     /// drop it.
     ///
@@ -44,7 +44,18 @@ impl Transaction {
         })
     }
 
-    /// Waits for its turn to write documents of one collection, if that is likely to save it a conflict.
+    /// Makes the deletion of documents wait for it, but not their updates.
+    ///
+    /// # Errors
+    /// As [`Transaction::lock_rows`].
+    pub fn lock_existence<'f>(&'f mut self, documents: &'f [Key], deadline: Instant) -> BoxFuture<'f, Result<()>> {
+        Box::pin(async move {
+            let marks = Vec::from_iter(documents.iter().map(|document| deletion_mark(document)));
+            self.lock_rows(&marks, (LockMode::Shared, LockPolicy::Wait), deadline).await.map(drop)
+        })
+    }
+
+    /// Waits for its turn to write rows of one collection or relation, if that is likely to save it a conflict.
     ///
     /// # Errors
     /// As [`Transaction::lock_rows`], but not merely because no lock can be had.

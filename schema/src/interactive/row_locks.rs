@@ -56,10 +56,7 @@ impl Interactive {
         ids: Vec<DocumentId>,
     ) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
-            let operations = self.catalog().collection(collection).map(|collection| collection.operations);
-            let is_offered =
-                operations.is_some_and(|it| if operation == AccessOperation::Delete { it.delete } else { it.update });
-            if !is_offered || !self.references.is_in_block || self.marked_reads.is_empty() {
+            if !self.takes_turns(collection, operation) {
                 return Ok(());
             }
             // In the order of their ids, so that two such statements cannot deadlock.
@@ -101,5 +98,13 @@ impl Interactive {
     /// Releases the locks after `kept`.
     pub fn unlock_rows(&self, kept: LockMark) -> BoxFuture<'_, ()> {
         self.transaction.unlock_rows(kept)
+    }
+
+    /// Whether it is a block whose statement can be repeated, and the caller's API offers the operation.
+    pub(super) fn takes_turns(&self, collection: CollectionId, operation: AccessOperation) -> bool {
+        let operations = self.catalog().collection(collection).map(|collection| collection.operations);
+        operations.is_some_and(|it| if operation == AccessOperation::Delete { it.delete } else { it.update })
+            && self.references.is_in_block
+            && !self.marked_reads.is_empty()
     }
 }

@@ -121,17 +121,17 @@ pub trait DataSource: Session + Send + Sync {
         Ok(None)
     }
 
-    /// Returns the column that identifies a row to [`DataSource::lock_rows`]; `None` if nothing can change the table.
+    /// Returns the columns that identify a row to [`DataSource::lock_rows`]; none if nothing can change the table.
     ///
     /// # Errors
-    /// 0A000 if its rows cannot be locked.
-    fn row_id_column(&self, _table: &Table) -> Result<Option<usize>> {
-        Ok(None)
+    /// If its rows cannot be locked.
+    fn row_id_columns(&self, _table: &Table) -> Result<Vec<usize>> {
+        Ok(Vec::new())
     }
 
     /// Locks rows in their order, and returns the positions of those that the query may return, ascending. With
     /// [`LockWait::Skip`] it stops once it has `wanted`; otherwise there are no more ids than that.
-    fn lock_rows(&self, _table: &Table, _ids: &[Value], _lock: RowLock, _wanted: usize) -> Result<Vec<usize>> {
+    fn lock_rows(&self, _table: &Table, _ids: &[Row], _lock: RowLock, _wanted: usize) -> Result<Vec<usize>> {
         Err(Error::unsupported("locking rows"))
     }
 

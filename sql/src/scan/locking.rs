@@ -9,25 +9,33 @@ use std::collections::BTreeMap;
 use vivarium_consensus::{Error as NodeError, LockFailure};
 use vivarium_schema::TransactionError;
 use vivarium_schema::catalog::AccessOperation;
-use vivarium_schema::interactive::{Interactive, LockMark, LockMode, LockPolicy};
-use vivarium_sql_engine::{LockStrength, LockWait, Result, RowLock, Value};
+use vivarium_schema::interactive::{Interactive, LockMark, LockMode, LockPolicy, Mode};
+use vivarium_sql_engine::{LockStrength, LockWait, Result, Row, RowLock};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// The rows that a lone query locks at a time, if it cannot lock them all.
+const PROBED_AT_ONCE: usize = 10_000;
 
 /// For some collections, the fields of their keys that a read uses.
 pub(crate) type UsedKeys = BTreeMap<CollectionId, Vec<FieldId>>;
 
 impl TableSource {
     /// See [`vivarium_sql_engine::DataSource::lock_rows`].
-    pub(super) fn lock(&self, table: &Table, ids: &[Value], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
-        let id = |id| document_id(table.collection, id).expect("a row of a collection has its id");
-        let ids = Vec::from_iter(ids.iter().map(id));
-        let mode = if lock.strength == LockStrength::Share { LockMode::Shared } else { LockMode::Exclusive };
-        let policy = match lock.wait {
-            LockWait::Wait => LockPolicy::Wait,
-            LockWait::Skip => LockPolicy::Skip(wanted),
-            LockWait::Fail => LockPolicy::NoWait,
-        };
-        self.wait_for_locks(table, async |open| open.lock_rows(table.collection, &ids, (mode, policy)).await)
+    pub(super) fn lock(&self, table: &Table, ids: &[Row], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
+        if self.with(|open| Ok(open.mode()))? == Mode::ReadWrite {
+            return self.lock_together(table, ids, lock, wanted);
+        }
+        // A lone query with too many rows. Its locks would end at once, so it need not have them at the same time.
+        let mut free = Vec::new();
+        for (piece, ids) in ids.chunks(PROBED_AT_ONCE).enumerate() {
+            if free.len() == wanted {
+                break;
+            }
+            let held = self.lock_together(table, ids, lock, wanted - free.len())?;
+            self.unlock_rows(LockMark::default());
+            free.extend(held.into_iter().map(|at| piece * PROBED_AT_ONCE + at));
+        }
+        Ok(free)
     }
 
     /// Lets a block wait for its turn to update or delete rows, before it computes their new values.
@@ -80,7 +88,26 @@ impl TableSource {
         Ok(used)
     }
 
-    fn wait_for_locks<T>(
+    fn lock_together(&self, table: &Table, ids: &[Row], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
+        let mode = if lock.strength == LockStrength::Share { LockMode::Shared } else { LockMode::Exclusive };
+        let policy = match lock.wait {
+            LockWait::Wait => LockPolicy::Wait,
+            LockWait::Skip => LockPolicy::Skip(wanted),
+            LockWait::Fail => LockPolicy::NoWait,
+        };
+        if let Some(links) = table.links {
+            let read = || self.link_ends(table, ids);
+            let ends = if lock.wait == LockWait::Skip { self.reading_candidates(read)?? } else { read()? };
+            let field = (table.collection, links.field);
+            return self.wait_for_locks(table, async |open| open.lock_links(field, &ends, (mode, policy)).await);
+        }
+        let id = |id: &Row| document_id(table.collection, &id[0]).expect("a row of a collection has its id");
+        let ids = Vec::from_iter(ids.iter().map(id));
+        self.wait_for_locks(table, async |open| open.lock_rows(table.collection, &ids, (mode, policy)).await)
+    }
+
+    /// Makes a call that locks rows of a table.
+    pub fn wait_for_locks<T>(
         &self,
         table: &Table,
         call: impl AsyncFnOnce(&mut Interactive) -> Result<T, TransactionError>,
@@ -89,7 +116,7 @@ impl TableSource {
             open.postpone(self.context.deadline());
             open.limit_lock_waits(self.context.lock_timeout());
             match self.context.wait_in_queue(call(open))? {
-                Ok(_) if open.is_behind_locks() => Err(of_abort(NodeError::Conflict.into())),
+                Ok(_) if open.is_behind_locks() && open.mode() == Mode::ReadWrite => Err(of_abort(NodeError::Conflict.into())),
                 Err(TransactionError::Consensus(NodeError::Lock(LockFailure::Busy))) => Err(row_is_locked(&table.name)),
                 locked => locked.map_err(of_abort),
             }

@@ -232,17 +232,19 @@ impl DataSource for TableSource {
         self.before_statement(|| self.column_batches(table, scan, order))
     }
 
-    fn row_id_column(&self, table: &Table) -> Result<Option<usize>> {
+    fn row_id_columns(&self, table: &Table) -> Result<Vec<usize>> {
         // No statement writes their rows, and a transaction that has read them depends on the catalog.
         if is_system(table) {
-            return Ok(None);
+            return Ok(Vec::new());
         }
-        let found = self.schema.tables.table_in(&table.schema, &table.name).and_then(|table| table.id_column);
-        let refusal = || Error::unsupported(format_args!("locking rows of {}, which are not records,", table.name));
-        found.map(Some).ok_or_else(refusal)
+        let Some(found) = self.schema.tables.table_in(&table.schema, &table.name) else {
+            let message = format!("cannot lock rows in sequence \"{}\"", table.name);
+            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message));
+        };
+        Ok(found.id_column.map_or(0..found.columns.len(), |id| id..id + 1).collect())
     }
 
-    fn lock_rows(&self, table: &Table, ids: &[Value], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
+    fn lock_rows(&self, table: &Table, ids: &[Row], lock: RowLock, wanted: usize) -> Result<Vec<usize>> {
         self.before_statement(|| self.lock(self.schema.table(&[&table.schema, &table.name])?, ids, lock, wanted))
     }
 

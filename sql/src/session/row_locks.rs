@@ -35,9 +35,6 @@ impl Session<'_> {
         source: TableSource,
         is_alone: bool,
     ) -> Result<StatementResult, SessionError> {
-        if let Some(refusal) = statement.inexact_lock().filter(|_| !is_alone) {
-            return Err(refusal.into());
-        }
         let is_query = matches!(syntax, ast::Statement::Query(_) | ast::Statement::Copy { .. });
         let fallback = (is_alone && is_query).then(|| (parameters.clone(), self.context.session_locks()));
         let mut result = match (self.repeat_until_locked(statement, syntax, parameters, source), fallback) {
@@ -49,10 +46,11 @@ impl Session<'_> {
                 self.transaction.release();
                 let (plain, source) = (statement.without_plain_locks(), self.snapshot_to_run(Mode::ReadOnly)?);
                 let plan = plain.plan(&source)?;
-                if plain.has_locking_clause() {
-                    return Err(SessionError::Failed(error));
+                let result = self.run_planned(&plain, syntax, &plan, parameters, source)?;
+                if !plain.has_locking_clause() {
+                    return Ok(result);
                 }
-                return self.run_planned(&plain, syntax, &plan, parameters, source);
+                result
             }
             (result, _) => result?,
         };

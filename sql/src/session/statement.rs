@@ -43,7 +43,6 @@ pub(super) struct Statement {
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
     has_locking_clause: Cell<bool>,
     ignores_plain_locks: bool,
-    inexact_lock: RefCell<Option<Error>>,
     /// The memory of its tree, which it shares with the other statements of its text.
     trees: Option<Rc<Trees>>,
     /// The memory of its plan, and the account that holds it.
@@ -88,7 +87,6 @@ impl Statement {
             plan: RefCell::default(),
             has_locking_clause: Cell::new(false),
             ignores_plain_locks: false,
-            inexact_lock: RefCell::default(),
             trees: None,
             plan_memory: RefCell::default(),
         }
@@ -147,11 +145,6 @@ impl Statement {
         self.has_locking_clause.get()
     }
 
-    /// See [`Binder::inexact_lock`]. Known once it is planned.
-    pub fn inexact_lock(&self) -> Option<Error> {
-        self.inexact_lock.borrow().clone()
-    }
-
     /// The same statement without those locking clauses that have neither `NOWAIT` nor `SKIP LOCKED`.
     pub fn without_plain_locks(&self) -> Statement {
         Statement {
@@ -194,7 +187,6 @@ impl Statement {
             binder.ignore_plain_locks();
         }
         let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
-        self.inexact_lock.replace(binder.inexact_lock());
         self.has_locking_clause.set(binder.has_locks());
         let parameters = binder.parameters();
         let (bytes, account) = binder.into_memory()?;

@@ -5,9 +5,11 @@ use super::input::{key_input, key_of, object};
 use super::insert::OnConflict;
 use super::target::Target;
 use super::violation::{dangling, duplicate_key, list};
-use crate::tables::{Links, Start};
+use crate::scan::TableSource;
+use crate::tables::{Links, Start, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Input;
+use vivarium_schema::interactive::Link;
 use vivarium_schema::write::Edit;
 use vivarium_sql_engine::{Error, Result, Row, SqlState};
 use vivarium_storage::DocumentId;
@@ -15,8 +17,13 @@ use vivarium_storage::DocumentId;
 /// Links that one update of a record changes.
 const BATCH: usize = 1_000;
 
-/// The record of the table's collection, and that at the other end.
-type Link = (DocumentId, DocumentId);
+impl TableSource {
+    /// The records at the ends of rows of a link table.
+    pub fn link_ends(&self, table: &Table, rows: &[Row]) -> Result<Vec<Link>> {
+        let cells = Vec::from_iter(rows.iter().map(|row| row.iter().cloned().map(Some).collect()));
+        Target { source: self, table }.ends(&cells)
+    }
+}
 
 impl Target<'_> {
     /// Adds links, and returns the rows of those that are new.
@@ -50,7 +57,9 @@ impl Target<'_> {
 
     /// Removes those of the links whose first end the caller may update, and returns their rows.
     pub fn unlink(&self, links: Links, rows: Vec<Row>) -> Result<Vec<Row>> {
-        let ends = self.ends(&Vec::from_iter(rows.iter().map(|row| row.iter().cloned().map(Some).collect())))?;
+        let ends = self.source.link_ends(self.table, &rows)?;
+        let field = (self.table.collection, links.field);
+        self.source.wait_for_locks(self.table, async |open| open.lock_links_for_write(field, &ends).await)?;
         let changed = self.change(links, "disconnect", &ends)?;
         Ok(rows.into_iter().zip(ends).filter(|(_, (owner, _))| changed.contains(owner)).map(|(row, _)| row).collect())
     }

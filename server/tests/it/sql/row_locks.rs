@@ -164,6 +164,14 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
             "1 2",
         ),
         ("SELECT 1 FROM (SELECT * FROM accounts WHERE id = 2) a FOR UPDATE".to_owned(), "1 3", "1 2"),
+        ("SELECT 1 FROM (SELECT * FROM accounts) a WHERE id + 0 = 2 FOR UPDATE NOWAIT".to_owned(), "1 3", "1 2"),
+        (
+            "SELECT * FROM (SELECT * FROM (SELECT id FROM accounts ORDER BY -id) a) b (account) NATURAL JOIN \
+             (SELECT id, account FROM cards) c ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
+                .to_owned(),
+            "1 3",
+            "2",
+        ),
         ("SELECT 1 FROM cards, (SELECT 1) one FOR UPDATE NOWAIT".to_owned(), "1 2 3", ""),
         ("(SELECT id FROM accounts) ORDER BY id LIMIT 1 FOR UPDATE".to_owned(), "2 3", "1 2"),
         ("SELECT 1 FROM cards ORDER BY account FETCH FIRST 1 ROW WITH TIES FOR UPDATE".to_owned(), "1 2 3", ""),
@@ -191,7 +199,6 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
         ("SELECT id FROM accounts UNION SELECT 1 FOR UPDATE", "0A000"),
         ("SELECT 1 FROM accounts a LEFT JOIN cards c ON c.account = a.id FOR UPDATE", "0A000"),
         ("SELECT 1 FROM accounts a LEFT JOIN cards c ON c.account = a.id WHERE c.id IS NULL FOR UPDATE", "0A000"),
-        ("SELECT 1 FROM (SELECT * FROM accounts) a FOR UPDATE SKIP LOCKED; SELECT 1", "0A000"),
         ("SELECT 1 FROM accounts FOR KEY SHARE", "0A000"),
         ("SELECT 1 FROM accounts a FOR UPDATE OF accounts", "42P01"),
         ("SELECT 1 FROM accounts FOR UPDATE OF public.accounts", "42601"),
@@ -200,6 +207,7 @@ fn only_the_rows_of_the_named_tables_within_the_limit_are_locked() {
     ] {
         holder.fails(text, code);
     }
+    assert_eq!(holder.rows("ROLLBACK; BEGIN READ ONLY; SELECT * FROM generate_series(1, 2) FOR UPDATE"), "1 2");
 }
 
 #[test]
@@ -215,26 +223,75 @@ fn a_copy_that_has_waited_sends_its_rows_once() {
 }
 
 #[test]
-fn a_lone_query_skips_or_refuses_the_locked_rows_of_a_subquery() {
+fn a_query_skips_or_refuses_the_locked_rows_of_a_subquery() {
     let server = SqlServer::start();
     let (mut holder, mut other) = (server.session(ACCOUNTS), server.session(""));
     holder.run(LOCK_FIRST);
     let query = "SELECT id FROM (SELECT * FROM accounts) a ORDER BY id FOR UPDATE";
     assert_eq!(other.rows(&format!("{query} SKIP LOCKED")), "2 3");
     other.fails(&format!("{query} NOWAIT"), "55P03");
-    other.fails(&format!("BEGIN; {query} SKIP LOCKED"), "0A000");
+    let first_free = "SELECT *, row_to_json(a) FROM (SELECT id, 'x' FROM accounts) a (n, x) ORDER BY n LIMIT 1";
+    assert_eq!(other.rows(&format!("BEGIN; {first_free} FOR UPDATE SKIP LOCKED")), r#"2|x|{"n":2,"x":"x"}"#);
+    assert_eq!(server.session("").rows(FREE), "3");
+}
+
+#[test]
+fn the_rows_of_a_link_table_are_locked_one_by_one() {
+    let server = SqlServer::with(
+        r#"type Post @collection { id: ID! number: Int! @unique tags: [Tag!]! @relation(inverse: "posts") }
+           type Tag @collection @table(key: "name") { id: ID! name: String! @unique
+             posts: [Post!]! @relation(inverse: "tags") }"#,
+        "",
+    );
+    let mut holder = server.session(
+        "INSERT INTO posts (number) VALUES (1); INSERT INTO tags (name) VALUES ('a'), ('b'), ('c'); \
+         INSERT INTO posts_tags SELECT p.id, t.name FROM posts p, tags t",
+    );
+    let mut other = server.session("SET lock_timeout = 20");
+    let lock = |tag: &str| format!("SELECT tag_id FROM posts_tags WHERE tag_id = '{tag}' FOR UPDATE");
+    let free = "SELECT tag_id FROM posts_tags ORDER BY 1 FOR UPDATE SKIP LOCKED";
+    holder.run(&format!("BEGIN; {}", lock("a")));
+    assert_eq!(other.rows(free), "b c");
+    other.fails(&format!("{} NOWAIT", lock("a")), "55P03");
+    for text in ["DELETE FROM posts_tags", "DELETE FROM tags WHERE name = 'a'", "DELETE FROM posts"] {
+        other.fails(text, "55P03");
+    }
+    assert_eq!(other.rows("SELECT number FROM posts FOR UPDATE NOWAIT"), "1", "its ends are not locked");
+    other.run("RESET lock_timeout");
+    start_waiting(&server, &mut other, &format!("BEGIN; {}; COMMIT", lock("a")));
+    holder.run("DELETE FROM posts_tags WHERE tag_id = 'a'; COMMIT");
+    let answer = other.answer();
+    assert_eq!([answer.code(), answer.rows()], ["", ""]);
+
+    holder.run("BEGIN; DELETE FROM posts_tags WHERE tag_id = 'b'");
+    assert_eq!(other.rows(free), "c", "a block has the links that it removes");
+    holder.run("ROLLBACK");
+    await_gauge(&server, "row_locks", 0);
+}
+
+fn with_more_jobs_than_can_be_locked(server: &SqlServer) -> Client {
+    let mut session = server.session("CREATE TABLE jobs (id int PRIMARY KEY)");
+    for first in (0..66_000).step_by(6_000) {
+        session.run(&format!("INSERT INTO jobs SELECT generate_series({first}, {first} + 5999)"));
+    }
+    session
 }
 
 #[test]
 fn a_lone_query_returns_more_rows_than_can_be_locked() {
     let server = SqlServer::start();
-    let mut session = server.session("CREATE TABLE jobs (id int PRIMARY KEY)");
-    for first in (0..66_000).step_by(6_000) {
-        session.run(&format!("INSERT INTO jobs SELECT generate_series({first}, {first} + 5999)"));
-    }
+    let mut session = with_more_jobs_than_can_be_locked(&server);
     assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE"), "SELECT 66000");
-    session.fails("SELECT id FROM jobs FOR UPDATE NOWAIT", "54000");
     session.fails("BEGIN; SELECT id FROM jobs FOR UPDATE", "54000");
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_a_lone_query_skips_a_locked_row_among_more_than_can_be_locked() {
+    let server = SqlServer::start();
+    let mut session = with_more_jobs_than_can_be_locked(&server);
+    let _holder = server.session("BEGIN; SELECT 1 FROM jobs WHERE id = 65999 FOR UPDATE");
+    assert_eq!(session.run("SELECT id FROM jobs FOR UPDATE SKIP LOCKED"), "SELECT 65999");
 }
 
 #[test]
@@ -309,7 +366,10 @@ fn a_block_that_has_lost_a_row_does_not_commit_online() {
 }
 
 fn three_nodes() -> Cluster {
-    Cluster::bootstrap(Deployment { has_sql: true, ..Deployment::new(3, "type Note @collection { id: ID! text: String }") })
+    Cluster::bootstrap(Deployment {
+        has_sql: true,
+        ..Deployment::new(3, "type Note @collection { id: ID! text: String }")
+    })
 }
 
 fn session_at(cluster: &Cluster, node: usize) -> Client {
@@ -366,7 +426,8 @@ fn the_first_blocks_that_meet_on_a_follower_take_turns() {
         seen.push(second.query(&take(&g)).rows());
         first.query("ROLLBACK");
         let turns = ["1", "vivarium_node_row_locks 0", "", "2"].repeat(3);
-        (gauge("term") == term).then(|| assert_eq!(seen, [&[""][..], &turns, &["2", "40001", "2", "0", "55P03", "0"]].concat()))
+        (gauge("term") == term)
+            .then(|| assert_eq!(seen, [&[""][..], &turns, &["2", "40001", "2", "0", "55P03", "0"]].concat()))
     });
 }
 

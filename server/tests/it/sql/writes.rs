@@ -111,9 +111,7 @@ fn defaults_embedded_values_links_and_cascades_are_those_of_the_schema() {
     session.fails(link, "23505");
     let lock = "SELECT 1 FROM products_categories FOR UPDATE";
     assert_eq!(session.rows(lock), "1 1");
-    session.fails(&format!("{lock} NOWAIT"), "0A000");
-    session.fails(&format!("BEGIN; {lock}"), "0A000");
-    session.run("ROLLBACK");
+    assert_eq!(session.rows(&format!("BEGIN; {lock} NOWAIT; COMMIT")), "1 1");
     assert_eq!(session.run(&format!("{link} ON CONFLICT DO NOTHING")), "INSERT 0 2");
     let unlink = "DELETE FROM products_categories WHERE category_id = (SELECT id FROM categories WHERE slug = 'x')";
     assert_eq!(session.run(unlink), "DELETE 2");

@@ -170,12 +170,16 @@ impl Binder<'_> {
                     if *lateral { self.looped(bind)? } else { self.seeing(Vec::new(), |binder| binder.framed(bind))? };
                 let captured = self.reach_all(captures);
                 let needs = captured.iter().flat_map(Expr::slots).collect();
-                self.leaf(
-                    Leaf::Computed(Node::Nested(bound.plan, captured).plan(), needs),
-                    "",
-                    bound.columns,
-                    alias.as_ref(),
-                )
+                let leaf = Leaf::Computed(Node::Nested(bound.plan, captured).plan(), needs);
+                let first = self.scope().fields.len();
+                let visible = bound.columns.iter().filter(|column| !column.hidden).count();
+                let (from, mut names) = self.leaf(leaf, "", bound.columns, alias.as_ref())?;
+                if !bound.unlocked.is_empty() {
+                    names.fields.truncate(visible);
+                    names.relations[0].fields.truncate(visible);
+                    self.scope().unlocked.extend(bound.unlocked.into_iter().map(|target| (first, target)));
+                }
+                Ok((from, names))
             }
             TableFactor::NestedJoin { table_with_joins, alias } => {
                 let (from, mut names) = self.joins(table_with_joins)?;

@@ -12,7 +12,11 @@ use crate::{
 
 /// The locking clauses of a `SELECT`, each with the name after its `OF`.
 #[derive(Clone, Default)]
-pub(super) struct LockClauses(Vec<(Option<String>, RowLock)>);
+pub(super) struct LockClauses {
+    all: Vec<(Option<String>, RowLock)>,
+    /// It has none of its own, only that of the query around it.
+    pub are_inherited: bool,
+}
 
 /// A relation of `FROM`.
 struct Relation<'f> {
@@ -26,7 +30,7 @@ impl LockClauses {
     pub fn of(clauses: &[ast::LockClause]) -> Result<LockClauses> {
         let clause = |clause: &ast::LockClause| {
             let name = match clause.of.as_ref().map(object_name).transpose()?.as_deref() {
-                None => None,
+                None | Some([]) => None,
                 Some([name]) => Some(name.clone()),
                 Some(_) => return Err(Error::syntax("FOR UPDATE must specify unqualified relation names")),
             };
@@ -41,12 +45,13 @@ impl LockClauses {
             };
             Ok((name, RowLock { strength, wait }))
         };
-        clauses.iter().map(clause).collect::<Result<_>>().map(LockClauses)
+        let are_inherited = clauses.iter().all(|clause| clause.of.as_ref().is_some_and(|name| name.0.is_empty()));
+        Ok(LockClauses { all: clauses.iter().map(clause).collect::<Result<_>>()?, are_inherited })
     }
 
     /// Refuses the first of `features` that is present, if there is a clause.
     pub fn refuse<const N: usize>(&self, features: [(bool, &str); N]) -> Result<()> {
-        match features.iter().find(|feature| feature.0 && !self.0.is_empty()) {
+        match features.iter().find(|feature| feature.0 && !self.all.is_empty()) {
             Some((_, feature)) => Err(Error::unsupported(format_args!("FOR UPDATE or FOR SHARE with {feature}"))),
             None => Ok(()),
         }
@@ -54,30 +59,25 @@ impl LockClauses {
 
     /// Whether a clause has `SKIP LOCKED`.
     pub fn skips(&self) -> bool {
-        self.0.iter().any(|(_, lock)| lock.wait == LockWait::Skip)
+        self.all.iter().any(|(_, lock)| lock.wait == LockWait::Skip)
     }
 
     /// As in PostgreSQL, the strongest of several clauses applies.
     fn lock_of(&self, name: Option<&str>) -> Option<RowLock> {
-        let locks = self.0.iter().filter(|(of, _)| of.is_none() || of.as_deref() == name).map(|(_, lock)| *lock);
+        let locks = self.all.iter().filter(|(of, _)| of.is_none() || of.as_deref() == name).map(|(_, lock)| *lock);
         locks
             .reduce(|one, other| RowLock { strength: one.strength.max(other.strength), wait: one.wait.max(other.wait) })
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter_map(|(name, _)| name.as_deref())
+        self.all.iter().filter_map(|(name, _)| name.as_deref())
     }
 }
 
 impl Binder<'_> {
-    /// Whether the statement has a locking clause, so far.
+    /// Whether a locking clause of the statement applies to a table, so far.
     pub fn has_locks(&self) -> bool {
         self.has_locks
-    }
-
-    /// The refusal of a clause that locks too few or too many rows, which is harmless only if the locks end at once.
-    pub fn inexact_lock(&self) -> Option<Error> {
-        self.inexact_lock.clone()
     }
 
     /// Makes it ignore the locking clauses of each `SELECT` that has neither `NOWAIT` nor `SKIP LOCKED`.
@@ -85,7 +85,7 @@ impl Binder<'_> {
         self.ignores_plain_locks = true;
     }
 
-    /// A subquery in `FROM` with the clause that applies to it, if one does.
+    /// A subquery in `FROM` with the clause that applies to it, if one does. An empty name marks that as inherited.
     pub(super) fn with_inherited_lock(
         &mut self,
         subquery: &ast::Query,
@@ -97,13 +97,6 @@ impl Binder<'_> {
             .locks
             .lock_of(name.as_deref())
             .filter(|_| !matches!(*subquery.body, ast::SetExpr::Values(_)))?;
-        // It may also lock rows that the query around it drops. That changes no result as long as others wait.
-        let has_rows = !matches!(&*subquery.body, ast::SetExpr::Select(select) if select.from.is_empty());
-        if has_rows && lock.wait != LockWait::Wait && subquery.limit_clause.is_none() && subquery.fetch.is_none() {
-            let error = Error::unsupported("NOWAIT or SKIP LOCKED of a subquery without LIMIT");
-            self.inexact_lock =
-                Some(error.with_hint("Put the clause into the subquery, or name the other tables after OF."));
-        }
         let lock_type = if lock.strength == LockStrength::Share { ast::LockType::Share } else { ast::LockType::Update };
         let nonblock = match lock.wait {
             LockWait::Wait => None,
@@ -111,7 +104,7 @@ impl Binder<'_> {
             LockWait::Fail => Some(ast::NonBlock::Nowait),
         };
         let mut locking = deeper(|| subquery.clone());
-        locking.locks.push(ast::LockClause { lock_type, of: None, nonblock });
+        locking.locks.push(ast::LockClause { lock_type, of: Some(ast::ObjectName(Vec::new())), nonblock });
         Some(locking)
     }
 
@@ -123,10 +116,9 @@ impl Binder<'_> {
         outputs: &mut Vec<(String, Typed)>,
     ) -> Result<Vec<LockTarget>> {
         let clauses = std::mem::take(&mut self.scope().locks);
-        if clauses.0.iter().all(|(_, lock)| self.ignores_plain_locks && lock.wait == LockWait::Wait) {
+        if clauses.all.iter().all(|(_, lock)| self.ignores_plain_locks && lock.wait == LockWait::Wait) {
             return Ok(Vec::new());
         }
-        self.has_locks = true;
         let visible = self.scope().visible.iter().flat_map(|namespace| &namespace.relations);
         let names = Vec::from_iter(visible.map(|named| (named.present, named.name.clone())));
         for wanted in clauses.names() {
@@ -148,18 +140,24 @@ impl Binder<'_> {
                 continue;
             }
             clauses.refuse([(is_nullable, "the nullable side of an outer join")])?;
-            let Leaf::Table(table) = leaf else { continue };
-            let id = match self.source.row_id_column(table) {
-                Err(refusal) if lock.wait == LockWait::Wait => {
-                    self.inexact_lock = Some(refusal);
-                    None
+            let found = match leaf {
+                Leaf::Table(table) => {
+                    self.has_locks = true;
+                    let ids = self.source.row_id_columns(table)?;
+                    Arc::make_mut(table).skips_locked = lock.wait == LockWait::Skip;
+                    vec![(table.clone(), ids, lock)]
                 }
-                id => id?,
+                _ => {
+                    let own = self.scope().unlocked.extract_if(.., |(first, _)| *first == fields.start);
+                    own.map(|(_, target)| (target.table, target.columns.collect(), target.lock)).collect()
+                }
             };
-            let Some(id) = id else { continue };
-            Arc::make_mut(table).skips_locked = lock.wait == LockWait::Skip;
-            targets.push(LockTarget { table: table.clone(), column: outputs.len(), lock });
-            outputs.push((String::new(), self.field(self.scopes.len() - 1, fields.start + id)?));
+            for (table, ids, lock) in found.into_iter().filter(|(_, ids, _)| !ids.is_empty()) {
+                targets.push(LockTarget { table, columns: outputs.len()..outputs.len() + ids.len(), lock });
+                for id in ids {
+                    outputs.push((String::new(), self.field(self.scopes.len() - 1, fields.start + id)?));
+                }
+            }
         }
         Ok(targets)
     }

@@ -54,7 +54,6 @@ pub struct Binder<'a> {
     ignores_columns: bool,
     has_locks: bool,
     ignores_plain_locks: bool,
-    inexact_lock: Option<Error>,
 }
 
 /// An expression and its type. One of type `Unknown` is a literal or a parameter.
@@ -72,6 +71,8 @@ struct Bound {
     columns: Vec<Column>,
     /// For each column that is still of type `Unknown`, its literal or parameter.
     untyped: Vec<Option<Expr>>,
+    /// The tables that the query around it has to lock. The last columns identify their rows, and are hidden.
+    unlocked: Vec<crate::plan::LockTarget>,
 }
 
 impl<'a> Binder<'a> {
@@ -92,7 +93,6 @@ impl<'a> Binder<'a> {
             ignores_columns: false,
             has_locks: false,
             ignores_plain_locks: false,
-            inexact_lock: None,
         }
     }
 

@@ -256,7 +256,7 @@ impl Binder<'_> {
             row.into_iter().zip(&columns).map(|(typed, column)| Ok(self.assign(typed, column)?.expr)).collect()
         };
         let plan = Node::Values(rows.into_iter().map(assign).collect::<Result<_>>()?).plan();
-        Ok(Bound { plan, columns, untyped: vec![None; width] })
+        Ok(Bound { plan, columns, untyped: vec![None; width], unlocked: Vec::new() })
     }
 
     fn tail<'a>(&mut self, query: &'a ast::Query) -> Result<Tail<'a>> {

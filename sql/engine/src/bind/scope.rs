@@ -29,6 +29,8 @@ pub(super) struct Scope {
     pub expansions: Vec<Invocation>,
     pub named_windows: Vec<(String, super::window::Specification)>,
     pub locks: super::locking::LockClauses,
+    /// The tables of its subqueries that it has to lock, each with the first field of its subquery.
+    pub unlocked: Vec<(usize, crate::plan::LockTarget)>,
 }
 
 pub(super) struct Field {

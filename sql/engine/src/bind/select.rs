@@ -176,10 +176,15 @@ fn stack(clauses: Clauses, mut scope: Scope, mut tail: Tail, planner: Planner) -
     // A volatile function must not run for rows that are not needed.
     let skips = !planner.is_volatile && locked.iter().any(|target| target.lock.wait == LockWait::Skip);
     let spare_rows = if skips { SPARE_ROWS } else { 0 };
+    // As in PostgreSQL, the query that has the clause locks the rows that it keeps of such a subquery.
+    let is_deferred = tail.locks.are_inherited && tail.limit.is_none() && !locked.is_empty();
+    let (locked, unlocked) = if is_deferred { (Vec::new(), locked) } else { (locked, Vec::new()) };
     tail.locking = (!locked.is_empty()).then_some(Locking { targets: locked, spare_rows });
-    let columns = outputs[..visible].iter().map(|(name, typed)| typed.column(name)).collect();
+    let returned = if is_deferred { outputs.len() } else { visible };
+    let mut columns = Vec::from_iter(outputs[..returned].iter().map(|(name, typed)| typed.column(name)));
+    columns[visible..].iter_mut().for_each(|column| column.hidden = true);
     let untyped =
-        outputs[..visible].iter().map(|(_, typed)| (typed.ty == Type::Unknown).then(|| typed.expr.clone())).collect();
+        outputs[..returned].iter().map(|(_, typed)| (typed.ty == Type::Unknown).then(|| typed.expr.clone())).collect();
     let mut outputs: Vec<Expr> = outputs.into_iter().map(|output| output.1.expr).collect();
     let is_grouped = grouping.is_some() || having.is_some() || !scope.aggregates.is_empty();
     let first =
@@ -198,10 +203,10 @@ fn stack(clauses: Clauses, mut scope: Scope, mut tail: Tail, planner: Planner) -
     let width = outputs.len();
     plan = Node::Project(plan, scope.width, outputs.into()).plan().or_point();
     plan = finish(plan, order, distinct, tail)?;
-    if width > visible {
-        plan = Node::Project(plan, 0, (0..visible).map(Expr::slot).collect()).plan();
+    if width > returned {
+        plan = Node::Project(plan, 0, (0..returned).map(Expr::slot).collect()).plan();
     }
-    Ok(Bound { plan, columns, untyped })
+    Ok(Bound { plan, columns, untyped, unlocked })
 }
 
 /// Returns the output that a number or an unqualified name refers to, if any.

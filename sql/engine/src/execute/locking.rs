@@ -28,10 +28,11 @@ impl Env {
             let mut candidates = Vec::new();
             for row in self.open(input, &[], request)?.take(asked) {
                 let row = row?;
-                let ids: Row = locking.targets.iter().map(|target| row[target.column].clone()).collect();
-                if ids.iter().any(Value::is_null) {
+                let ids = || locking.targets.iter().map(|target| &row[target.columns.clone()]);
+                if ids().any(|id| id.iter().all(Value::is_null)) {
                     return Err(Error::unsupported("FOR UPDATE or FOR SHARE with the nullable side of an outer join"));
                 }
+                let ids: Row = ids().flatten().cloned().collect();
                 let earlier = tried.get(&ids).copied().unwrap_or(0);
                 let count = seen.entry(ids).or_default();
                 *count += 1;
@@ -63,7 +64,7 @@ impl Env {
             let left = wanted - locked.len();
             let mut batch = Vec::from_iter(candidates.by_ref().take(if skips { usize::MAX } else { left }));
             for target in &locking.targets {
-                let ids = Vec::from_iter(batch.iter().map(|row| row[target.column].clone()));
+                let ids = Vec::from_iter(batch.iter().map(|row| row[target.columns.clone()].to_vec()));
                 let held = self.context.source.lock_rows(&target.table, &ids, target.lock, left)?;
                 batch = held.into_iter().map(|at| std::mem::take(&mut batch[at])).collect();
             }

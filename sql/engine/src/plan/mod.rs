@@ -198,11 +198,11 @@ pub(crate) struct Locking {
     pub spare_rows: usize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct LockTarget {
     pub table: Arc<Table>,
-    /// The column of the input that has the table's ids.
-    pub column: usize,
+    /// The columns of the input that identify the table's rows.
+    pub columns: std::ops::Range<usize>,
     pub lock: RowLock,
 }
 
