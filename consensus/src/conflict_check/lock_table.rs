@@ -105,8 +105,8 @@ struct Grant {
 
 struct Wait {
     row: Key,
-    /// Dropped when the wait ends.
-    _wake: oneshot::Sender<()>,
+    /// Dropped when the wait ends, unless [`LockTable::take_successors`] has taken it.
+    wake: Option<oneshot::Sender<()>>,
 }
 
 impl Row {
@@ -198,7 +198,7 @@ impl LockTable {
             self.rows.get_mut(key).expect("the row is locked").waiting.push_back((id, mode));
         }
         let (wake, woken) = oneshot::channel();
-        self.holder(id).wait = Some(Wait { row: key.clone(), _wake: wake });
+        self.holder(id).wait = Some(Wait { row: key.clone(), wake: Some(wake) });
         while let Some(cycle) = self.cycle(id).filter(|_| !mutant("deadlock-is-not-detected")) {
             let Some(yielding) = cycle.into_iter().find(|member| self.holders[member].mode == LockMode::Commit) else {
                 sometimes("row locks deadlock");
@@ -223,6 +223,15 @@ impl LockTable {
     pub fn end(&mut self, id: HolderId) {
         self.release(id, u64::MAX, 0);
         self.holders.remove(&id);
+    }
+
+    /// Takes the means to wake the leader's own waiters that get a row when this holder ends. They sleep on until those
+    /// are dropped.
+    pub fn take_successors(&mut self, id: HolderId) -> Vec<oneshot::Sender<()>> {
+        let grants = self.holders.get(&id).into_iter().flat_map(|holder| &holder.grants);
+        let rows = grants.map(|grant| &self.rows[&grant.row]).filter(|row| row.is_exclusive);
+        let next = rows.filter_map(|row| Some(row.waiting.front()?.0)).filter(|next| next.node == self.leader);
+        Vec::from_iter(next).into_iter().filter_map(|next| self.holder(next).wait.as_mut()?.wake.take()).collect()
     }
 
     /// Removes the holders whose nodes have not renewed them.
@@ -384,6 +393,19 @@ mod tests {
             assert_eq!(table.holders_of(7), holders);
         }
         assert_eq!(table.counts(), RowLockCounts::default());
+    }
+
+    #[test]
+    fn a_successor_has_its_row_before_it_is_woken() {
+        let mut table = LockTable::new(LEADER, 1);
+        let local = HolderId { node: LEADER, number: 2 };
+        assert_eq!([table.ask(id(1), 7, Write), table.ask(local, 7, Write)], [Ok(true), Ok(false)]);
+        let mut woken = table.wait(local, &key(7), Write).unwrap();
+        let successors = table.take_successors(id(1));
+        table.end(id(1));
+        assert_eq!((table.holders_of(7), woken.try_recv()), (vec![2], Err(oneshot::error::TryRecvError::Empty)));
+        drop(successors);
+        assert_eq!(woken.try_recv(), Err(oneshot::error::TryRecvError::Closed));
     }
 
     #[test]

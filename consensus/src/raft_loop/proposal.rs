@@ -81,6 +81,8 @@ const ABANDONED: u8 = 2;
 pub(crate) struct CommitResponder {
     state: Arc<AtomicU8>,
     answer: oneshot::Sender<CommitReply>,
+    /// Wake the next holders of its rows as they are dropped. Before that, those could only wait for this commit.
+    pub successors: Vec<oneshot::Sender<()>>,
 }
 
 /// The caller's end of a commit.
@@ -92,7 +94,7 @@ pub(crate) struct CommitWaiter {
 pub(crate) fn commit_channel() -> (CommitResponder, CommitWaiter, oneshot::Receiver<CommitReply>) {
     let state = Arc::new(AtomicU8::new(WAITING));
     let (answer, receiver) = oneshot::channel();
-    (CommitResponder { state: state.clone(), answer }, CommitWaiter { state }, receiver)
+    (CommitResponder { state: state.clone(), answer, successors: Vec::new() }, CommitWaiter { state }, receiver)
 }
 
 impl CommitResponder {

@@ -100,6 +100,9 @@ impl LeaderClient {
     /// # Errors
     /// `Lock`; those of [`LeaderClient::call_leader`].
     pub async fn call_locks(&self, request: LockRequest, deadline: Instant) -> Result<Option<Granted>> {
+        if self.location() == LeaderLocation::Local {
+            return self.answer_locks(&request, deadline).await;
+        }
         match self.call_leader(&Request::Locks(request), deadline).await {
             Ok(Response::Locks(granted)) => Ok(granted),
             Ok(_) | Err(Error::Refused(_)) => Err(LockFailure::OlderLeader.into()),
@@ -351,7 +354,6 @@ impl RowLocks {
             if let Some(granted) = answer {
                 return Ok(granted);
             }
-            self.leader.locks.contention.note(&rows[0]);
             self.leader.progress.check()?;
             if gives_up.is_some_and(|at| now() >= at) {
                 return Err(LockFailure::TimedOut.into());
@@ -362,6 +364,9 @@ impl RowLocks {
             let until = gives_up.map_or(wanted.deadline, |at| at.min(wanted.deadline));
             let slice = WAIT_SLICE.min(until.saturating_duration_since(now()));
             let is_local = self.leader.location() == LeaderLocation::Local;
+            if !is_local {
+                self.leader.locks.contention.note(&rows[0]);
+            }
             let room = (!is_local).then(|| self.leader.locks.remote_waits.try_acquire());
             answer = if matches!(room, Some(Err(_))) {
                 runtime::sleep(POLL_INTERVAL).await;
@@ -390,7 +395,7 @@ impl RowLocks {
         };
         // The leader may have changed during the call.
         self.keep_alive();
-        if granted.changed > snapshot.0 {
+        if granted.changed > snapshot.0 && self.leader.location() != LeaderLocation::Local {
             self.leader.locks.contention.note(&rows[0]);
         }
         let mut state = self.state();

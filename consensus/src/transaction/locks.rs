@@ -37,11 +37,7 @@ impl Transaction {
         (mode, policy): (LockMode, LockPolicy),
         deadline: Instant,
     ) -> BoxFuture<'f, Result<Vec<usize>>> {
-        Box::pin(async move {
-            let wanted = Wanted { mode, policy, snapshot: self.version, timeout: self.lock_timeout, deadline };
-            let leader = &self.node.leader;
-            self.locks.get_or_insert_with(|| RowLocks::new(leader)).acquire(rows, wanted).await
-        })
+        Box::pin(self.acquire(rows, (mode, policy), deadline))
     }
 
     /// Makes the deletion of documents wait for it, but not their updates.
@@ -65,7 +61,7 @@ impl Transaction {
             if rows.is_empty() || !self.is_worth_locking(rows) {
                 return Ok(());
             }
-            match self.lock_rows(rows, (LockMode::Write, LockPolicy::Wait), deadline).await {
+            match self.acquire(rows, (LockMode::Write, LockPolicy::Wait), deadline).await {
                 Err(Error::Lock(LockFailure::TooMany | LockFailure::OlderLeader) | Error::Unavailable { .. }) => Ok(()),
                 locked => locked.map(drop),
             }
@@ -128,6 +124,17 @@ impl Transaction {
             let Some(locks) = &self.locks else { return };
             locks.release(kept.0).await;
         })
+    }
+
+    async fn acquire(
+        &mut self,
+        rows: &[Key],
+        (mode, policy): (LockMode, LockPolicy),
+        deadline: Instant,
+    ) -> Result<Vec<usize>> {
+        let wanted = Wanted { mode, policy, snapshot: self.version, timeout: self.lock_timeout, deadline };
+        let leader = &self.node.leader;
+        self.locks.get_or_insert_with(|| RowLocks::new(leader)).acquire(rows, wanted).await
     }
 
     /// Always if a lock needs no round trip, and otherwise under contention.

@@ -45,7 +45,7 @@ impl Interactive {
         })
     }
 
-    /// Waits for its turn to update or delete records, if it is a block whose statement can be repeated. Otherwise as
+    /// Waits for its turn to update or delete visible records, if it is a block whose statement can be repeated. Otherwise as
     /// [`Interactive::lock_rows`].
     ///
     /// # Errors
@@ -53,14 +53,17 @@ impl Interactive {
     pub fn lock_for_write(
         &mut self,
         (collection, operation): (CollectionId, AccessOperation),
-        ids: Vec<DocumentId>,
+        mut ids: Vec<DocumentId>,
     ) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             if !self.takes_turns(collection, operation) {
                 return Ok(());
             }
-            // In the order of their ids, so that two such statements cannot deadlock.
-            let ids = self.view().permitted(collection, operation, ids).await?;
+            if self.caller.policy().is_some() {
+                ids = Box::pin(self.view().permitted(collection, operation, ids)).await?;
+            }
+            // So that two such statements cannot deadlock.
+            ids.sort_unstable();
             let keys = document_keys(self.database.id(), collection, &ids);
             Ok(self.transaction.lock_for_write(&keys, self.deadline).await?)
         })

@@ -27,7 +27,7 @@ pub(super) struct PendingCommit {
 impl Replica {
     /// Checks a commit for locks and conflicts, assigns its version and proposes it.
     pub fn commit(&mut self, proposal: Proposal) -> StepResult {
-        let Proposal { commit, responder, reply_at } = proposal;
+        let Proposal { commit, mut responder, reply_at } = proposal;
         if !responder.take() {
             return Ok(());
         }
@@ -64,7 +64,7 @@ impl Replica {
             None => responder.respond(Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER })),
             Some(entry) => {
                 if let Some((claim, locks)) = claim.zip(locks.as_mut()) {
-                    locks.finish(claim.holder, &mut written);
+                    responder.successors = locks.finish(claim.holder, &mut written);
                 }
                 self.leader_state.as_mut().expect("only a leader proposes").record_commit(version, written);
                 let pending = PendingCommit { term: entry.term, version, reply_at, responder };
