@@ -87,11 +87,15 @@ pub fn run(
     let priority =
         build(tokio::runtime::Builder::new_multi_thread().worker_threads(PRIORITY_THREADS).thread_name("priority"))?;
     let mut options = settings.node();
-    options.runtime = options.runtime.with_priority_threads(Threads::of(&priority));
-    let ended = runtime.block_on(serve(settings, options, schema, after_start));
+    // Each wake-up of a pool also wakes a second thread. Without peers, Raft has no use for that one.
+    let build_lone = || build(tokio::runtime::Builder::new_multi_thread().worker_threads(1).thread_name("raft"));
+    let lone = options.cluster.is_none().then(build_lone).transpose()?;
+    options.runtime = options.runtime.with_priority_threads(Threads::of(lone.as_ref().unwrap_or(&priority)));
+    let ended = runtime.block_on(serve(settings, options, Threads::of(&priority), schema, after_start));
     // Only detached reads remain; they need not finish.
     runtime.shutdown_background();
     priority.shutdown_background();
+    lone.into_iter().for_each(tokio::runtime::Runtime::shutdown_background);
     ended
 }
 
@@ -105,6 +109,7 @@ enum StopReason {
 async fn serve(
     settings: Settings,
     options: NodeOptions,
+    threads: Threads,
     schema: Option<SchemaFile>,
     after_start: Option<AfterStart>,
 ) -> Result<(), CliError> {
@@ -123,7 +128,7 @@ async fn serve(
         None => None,
     };
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
-    let mut listener = Listener::open(socket, &settings.http, tls, &options.runtime.priority_threads())
+    let mut listener = Listener::open(socket, &settings.http, tls, &threads)
         .map_err(|error| CliError::new(Exit::Address, error.to_string()))?;
     let signals = ShutdownSignal::install(settings.until_input_ends)?.with_hangup()?;
     // A new folder may wait for its peers indefinitely, and scripts wait for this line.
@@ -150,8 +155,7 @@ async fn serve(
     state.databases().main().start_jobs(services.functions.endpoints());
     let metrics = listener.metrics();
     // Both go on while the node closes, on threads that no read can block.
-    let (threads, stall_max) =
-        (node.runtime().priority_threads(), Duration::from_millis(settings.storage.stall_ms_max));
+    let stall_max = Duration::from_millis(settings.storage.stall_ms_max);
     let _space = threads.spawn("disk space", SpaceMonitor::start(&settings, node.clone(), metrics.clone()).await.run());
     let (stop, _) = watch::channel(None);
     let stall_stop = stop.clone();

@@ -78,7 +78,12 @@ struct State {
 
 impl NodeLocks {
     pub fn new(granted: Arc<LeaderLocks>, runtime: Runtime) -> NodeLocks {
-        NodeLocks { granted, runtime, remote_waits: Semaphore::new(REMOTE_WAITS_MAX), contention: Contention::default() }
+        NodeLocks {
+            granted,
+            runtime,
+            remote_waits: Semaphore::new(REMOTE_WAITS_MAX),
+            contention: Contention::default(),
+        }
     }
 }
 

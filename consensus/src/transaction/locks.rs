@@ -7,8 +7,8 @@ use crate::conflict_check::{LockMode, LockPolicy, deletion_mark};
 use crate::rpc::{LeaderLocation, RowLocks, Wanted};
 use crate::{Error, LockFailure, Result};
 use std::time::Duration;
-use vivarium_storage::{Key, Space};
 use vivarium_storage::runtime::{BoxFuture, Instant};
+use vivarium_storage::{Key, Space};
 
 /// A transaction locks rows before it writes them only up to this number. Its commit checks all others.
 const WRITE_LOCKS_MAX: usize = 1_000;

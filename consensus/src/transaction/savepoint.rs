@@ -93,11 +93,7 @@ impl Transaction {
         let writes = sets().map(|set| set.count()).sum::<usize>() + last.writes;
         let bytes = sets().map(|set| set.bytes()).sum::<usize>();
         // Values are written into buffers that grow by doubling.
-        bytes * 2
-            + last.bytes
-            + writes * WRITE_BYTES
-            + self.read_set.memory_bytes()
-            + self.locked_rows() * LOCK_BYTES
+        bytes * 2 + last.bytes + writes * WRITE_BYTES + self.read_set.memory_bytes() + self.locked_rows() * LOCK_BYTES
     }
 
     /// Keeps a copy of the writes so far, so that reads can ignore the later ones without undoing them.

@@ -48,9 +48,9 @@ impl Interactive {
                 self.view().permitted(collection, AccessOperation::Update, owners).await?;
             }
             // The deletion of a record with many links writes none of their entries.
-                let ends = held.iter().flat_map(|at| [(collection, links[*at].0), (target, links[*at].1)]);
-                let ends = BTreeSet::from_iter(ends.map(|(end, id)| key::document(self.database.id(), end, id)));
-                self.transaction.lock_existence(&Vec::from_iter(ends), self.deadline).await?;
+            let ends = held.iter().flat_map(|at| [(collection, links[*at].0), (target, links[*at].1)]);
+            let ends = BTreeSet::from_iter(ends.map(|(end, id)| key::document(self.database.id(), end, id)));
+            self.transaction.lock_existence(&Vec::from_iter(ends), self.deadline).await?;
             Ok(held)
         })
     }
@@ -89,7 +89,8 @@ impl Interactive {
         let permitted = self.view().permitted(collection, AccessOperation::Update, owners).await?;
         let positions = Vec::from_iter((0..links.len()).filter(|at| permitted.binary_search(&links[*at].0).is_ok()));
         let lower_key = |at: &usize| {
-            let [one, other] = entries::of_link(self.database.id(), (forward, links[*at].0), (inverse_links, links[*at].1));
+            let [one, other] =
+                entries::of_link(self.database.id(), (forward, links[*at].0), (inverse_links, links[*at].1));
             one.min(other)
         };
         let keys = positions.iter().map(lower_key).collect();

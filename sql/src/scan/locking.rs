@@ -116,7 +116,9 @@ impl TableSource {
             open.postpone(self.context.deadline());
             open.limit_lock_waits(self.context.lock_timeout());
             match self.context.wait_in_queue(call(open))? {
-                Ok(_) if open.is_behind_locks() && open.mode() == Mode::ReadWrite => Err(of_abort(NodeError::Conflict.into())),
+                Ok(_) if open.is_behind_locks() && open.mode() == Mode::ReadWrite => {
+                    Err(of_abort(NodeError::Conflict.into()))
+                }
                 Err(TransactionError::Consensus(NodeError::Lock(LockFailure::Busy))) => Err(row_is_locked(&table.name)),
                 locked => locked.map_err(of_abort),
             }
