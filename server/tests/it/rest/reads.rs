@@ -233,3 +233,16 @@ fn lists_are_searched_unless_a_field_has_that_name() {
     assert_eq!(bad_input(&admin.get(&format!("/rest/posts?search={}", "a+".repeat(65))))["parameter"], "search");
     bad_input(&admin.delete("/rest/posts?search=wave&maxAffected=9"));
 }
+
+#[test]
+fn the_document_gives_every_read_the_headers_of_consistency() {
+    let app = start("type Post @collection { id: ID! no: Int }");
+    let document = answer(&Client::admin(&app).get("/openapi.json"), 200);
+    for name in ["Prefer-Version", "Prefer-Staleness"] {
+        assert_eq!(document["components"]["parameters"][name]["in"], "header");
+        let reference = json!({ "$ref": format!("#/components/parameters/{name}") });
+        for path in ["/rest/posts", "/rest/posts/{id}"] {
+            assert!(document["paths"][path]["get"]["parameters"].as_array().unwrap().contains(&reference), "{path}");
+        }
+    }
+}

@@ -9,6 +9,9 @@ use crate::http::rest::shape::{Offers, listed_relations};
 use serde_json::{Map, Value, json};
 use vivarium_schema::catalog::{Collection, capitalize};
 
+/// The headers that every read takes.
+const READ_HEADERS: [&str; 2] = ["Prefer-Version", "Prefer-Staleness"];
+
 /// Writes the operations of one collection.
 struct Writer<'s, 'a> {
     schemas: &'s mut Schemas<'a>,
@@ -68,7 +71,7 @@ impl<'a> Writer<'_, 'a> {
     }
 
     fn list(&mut self, id: &str, listed: &'a Collection, parameters: Vec<Value>) -> Value {
-        let parameters = [named(&LIST_PARAMETERS), named(&["Prefer-Version"]), search(listed), parameters].concat();
+        let parameters = [named(&LIST_PARAMETERS), named(&READ_HEADERS), search(listed), parameters].concat();
         let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(listed)), &["Link"]) });
         self.operation(id, "Lists records, page by page", parameters, page)
     }
@@ -77,7 +80,7 @@ impl<'a> Writer<'_, 'a> {
         let page = json!({ "200": answer("A page.", self.schemas.refer(Component::Page(self.collection)), &[]) });
         let id = format!("search{}", capitalize(&self.collection.plural));
         let summary = "Lists records, with the parameters of the list in the body";
-        let search = self.operation(&id, summary, named(&["Prefer-Version"]), page);
+        let search = self.operation(&id, summary, named(&READ_HEADERS), page);
         with_body(search, json!({ "type": "object", "additionalProperties": true }))
     }
 
@@ -112,8 +115,8 @@ impl<'a> Writer<'_, 'a> {
         let (collection, offers, mut item) = (self.collection, self.offers, Map::new());
         let singular = capitalize(&collection.singular);
         if offers.get {
-            let parameters =
-                self.record_parameters(&["fields", "consistency", "maxStaleness", "If-None-Match", "Prefer-Version"]);
+            let mut parameters = self.record_parameters(&["fields", "consistency", "maxStaleness", "If-None-Match"]);
+            parameters.extend(named(&READ_HEADERS));
             let responses = json!({ "200": self.record(&["ETag"]), "304": { "description": "Unchanged." } });
             item.insert(
                 "get".into(),
