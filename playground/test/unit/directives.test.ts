@@ -18,8 +18,8 @@ const PLACES: Record<string, string> = {
   Enum: 'enum',
   EnumValue: 'value',
 };
-/** The server refuses it as not supported yet. */
-const NOT_OFFERED = ['default.expr'];
+/** The server refuses the first as not supported yet. Only DDL is meant to write the others. */
+const NOT_OFFERED = ['default.expr', 'table.foreignKeysDisabled'];
 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(match => match[1] as string);
 

@@ -36,8 +36,8 @@ pub struct ConstraintModes {
     pub all: Option<Deferral>,
     /// By collection and name.
     pub named: BTreeMap<(CollectionId, String), Deferral>,
-    /// The collections whose writes check no foreign key.
-    pub unchecked: BTreeSet<CollectionId>,
+    /// Whether the foreign keys of a collection are disabled, where the catalog has yet to say so.
+    pub disabled: BTreeMap<CollectionId, bool>,
 }
 
 /// The deferred references of a transaction.

@@ -15,6 +15,7 @@ impl Schema {
     pub(super) fn add_foreign_key(&mut self, table: &str, constraint: &ForeignKeyConstraint) -> Result<()> {
         let key = self.reference(table, constraint)?;
         self.refuse_constraint(table, &key.name)?;
+        [table, key.target.as_str()].into_iter().try_for_each(|end| self.refuse_disabled(end))?;
         let has_values = self.begin_replacement(table, &key.columns)?;
         let checks = self.take_checks(table, &key.columns);
         let fields = self.replaced_fields(table, &key)?;
@@ -48,6 +49,15 @@ impl Schema {
             self.carry_values(table, &fields, &[field])?;
         }
         Ok(())
+    }
+
+    /// In PostgreSQL a new foreign key is enabled, beside the disabled ones of its table.
+    fn refuse_disabled(&mut self, table: &str) -> Result<()> {
+        if self.item(table).argument("table", "foreignKeysDisabled") != Some(&Input::Bool(true)) {
+            return Ok(());
+        }
+        Err(Error::unsupported(format_args!("a new foreign key while the triggers of \"{table}\" are disabled"))
+            .with_hint("Run ALTER TABLE ... ENABLE TRIGGER ALL first."))
     }
 
     /// Drops a foreign key that is known to exist, and keeps its columns.

@@ -210,6 +210,14 @@ impl Schema {
             }
             // Every constraint is validated when it is added.
             Operation::ValidateConstraint { name } => self.find_constraint(table, &identifier(name)),
+            Operation::DisableTrigger { name } | Operation::EnableTrigger { name }
+                if name.quote_style.is_none() && identifier(name) == "all" =>
+            {
+                let has_keys = !self.records(table)?.foreign_keys.is_empty() || self.references_to(table).count() > 0;
+                let is_disabled = has_keys && matches!(operation, Operation::DisableTrigger { .. });
+                self.item(table).set_argument("table", "foreignKeysDisabled", is_disabled.then_some(Input::Bool(true)));
+                Ok(())
+            }
             Operation::OwnerTo { .. } => {
                 self.notices.push("tables have no owners: rights are @access rules in the SDL".to_owned());
                 Ok(())

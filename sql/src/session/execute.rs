@@ -57,6 +57,7 @@ impl Session<'_> {
             _ if statement.is_planned() => self.run_plan(statement, syntax, parameters)?,
             _ if ddl::is_ddl(syntax) => {
                 self.refuse_if_read_only()?;
+                self.declare_switched_triggers()?;
                 StatementResult::done(self.define(syntax)?)
             }
             _ => match engine::Command::of(syntax) {
@@ -138,6 +139,17 @@ impl Session<'_> {
         source.with(|open| super::schema_change::admin(open))?;
         self.transaction.has_constraint_modes = true;
         write::switch_triggers(&source, alter)
+    }
+
+    /// Writes the triggers that the transaction has disabled or enabled into the schema, before its commit or its DDL.
+    pub(super) fn declare_switched_triggers(&mut self) -> Result<()> {
+        let Some(source) = self.transaction.source().filter(|_| self.transaction.has_constraint_modes) else {
+            return Ok(());
+        };
+        for statement in write::take_switches(source)? {
+            self.define(&statement)?;
+        }
+        Ok(())
     }
 
     pub(super) fn execution(&self, source: &TableSource, parameters: Row) -> Execution {

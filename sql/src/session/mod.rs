@@ -44,14 +44,13 @@ use portal::{Portals, StatementResult};
 use replay::Replay;
 use settings::{REPORTED, Settings};
 use statement::{Statement, Statements};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use transaction::{Block, Transaction};
 use vivarium_sql_engine::{Error, SqlState, parse};
-use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::{self, Instant};
 
 /// A session whose caller has signed in.
@@ -62,8 +61,6 @@ pub(crate) struct Session<'w> {
     credential: vivarium_schema::Session,
     statements: Statements,
     functions: temporary_function::TemporaryFunctions,
-    /// The tables for which it has committed `DISABLE TRIGGER ALL`.
-    unchecked: BTreeSet<CollectionId>,
     portals: Portals,
     transaction: Transaction,
     /// The steps to perform before reading the next message.
@@ -140,7 +137,6 @@ impl<'w> Session<'w> {
             credential: session,
             statements: Statements::default(),
             functions: Rc::default(),
-            unchecked: BTreeSet::new(),
             transaction: Transaction::default(),
             steps: VecDeque::new(),
             replay: None,

@@ -172,7 +172,6 @@ impl Session<'_> {
         if let Some(now_micros) = self.transaction.now_micros {
             open.backdate(now_micros);
         }
-        open.references().modes.unchecked.extend(&self.unchecked);
         for _ in &self.transaction.savepoints {
             open.savepoint().map_err(of_abort)?;
         }
@@ -235,9 +234,8 @@ impl Session<'_> {
             self.portals.hold_holdable(self.context.held_bytes_max())?;
         }
         self.transaction.snapshot.as_ref().map_or(Ok(()), crate::write::check_references)?;
+        self.declare_switched_triggers()?;
         let mut open = self.transaction.release();
-        let switched = open.as_mut().filter(|_| self.transaction.has_constraint_modes);
-        let unchecked = switched.map(|open| open.references().modes.unchecked.clone());
         if let Some(reader) =
             open.take_if(|open| !open.has_writes()).filter(|open| open.has_locked_since(LockMark::default()))
         {
@@ -252,9 +250,6 @@ impl Session<'_> {
                 Some(open) => self.commit_writes(open)?,
                 None => self.context.refuse_if_speculative()?,
             },
-        }
-        if let Some(unchecked) = unchecked {
-            self.unchecked = unchecked;
         }
         self.context.end_speculation();
         (self.transaction, self.replay) = (Transaction::default(), None);

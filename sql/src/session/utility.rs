@@ -322,7 +322,6 @@ impl Session<'_> {
         self.portals.close_all();
         self.statements.close_named();
         self.functions = Rc::default();
-        self.unchecked.clear();
         self.context.unlock_all();
         self.context.settings().reset_all();
         Ok(())

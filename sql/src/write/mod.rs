@@ -22,7 +22,7 @@ pub(crate) use insert::Insert;
 pub(crate) use invalid_row::of_new_constraint;
 pub(crate) use statement::{WriteStatement, is_write};
 pub(crate) use truncate::truncate;
-pub(crate) use unchecked::{switch_triggers, switches_triggers};
+pub(crate) use unchecked::{switch_triggers, switches_triggers, take_switches};
 
 use crate::scan::{Schema, TableSource};
 use crate::tables::{Start, Table};

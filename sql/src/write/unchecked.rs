@@ -1,21 +1,26 @@
 //! `DISABLE TRIGGER ALL` and `session_replication_role = replica`, with which tools load rows in any order.
 //!
 //! Invariant: such a write checks no foreign key and follows none, as in PostgreSQL. Its references wait as deferred ones
-//! do, and a transaction that would commit what only PostgreSQL can store is refused.
+//! do, and a transaction that would commit what only PostgreSQL can store is refused. The schema says which tables are
+//! disabled. A transaction changes it only if it has not switched a table back by its commit, or by its next DDL.
 
 use super::deferred::can_dangle;
 use super::target::Target;
 use crate::scan::TableSource;
-use crate::tables::{ForeignKey, Table};
-use sqlparser::ast::{AlterTable, AlterTableOperation as Operation};
-use vivarium_sql_engine::{Error, Result, SqlState, hint, identifier, object_name};
+use crate::tables::{ForeignKey, Table, quote};
+use sqlparser::ast::{AlterTable, AlterTableOperation as Operation, Statement};
+use vivarium_schema::catalog::Collection;
+use vivarium_schema::interactive::Interactive;
+use vivarium_sql_engine::{Error, Result, SqlState, hint, identifier, object_name, parse};
+use vivarium_storage::CollectionId;
+use vivarium_storage::runtime::mutant;
 
 /// Whether an `ALTER TABLE` only disables or enables triggers.
 pub(crate) fn switches_triggers(alter: &AlterTable) -> bool {
     matches!(alter.operations[..], [Operation::DisableTrigger { .. } | Operation::EnableTrigger { .. }])
 }
 
-/// Runs such a statement. Once it is committed, it lasts for the session.
+/// Runs such a statement.
 pub(crate) fn switch_triggers(source: &TableSource, alter: &AlterTable) -> Result<()> {
     let [operation @ (Operation::DisableTrigger { name } | Operation::EnableTrigger { name })] = &alter.operations[..]
     else {
@@ -34,21 +39,39 @@ pub(crate) fn switch_triggers(source: &TableSource, alter: &AlterTable) -> Resul
     if is_disabled {
         refuse_trigger(source, table)?;
     }
-    if which == "user" || keys_of(source, table).next().is_none() {
+    if which == "user" || is_disabled && keys_of(source, table).next().is_none() {
         return Ok(());
     }
     if is_disabled {
         refuse_immediate(source, table)?;
     }
     source.with(|open| {
-        let unchecked = &mut open.references().modes.unchecked;
-        if is_disabled {
-            unchecked.insert(table.collection);
-        } else if table.links.is_none() {
-            unchecked.remove(&table.collection);
+        if table.links.is_none() {
+            open.references().modes.disabled.insert(table.collection, is_disabled);
         }
         Ok(())
     })
+}
+
+/// The DDL that writes the transaction's switches into the schema. The transaction forgets them.
+pub(crate) fn take_switches(source: &TableSource) -> Result<Vec<Statement>> {
+    let changed = source.with(|open| {
+        let mut switched = std::mem::take(&mut open.references().modes.disabled);
+        switched.retain(|collection, is_disabled| *is_disabled != is_declared_disabled(open, *collection));
+        Ok(switched)
+    })?;
+    let mut statements = Vec::new();
+    for (collection, is_disabled) in changed.into_iter().filter(|_| !mutant("disabled-triggers-end-at-commit")) {
+        let Some(table) = source.schema.tables.of_collection(collection) else { continue };
+        let verb = if is_disabled { "DISABLE" } else { "ENABLE" };
+        let text = format!("ALTER TABLE {}.{} {verb} TRIGGER ALL", quote(&table.schema), quote(&table.name));
+        statements.extend(parse(&text)?);
+    }
+    Ok(statements)
+}
+
+fn is_declared_disabled(open: &Interactive, collection: CollectionId) -> bool {
+    open.whole_catalog().collection(collection).is_some_and(Collection::has_disabled_keys)
 }
 
 /// The error for a reference that leads to no row. PostgreSQL would keep one that was never checked.
@@ -58,15 +81,17 @@ pub(super) fn unless_skipped(source: &TableSource, violation: Error) -> Error {
     }
     Error::unsupported("keeping a foreign key that leads to no row")
         .with_detail(violation.detail.unwrap_or(violation.message))
-        .with_hint("Write the missing rows in the same transaction.")
+        .with_hint("Write the missing rows in the same transaction. ENABLE TRIGGER ALL brings back the cascades.")
 }
 
 impl Target<'_> {
     /// Whether this write checks no foreign key. Refuses one that would have to.
     pub(super) fn is_unchecked(&self) -> Result<bool> {
         let is_unchecked = self.source.with(|open| {
+            let is_declared = is_declared_disabled(open, self.table.collection);
             let references = open.references();
-            let is_disabled = self.table.links.is_none() && references.modes.unchecked.contains(&self.table.collection);
+            let switched = references.modes.disabled.get(&self.table.collection).copied();
+            let is_disabled = self.table.links.is_none() && switched.unwrap_or(is_declared);
             references.has_skipped_checks |= references.is_replica || is_disabled;
             Ok(references.is_replica || is_disabled)
         })?;
@@ -91,7 +116,7 @@ fn refuse_immediate(source: &TableSource, table: &Table) -> Result<()> {
         if !can_dangle(source, from, key)? {
             return Err(Error::unsupported(format_args!("disabling the foreign key \"{}\"", key.name))
                 .with_detail("It shows the ids of records, or access rules apply to the session.")
-                .with_hint("Write the rows in an order that satisfies it."));
+                .with_hint("Enable the triggers, and write the rows in an order that satisfies it."));
         }
     }
     Ok(())

@@ -62,6 +62,11 @@ impl Catalog {
 }
 
 impl Collection {
+    /// Whether `DISABLE TRIGGER ALL` holds for its table.
+    pub fn has_disabled_keys(&self) -> bool {
+        self.table.as_ref().is_some_and(|table| table.has_disabled_keys)
+    }
+
     /// When a record expires by the collection's `@ttl`, in microseconds since 1970.
     pub fn expiry(&self, document: Document<'_>) -> Option<i64> {
         let ttl = self.ttl.as_ref()?;

@@ -20,6 +20,9 @@ pub struct TableMapping {
     /// Each `@sqlComment`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub comments: Vec<ConstraintComment>,
+    /// `foreignKeysDisabled`: SQL's writes to the table check no foreign key before their commit, and follow none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_disabled_keys: bool,
 }
 
 /// `@sqlComment`: what `COMMENT ON CONSTRAINT` has said.

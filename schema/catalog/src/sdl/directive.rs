@@ -280,6 +280,7 @@ const RULES: &[Rule] = &[
             ("name", ArgumentType::Text, false),
             ("schema", ArgumentType::Text, false),
             ("key", ArgumentType::Texts, false),
+            ("foreignKeysDisabled", ArgumentType::Boolean, false),
         ],
     ),
     repeatable(

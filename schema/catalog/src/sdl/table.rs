@@ -39,7 +39,9 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         let scope = tables.entry(schemas[at].clone()).or_insert_with(|| Names::new("table"));
         let name = each.text("name").map(|name| scope.take(name, each.place("name"), report));
         let key = key(collection, each, "key", report);
-        collection.table = Some(TableMapping { name, schema: schemas[at].clone(), key, comments: Vec::new() });
+        let has_disabled_keys = each.is_true("foreignKeysDisabled");
+        collection.table =
+            Some(TableMapping { name, schema: schemas[at].clone(), key, comments: Vec::new(), has_disabled_keys });
     }
     comments(catalog, shapes, ids, report);
     for each in shapes.sequences {
@@ -219,7 +221,7 @@ fn column(
     let links = matches!(field.kind, FieldKind::ManyToMany { .. });
     let mut mapping = ColumnMapping::default();
     if let Some(each) = uses.one("table") {
-        if !links || each.value("key").or(each.value("schema")).is_some() {
+        if !links || ["key", "schema", "foreignKeysDisabled"].iter().any(|argument| each.value(argument).is_some()) {
             let message = "On a field, @table names the table of a many-to-many relation, and takes only \"name\".";
             report.add(each.place(""), "table", message);
         }

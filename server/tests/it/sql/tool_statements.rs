@@ -2,6 +2,7 @@
 
 use super::fixture::SqlServer;
 use super::schema_transactions::assert_consistent;
+use crate::app::{data, query};
 use serde_json::json;
 
 #[test]
@@ -261,13 +262,44 @@ fn fixtures_load_in_any_order_while_foreign_keys_are_disabled() {
     session.run("DELETE FROM authors; INSERT INTO books VALUES (2, 1); INSERT INTO authors VALUES (1)");
     assert_eq!(session.rows(BOOKS), "1|1 2|1");
     session.fails("INSERT INTO books VALUES (3, 3)", "0A000");
-    server.session("").fails("INSERT INTO books VALUES (3, 3)", "23503");
-    for end in [both("ENABLE"), "DISCARD ALL".to_owned()] {
-        session.run(&both("DISABLE"));
-        session.run(&end);
-        session.fails("INSERT INTO books VALUES (3, 3)", "23503");
-    }
+    session.run(&both("ENABLE"));
+    session.fails("INSERT INTO books VALUES (3, 3)", "23503");
     session.fails("ALTER TABLE books DISABLE TRIGGER nothing", "42704");
     session.run("ALTER TABLE plain DISABLE TRIGGER ALL; ALTER TABLE books DISABLE TRIGGER USER");
     assert_consistent(&server);
+}
+
+#[test]
+fn disabled_triggers_hold_for_all_sessions_once_they_are_committed() {
+    const EARLY_BOOK: &str = "INSERT INTO books VALUES (7); INSERT INTO authors VALUES (7)";
+    let server = SqlServer::start();
+    let mut one =
+        server.session("CREATE TABLE authors (id int PRIMARY KEY); CREATE TABLE books (author int REFERENCES authors)");
+    let mut other = server.session("");
+    let version = || data(&server.post("/admin/graphql", None, &query("{ schema { version } }")));
+    let before = version();
+    one.run("BEGIN; ALTER TABLE books DISABLE TRIGGER ALL");
+    other.fails(EARLY_BOOK, "23503");
+    one.fails("SAVEPOINT s; ALTER TABLE books ADD editor int REFERENCES authors", "0A000");
+    one.run("ROLLBACK TO s; INSERT INTO books VALUES (1); ALTER TABLE books ENABLE TRIGGER ALL");
+    one.run("INSERT INTO authors VALUES (1); COMMIT");
+    assert_eq!(version(), before);
+
+    one.run("ALTER TABLE books DISABLE TRIGGER ALL");
+    one.run("DISCARD ALL");
+    other.run(EARLY_BOOK);
+    other.fails("INSERT INTO books VALUES (8)", "0A000");
+    other.run("ALTER TABLE books ENABLE TRIGGER ALL");
+    one.fails("INSERT INTO books VALUES (8); INSERT INTO authors VALUES (8)", "23503");
+    assert_eq!(one.rows("SELECT author FROM books ORDER BY 1"), "1 7");
+    assert_consistent(&server);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bug_of_disabled_triggers_is_detected() {
+    vivarium_storage::runtime::mutation_testing::assert_killed(
+        "disabled-triggers-end-at-commit",
+        "sql::tool_statements::disabled_triggers_hold_for_all_sessions_once_they_are_committed",
+    );
 }

@@ -137,7 +137,7 @@ structs! {
     IndexElement @ 0 { path, json, direction, each, kind, blind @ 6 }
     PendingCatalog @ 0 { target, lossy, closed }
     Pairs @ 0 { index, unique, held }
-    TableMapping @ 0 { name, schema, key, comments @ 9 }
+    TableMapping @ 0 { name, schema, key, comments @ 9, has_disabled_keys @ 9 }
     ConstraintComment @ 9 { constraint, text }
     ColumnMapping @ 0 {
         names, column_type, modifiers @ 5, default, declared, sequence, references, link_table, foreign_key

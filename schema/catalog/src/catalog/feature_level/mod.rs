@@ -95,6 +95,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand a comment on a constraint.",
     },
     Feature {
+        is_used: |catalog| catalog.collections.iter().any(Collection::has_disabled_keys),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases cannot disable the foreign keys of a table.",
+    },
+    Feature {
         is_used: |catalog| checks_have(catalog, tests_a_part) || rules_have(catalog, tests_a_part),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand text in a filter of JSON, or some in that of a list of scalars.",

@@ -67,6 +67,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("a query with a `clock`", r#"{ } type Query { a: Int @function(role: "a", clock: "PT1M") }"#),
     ("the SQL type `inet`", r#"{ a: String @column(type: "inet") }"#),
     ("a comment on a constraint", r#"@sqlComment(constraint: "ts_pkey", text: "a") { }"#),
+    ("disabled foreign keys", "@table(foreignKeysDisabled: true) { }"),
     ("a sequence that cycles", "{ a: Int! @autoIncrement @sequence(cycle: true) }"),
     ("a conversion of floats", r#"{ a: Int b: String @computed(expr: "text(float(a))") }"#),
     ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),

@@ -32,6 +32,10 @@ impl Differ<'_> {
         if known.constraint_comments() != collection.constraint_comments() {
             self.add(&collection.name, Safety::Safe, "Changes the comments on its constraints.");
         }
+        if known.has_disabled_keys() != collection.has_disabled_keys() {
+            let verb = if collection.has_disabled_keys() { "Disables" } else { "Enables" };
+            self.add(&collection.name, Safety::Safe, format!("{verb} its foreign keys in SQL."));
+        }
         let key = |each: &Collection| {
             let names = each.table_key()?.iter().filter_map(|id| each.field(*id));
             Some(Vec::from_iter(names.map(|field| field.name.clone())))
