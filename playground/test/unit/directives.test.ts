@@ -19,7 +19,7 @@ const PLACES: Record<string, string> = {
   EnumValue: 'value',
 };
 /** The server refuses the first as not supported yet. Only DDL is meant to write the others. */
-const NOT_OFFERED = ['default.expr', 'table.foreignKeysDisabled'];
+const NOT_OFFERED = ['default.expr', 'table.foreignKeysDisabled', 'foreignKey.fields', 'foreignKey.parts'];
 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(match => match[1] as string);
 

@@ -1,6 +1,6 @@
 //! Whether a change of the schema leaves alone all that an open transaction has read and written.
 
-use crate::catalog::{Catalog, Collection, EnumType, Field, FieldKind, Index, foreign_keys};
+use crate::catalog::{Catalog, Check, Collection, EnumType, Field, FieldKind, Index, foreign_keys};
 use vivarium_consensus::Transaction;
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
 
@@ -46,7 +46,9 @@ impl Usage<'_> {
         };
         is_same
             && old.may_expire(collection.id) == new.may_expire(collection.id)
-            && (!has_deleted || referrers(old, collection.id) == referrers(new, collection.id))
+            && (!has_deleted
+                || referrers(old, collection.id) == referrers(new, collection.id)
+                    && key_readers(old, collection.id) == key_readers(new, collection.id))
     }
 
     /// A collection without the fields that a new relation of another one adds to it.
@@ -90,4 +92,22 @@ fn referrers(catalog: &Catalog, target: CollectionId) -> (Vec<&Field>, Vec<(Coll
     });
     let keys = foreign_keys(catalog).into_iter().filter(|key| key.target == target);
     (fields.collect(), keys.map(|key| (key.collection.id, key.path)).collect())
+}
+
+/// The references that show a key of a collection to a check or to a reference by value, with the checks beside them.
+fn key_readers(catalog: &Catalog, target: CollectionId) -> Vec<(&Field, &[Check])> {
+    let mut readers = Vec::new();
+    for holder in &catalog.collections {
+        let showing = holder.fields.iter().filter(|field| shows_key_of(catalog, field, target));
+        let read = showing.filter(|field| holder.checks_key_of(field) || holder.looks_up_by(field));
+        readers.extend(read.map(|field| (field, &holder.checks[..])));
+    }
+    readers
+}
+
+/// Whether a field is a reference to a collection, or to a key that has one. The SDL's checks bound the recursion.
+fn shows_key_of(catalog: &Catalog, field: &Field, collection: CollectionId) -> bool {
+    let FieldKind::ToOne { target, .. } = field.kind else { return false };
+    let mut parts = field.referenced_key(catalog).iter().filter_map(|id| catalog.collection(target)?.field(*id));
+    target == collection || parts.any(|part| shows_key_of(catalog, part, collection))
 }

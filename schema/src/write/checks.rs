@@ -10,7 +10,7 @@ use crate::{ApiError, Code};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, Document, ValueRef};
+use vivarium_storage::{Cell, CollectionId, Document, FieldId, ValueRef};
 
 /// The compiled checks of the types that a call has written.
 pub(super) struct Checks {
@@ -25,12 +25,13 @@ impl Checks {
         Checks { has_positions: deferred.is_for_sql(), collections: BTreeMap::new(), embedded: BTreeMap::new() }
     }
 
-    /// Collects the checks that a document violates: those of its collection and of its embedded values.
+    /// Collects the checks that a document violates: those of its collection and of its embedded values. A test of
+    /// a key counts only if `targets` has the record for its reference.
     pub(super) fn evaluate(
         &mut self,
         (catalog, policy): (&Catalog, Option<&Policy>),
         collection: &Collection,
-        document: Document<'_>,
+        (document, targets): (Document<'_>, &[(FieldId, Cell)]),
         path: &InputPath<'_>,
         broken: &mut ApiErrorCollector,
     ) -> Result<(), ApiError> {
@@ -40,10 +41,12 @@ impl Checks {
                 vacant.insert(all(&collection.checks, compile)?);
             }
             let compiled = &self.collections[&collection.id];
-            for (at, check) in collection.checks.iter().enumerate().filter(|(at, _)| !compiled[*at].holds(document)) {
+            for (at, check) in
+                collection.checks.iter().enumerate().filter(|(at, _)| !compiled[*at].holds_with(document, targets))
+            {
                 let placed = |failure: ApiError| if self.has_positions { failure.with("check", at) } else { failure };
                 let is_closed = |field: &Field| {
-                    policy.is_some_and(|policy| !policy.names(collection, field))
+                    policy.is_some_and(|policy| !policy.names(collection, field) || collection.checks_key_of(field))
                         && !mutant("violation-quotes-hidden-fields")
                 };
                 if collection

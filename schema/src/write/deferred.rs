@@ -26,6 +26,8 @@ pub struct Deferred {
     pub(super) overdue: Vec<(CollectionId, DocumentId, usize)>,
     /// The erased records, which must not be created again in the same commit.
     pub(super) erased: Vec<(CollectionId, DocumentId)>,
+    /// The records whose references by value, and whose checks of keys, have yet to be tested.
+    pub(super) unsettled: BTreeSet<(CollectionId, DocumentId)>,
     /// Set for SQL: the absent records that references may lead to until the commit.
     placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
     /// The last number that each `@autoIncrement` field was given.

@@ -26,6 +26,8 @@ pub(super) fn is_guarded(catalog: &Catalog, collection: CollectionId, changed: &
     referring(catalog, collection, changed).any(|(key, field)| {
         field.on_update() != ReferentialAction::Cascade
             || is_typed_chain(catalog, field)
+            || key.collection.looks_up_by(field)
+            || key.collection.checks_key_of(field)
             || is_guarded(catalog, key.collection.id, &[field.id])
     })
 }
@@ -164,7 +166,12 @@ pub(super) fn plan<'f>(
                     && !is_fit(working_set, field, revision.document());
                 let is_null = |part: &FieldId| revision.document().field(*part).is_null();
                 let takes_null = loses_key && !field.required && field.referenced_key(catalog).iter().all(is_null);
+                // The values that a reference is looked up by would have to follow, or it would have to.
+                let cannot_follow =
+                    field.on_update() == ReferentialAction::Cascade && key.collection.looks_up_by(field);
+                let is_checked = key.collection.checks_key_of(field) && !mutant("cascade-skips-checks-of-keys");
                 let action = match field.on_update() {
+                    _ if cannot_follow => ReferentialAction::Restrict,
                     ReferentialAction::Cascade if takes_null => ReferentialAction::SetNull,
                     ReferentialAction::Cascade if loses_key => ReferentialAction::Restrict,
                     action => action,
@@ -172,7 +179,7 @@ pub(super) fn plan<'f>(
                 if action == ReferentialAction::Cascade {
                     refuse_too_wide(working_set, revision, (&key, field), &ids, path).await?;
                 }
-                if action == ReferentialAction::Cascade && !is_guarded(catalog, holder, &[field.id]) {
+                if action == ReferentialAction::Cascade && !is_checked && !is_guarded(catalog, holder, &[field.id]) {
                     continue;
                 }
                 let restricts = matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict);
@@ -184,7 +191,9 @@ pub(super) fn plan<'f>(
                         matches!(Document::trusted(&written.value).field(field.id), ValueRef::Uuid(to) if to == *id);
                     holders.retain(|each| stays || (holder, *each) != (revision.collection.id, revision.id));
                     count += holders.len();
-                    if restricts && !holders.is_empty() && !mutant("key-change-ignores-references") {
+                    if cannot_follow && !holders.is_empty() {
+                        return Err(path.blame(violation::key_looked_up(revision.collection)).into());
+                    } else if restricts && !holders.is_empty() && !mutant("key-change-ignores-references") {
                         return Err(path.blame(refusal(working_set, (target, *id), key.collection, field)).into());
                     } else if count > CASCADE_MAX {
                         return Err(path.blame(violation::too_many_nested(CASCADE_MAX)).into());
@@ -192,6 +201,8 @@ pub(super) fn plan<'f>(
                         let clear = |each| Cleared { holder: (holder, each), field: field.id, target: (target, *id) };
                         cleared.extend(holders.into_iter().map(clear));
                     } else if !holders.is_empty() {
+                        let checked = holders.iter().filter(|_| is_checked).map(|each| (holder, *each));
+                        working_set.deferred.unsettled.extend(checked);
                         ahead.push((holder, holders, vec![field.id]));
                     }
                 }

@@ -29,6 +29,7 @@ mod restore;
 mod restore_deleted;
 mod revision;
 mod revive;
+mod shown_keys;
 mod update;
 mod upsert;
 pub(crate) mod violation;
@@ -38,7 +39,7 @@ use crate::catalog::Collection;
 use crate::input_path::InputPath;
 use crate::view::{Record, View};
 use crate::{Input, PathItem, TransactionError};
-use vivarium_storage::runtime::Runtime;
+use vivarium_storage::runtime::{BoxFuture, Runtime};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Version};
 use working_set::WorkingSet;
 
@@ -234,6 +235,9 @@ impl Writer<'_> {
     /// # Errors
     /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION`, `PRECONDITION_FAILED` for the offending writes.
     pub async fn check_deferred(&mut self) -> Result<(), TransactionError> {
+        if !self.deferred.unsettled.is_empty() {
+            self.settle_keys().await?;
+        }
         if !self.deferred.overdue.is_empty() {
             Box::pin(restore::refuse_overdue(&mut self.working_set())).await?;
         }
@@ -241,6 +245,10 @@ impl Writer<'_> {
             Box::pin(self.refuse_recreated()).await?;
         }
         Ok(self.deferred.check()?)
+    }
+
+    fn settle_keys(&mut self) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move { self.working_set().settle_keys().await })
     }
 
     fn working_set(&mut self) -> WorkingSet<'_> {

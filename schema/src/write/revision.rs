@@ -30,6 +30,8 @@ pub(super) struct Revision<'c> {
     changed_keys: Vec<FieldId>,
     /// The references that it sets and that cannot show every key, with their targets.
     pub(super) connected: Vec<(&'c Field, CollectionId, DocumentId)>,
+    /// It has a reference by value, or a check of a key.
+    reads_keys: bool,
     /// The files whose bytes it changes.
     pub(super) files: Vec<FileChange>,
     /// The checks that it violates.
@@ -120,17 +122,32 @@ impl<'a> WorkingSet<'a> {
             Document::trusted(&cell.value).created().or(written)
         });
         self.normalize_login(collection, before, &mut fields);
+        let mut reads_keys = !collection.checks.is_empty() && !collection.checked_references().is_empty();
+        for field in collection.fields.iter().filter(|field| field.is_by_value()) {
+            self.unlink(field, before, &mut fields);
+            reads_keys = true;
+        }
         let document = self.encode_document(collection, fields, created, path)?;
         let after = Document::trusted(&document);
         let seen = compute::read(collection, after);
         let mut broken = ApiErrorCollector::default();
         let shown = seen.as_deref().map_or(after, Document::trusted);
-        self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, path, &mut broken)?;
+        self.checks.evaluate((self.catalog, self.view.policy()), collection, (shown, &[]), path, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
         let (changed_keys, connected) = (Vec::new(), Vec::new());
         let files = if self.catalog.has_files() { file::changes(collection, before, Some(after)) } else { Vec::new() };
-        let mut revision =
-            Revision { collection, id, document: Vec::new(), added, removed, changed_keys, connected, files, broken };
+        let mut revision = Revision {
+            collection,
+            id,
+            document: Vec::new(),
+            added,
+            removed,
+            changed_keys,
+            connected,
+            reads_keys,
+            files,
+            broken,
+        };
         for field in collection.fields.iter().filter(|field| key_change::is_selective(field)) {
             if let (FieldKind::ToOne { target, .. }, ValueRef::Uuid(to)) = (&field.kind, after.field(field.id))
                 && before.is_none_or(|before| !same(before, after, &[field.id]))
@@ -200,6 +217,9 @@ impl<'a> WorkingSet<'a> {
         }
         if !revision.files.is_empty() {
             self.write_files(revision.collection, revision.id, &revision.files)?;
+        }
+        if revision.reads_keys {
+            self.deferred.unsettled.insert((revision.collection.id, revision.id));
         }
         let steps = revision.bytes();
         let Revision { collection, id, document, added, removed, broken, .. } = revision;

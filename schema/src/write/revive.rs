@@ -118,6 +118,7 @@ impl Reviver<'_> {
     /// Deletes the expired records whose keys were taken, and moves sequences past the numbers that were written.
     pub(crate) async fn finish(mut self) -> Result<(), TransactionError> {
         self.working_set.evict_superseded().await?;
+        self.working_set.settle_keys().await?;
         let WorkingSet { sequences, mut view, .. } = self.working_set;
         for ((collection, field), number) in self.numbers {
             let field = view.collection(collection).field(field).expect("the number was in this field");

@@ -176,6 +176,25 @@ pub(super) fn key_in_use(target: &Collection, by: Option<(&Collection, &Field)>)
         .with("fields", vec![field.name.clone()])
 }
 
+/// The key of a record changes, and a reference by value would have to follow it.
+pub(super) fn key_looked_up(target: &Collection) -> ApiError {
+    let message =
+        format!("The key of this {} cannot be changed while a foreign key by value depends on it.", target.name);
+    ApiError::new(Code::ReferenceViolation, message).with("reason", "KEY_BY_VALUE")
+}
+
+/// No record has the values of a reference by value.
+pub(super) fn absent_key(owner: &Collection, field: &Field, target: &Collection) -> ApiError {
+    let sources = field.key_sources().into_iter().filter_map(|(id, _)| owner.field(id));
+    let mut names = Vec::from_iter(sources.map(|source| source.name.clone()));
+    names.dedup();
+    let message = format!("No {} has the key that this {} holds in {}.", target.name, owner.name, names.join(" and "));
+    ApiError::new(Code::ReferenceViolation, message)
+        .with("constraint", format!("{}.{}", owner.name, field.name))
+        .with("fields", names)
+        .with("reason", "ABSENT_KEY")
+}
+
 /// A reference would show a key that is null, or wider than its columns.
 pub(super) fn unfit_key(owner: &Collection, field: &Field, target: &Collection) -> ApiError {
     let coordinate = format!("{}.{}", owner.name, field.name);

@@ -263,7 +263,7 @@ impl Objects {
 
     /// Adds the foreign keys whose target table and key are visible to the role.
     fn add_foreign_keys(&mut self, tables: &Tables, table: &Table) {
-        for key in &table.foreign_keys {
+        for key in table.all_foreign_keys() {
             let rule = tables.of_collection(key.target).and_then(|target| {
                 let columns: Vec<usize> =
                     key.target_columns.iter().map(|it| target.position(it)).collect::<Option<_>>()?;

@@ -1,7 +1,7 @@
 //! `CHECK` as `@check`: a filter where it compares columns with constants, and formulas for the rest.
 
 use super::default::{Constant, DEPTH_MAX, call, constant};
-use super::schema::{CheckEntry, Schema, Slot, texts};
+use super::schema::{CheckEntry, ReferenceEntry, Schema, Slot, texts};
 use crate::tables::condition::{COMPARISONS, length_pattern};
 use crate::tables::deparse::parse_expression;
 use crate::tables::names;
@@ -12,7 +12,26 @@ use vivarium_schema::sdl::outline::Directive;
 use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 
 impl Schema {
-    pub(super) fn add_check(&mut self, table: &str, expr: &Expr, given: Option<String>) -> Result<()> {
+    /// A check of a foreign key's values begins a step if this one has edited the target: its backfill reads stored keys.
+    pub(super) fn add_new_check(&mut self, table: &str, expr: &Expr, given: Option<String>) -> Result<()> {
+        let earlier = self.steps.last().unwrap_or(&self.first_text);
+        let has_edited_target = |key: &&ReferenceEntry| {
+            let target = self.definition(&self.tables[&key.target].type_name);
+            self.may_exist(table) && target.is_some_and(|item| !earlier.contains(&item.to_string()))
+        };
+        let edited = Vec::from_iter(self.tables[table].references().filter(has_edited_target).cloned());
+        if !edited.is_empty() {
+            let mut trial = self.clone();
+            trial.add_check(table, expr, given.clone())?;
+            if edited.iter().any(|key| trial.is_checked(table, key)) {
+                self.end_step()?;
+                self.note_refusable(table);
+            }
+        }
+        self.add_check(table, expr, given)
+    }
+
+    fn add_check(&mut self, table: &str, expr: &Expr, given: Option<String>) -> Result<()> {
         let expr = self.own_expression(table, expr)?;
         let shown = self.deparse(table, &expr);
         let read = shown.iter().flat_map(|shown| &shown.columns);
@@ -29,14 +48,14 @@ impl Schema {
         let mut translator = Translator { schema: self, table, name: &name, fields: Vec::new(), limits_length: false };
         let predicate = translator.predicate(&expr, DEPTH_MAX)?;
         let Translator { fields, limits_length, .. } = translator;
-        let probed = self
-            .probe(table, &fields, |it| it.directives.push(Directive::new("check").with("expr", predicate.clone())));
-        probed.map_err(|detail| unsupported().with_detail(detail))?;
+        let own = without_keys(&predicate, &fields);
+        let tests_keys = own.as_ref() != Some(&predicate);
+        own.map_or(Ok(()), |own| self.probe_check(table, &fields, own))?;
         shown.ok_or_else(unsupported)?;
         let is_column = |field: &String| self.tables[table].columns.iter().any(|slot| slot.path == [field.as_str()]);
         let has_formula = !fields.iter().all(is_column);
         let (field, filter) = match &predicate {
-            Input::Object(members) if members.len() == 1 && is_column(&members[0].0) => {
+            Input::Object(members) if members.len() == 1 && is_column(&members[0].0) && !tests_keys => {
                 (Some(members[0].0.clone()), members[0].1.clone())
             }
             _ => (None, predicate),
@@ -45,13 +64,19 @@ impl Schema {
         // Without a message, a length limit would be read back as the type `varchar`.
         let has_message = !is_derived || limits_length || has_formula;
         directive.set("message", has_message.then(|| Input::String(names::check_message(&name))));
-        directive.set("condition", (!is_plain).then(|| Input::String(expr.to_string())));
+        directive.set("condition", (!is_plain || tests_keys).then(|| Input::String(expr.to_string())));
         let mut check = CheckEntry { name, columns, field, filter, condition: expr.to_string(), twins: 0 };
         let directives = self.check_directives(table, &check);
         check.twins = directives.iter().filter(|each| check.has_filter(each)).count();
         directives.push(directive);
         self.entry(table).checks.push(check);
         Ok(())
+    }
+
+    /// Fails unless the SDL takes a filter over these fields.
+    fn probe_check(&self, table: &str, fields: &[String], filter: Input) -> Result<()> {
+        let probed = self.probe(table, fields, |it| it.directives.push(Directive::new("check").with("expr", filter)));
+        probed.map_err(|detail| unsupported().with_detail(detail))
     }
 
     /// Drops a check that is known to exist.
@@ -179,12 +204,29 @@ fn tested_fields(filter: &Input) -> Vec<String> {
     }
 }
 
+/// The part of a filter that tests these fields, and not the keys of references. `None` if there is none.
+fn without_keys(filter: &Input, fields: &[String]) -> Option<Input> {
+    match filter {
+        Input::List(parts) => {
+            let kept = Vec::from_iter(parts.iter().filter_map(|part| without_keys(part, fields)));
+            (!kept.is_empty()).then_some(Input::List(kept))
+        }
+        Input::Object(members) => match members.first()? {
+            (name, part) if matches!(name.as_str(), "and" | "or" | "not") => {
+                Some(object(name, without_keys(part, fields)?))
+            }
+            (name, _) => fields.contains(name).then(|| filter.clone()),
+        },
+        _ => None,
+    }
+}
+
 struct Translator<'a> {
     schema: &'a mut Schema,
     table: &'a str,
     /// The name of the check.
     name: &'a str,
-    /// The fields that the filter has tested so far.
+    /// The fields that the filter has tested so far, without references.
     fields: Vec<String>,
     limits_length: bool,
 }
@@ -338,14 +380,47 @@ impl Translator<'_> {
         }
         let mut filter = vec![(operator.to_owned(), Input::String(pattern))];
         filter.extend((case == Case::Ignored).then(|| ("ignoreCase".to_owned(), Input::Bool(true))));
-        Ok(object(&slot.path[0], Input::Object(filter)))
+        self.on(&slot, Input::Object(filter))
     }
 
     fn test(&mut self, column: &Expr, operator: &str, operand: Input) -> Result<Input> {
-        Ok(object(&self.column(column)?.path[0], object(operator, operand)))
+        let slot = self.column(column)?;
+        // A formula tests a reference for null, and older releases understand that.
+        if operator == "isNull" && slot.path.len() > 1 {
+            return Err(unsupported());
+        }
+        self.on(&slot, object(operator, operand))
+    }
+
+    /// Applies the filter of a value to a column. That of a foreign key is a field of the target.
+    fn on(&self, slot: &Slot, filter: Input) -> Result<Input> {
+        let Some(key) = self.schema.tables[self.table].foreign_key(&slot.sql.name) else {
+            return Ok(object(&slot.path[0], filter));
+        };
+        let filter = object(&slot.path[1], filter);
+        self.schema.probe_check(&key.target, &slot.path[1..], filter.clone())?;
+        Ok(object(&slot.path[0], filter))
+    }
+
+    /// The field of the target that a column of a foreign key shows, if that stores the very value.
+    fn shown_field(&self, key: &ReferenceEntry, slot: &Slot) -> Result<String> {
+        let at = key.columns.iter().position(|each| *each == slot.sql.name).expect("the key has the column");
+        let (target, column) = (&key.target, &key.target_columns[at]);
+        let is_padded = |slot: &Slot| slot.sql.ty == Type::Bpchar;
+        let members = self.schema.members(target, &key.target_columns);
+        let is_stored = members.iter().all(|it| it.directive("computed").or(it.directive("encrypted")).is_none())
+            && key.target_columns.iter().all(|each| self.schema.tables[target].foreign_key(each).is_none());
+        if !is_stored
+            || self.schema.enum_of_key(target, column).is_some()
+            || is_padded(slot) != is_padded(self.schema.column(target, column)?)
+        {
+            return Err(unsupported());
+        }
+        self.schema.own_field(target, column)
     }
 
     /// The column that an expression refers to, ignoring the casts that `pg_dump` adds and that affect no comparison.
+    /// The path of a foreign key's column goes on to the field of the target.
     fn column(&mut self, expr: &Expr) -> Result<Slot> {
         let (expr, cast) = match unnested(expr) {
             Expr::Cast { expr, data_type, .. } => (unnested(expr), Some(Type::from_ast(data_type)?.0)),
@@ -358,11 +433,11 @@ impl Translator<'_> {
         let widens = |to: Type| {
             matches!(to, Type::Text | Type::Numeric | Type::Float8) && to.category() == slot.sql.ty.category()
         };
-        if self.schema.tables[self.table].foreign_key(&name).is_some() {
-            return Err(Error::unsupported(format_args!("a check of the foreign key \"{name}\"")));
-        }
         if !cast.is_none_or(widens) {
             return Err(unsupported());
+        }
+        if let Some(key) = self.schema.tables[self.table].foreign_key(&name) {
+            return Ok(Slot { path: vec![slot.path[0].clone(), self.shown_field(key, slot)?], ..slot.clone() });
         }
         self.fields.push(slot.path[0].clone());
         Ok(slot.clone())

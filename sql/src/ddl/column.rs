@@ -96,6 +96,9 @@ impl Schema {
         if entry.foreign_key(column).is_some_and(|key| key.columns.len() > 1) {
             return Err(Error::unsupported("dropping one column of a foreign key").with_hint("Drop the key first."));
         }
+        for key in entry.foreign_keys.iter().filter(|key| key.by_value.is_some() && has_column(&key.columns)) {
+            self.drop_foreign_key(table, &key.name)?;
+        }
         for index in entry.indexes.iter().filter(|index| has_column(&index.columns) || has_column(&index.include)) {
             self.remove_index(table, &index.name);
         }

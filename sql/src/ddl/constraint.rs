@@ -67,7 +67,7 @@ impl Schema {
             TableConstraint::Check(check) if check.no_inherit || check.enforced.is_some() => {
                 Err(Error::unsupported("this option of a check"))
             }
-            TableConstraint::Check(check) => self.add_check(table, &check.expr, name(&check.name)),
+            TableConstraint::Check(check) => self.add_new_check(table, &check.expr, name(&check.name)),
             TableConstraint::Exclude(_) => Err(Error::unsupported("an exclusion constraint")),
             TableConstraint::FulltextOrSpatial(_) => Err(Error::unsupported("this kind of constraint")),
         }

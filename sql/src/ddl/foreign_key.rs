@@ -3,7 +3,7 @@
 use super::column::FIELDS_MAX;
 use super::constraint::{deferral, deferral_argument};
 use super::naming::camel_case;
-use super::schema::{ReferenceEntry, Schema, is_required, named_type, one_or_list, texts};
+use super::schema::{Entry, ReferenceEntry, Schema, is_required, named_type, one_or_list, texts};
 use crate::tables::{IndexKind, can_refer, names};
 use sqlparser::ast::{ConstraintReferenceMatchKind, DataType, ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
@@ -16,6 +16,10 @@ impl Schema {
         let key = self.reference(table, constraint)?;
         self.refuse_constraint(table, &key.name)?;
         [table, key.target.as_str()].into_iter().try_for_each(|end| self.refuse_disabled(end))?;
+        if self.needs_key_by_value(table, &key) {
+            return self.add_key_by_value(table, key, constraint);
+        }
+        let key = self.in_table_order(table, key)?;
         let has_values = self.begin_replacement(table, &key.columns)?;
         let checks = self.take_checks(table, &key.columns);
         let fields = self.replaced_fields(table, &key)?;
@@ -64,6 +68,11 @@ impl Schema {
     pub(super) fn drop_foreign_key(&mut self, table: &str, name: &str) -> Result<()> {
         let key = self.records(table)?.foreign_keys.iter().find(|key| key.name == name).cloned();
         let key = key.expect("the key was looked up");
+        if let Some(field) = &key.by_value {
+            self.remove_member(&self.tables[table].type_name.clone(), field);
+            self.entry(table).foreign_keys.retain(|each| each.name != name);
+            return Ok(());
+        }
         let field = self.own_field(table, &key.columns[0])?;
         // The field's rules would not carry over to the new fields.
         if self.member(table, &field).directive("access").is_some() {
@@ -81,7 +90,8 @@ impl Schema {
     /// Renames a foreign key that is known to exist.
     pub(super) fn name_foreign_key(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
         let at = self.tables[table].foreign_keys.iter().position(|key| key.name == old).expect("the key was looked up");
-        let field = self.own_field(table, &self.tables[table].foreign_keys[at].columns[0])?;
+        let key = &self.tables[table].foreign_keys[at];
+        let field = key.by_value.clone().map_or_else(|| self.own_field(table, &key.columns[0]), Ok)?;
         set_foreign_key_argument(self.member(table, &field), "name", Some(Input::String(new.to_owned())));
         new.clone_into(&mut self.entry(table).foreign_keys[at].name);
         Ok(())
@@ -109,7 +119,8 @@ impl Schema {
     /// Spells out the types of the foreign keys to a column, before its own type changes. One whose type then no longer
     /// fits (see [`can_refer`]) shows the key's. It stores no value, so none is lost.
     pub(super) fn pin_reference_types(&mut self, table: &str, column: &str) {
-        let keys = self.references_to(table).filter(|(_, key)| key.target_columns.iter().any(|each| each == column));
+        let keys = self.references_to(table).filter(|(_, key)| key.by_value.is_none());
+        let keys = keys.filter(|(_, key)| key.target_columns.iter().any(|each| each == column));
         for (from, key) in Vec::from_iter(keys.map(|(from, key)| (from.clone(), key.clone()))) {
             // Links and embedded references have no directive, and follow their key.
             if let (Ok(field), Ok(types)) = (self.own_field(&from, &key.columns[0]), self.types(&from, &key.columns)) {
@@ -119,7 +130,7 @@ impl Schema {
     }
 
     /// `None` where the reference says it all.
-    fn foreign_key_directive(
+    pub(super) fn foreign_key_directive(
         &self,
         table: &str,
         key: &ReferenceEntry,
@@ -193,7 +204,7 @@ impl Schema {
         found.iter().for_each(|(owner, field)| self.remove_member(owner, field));
     }
 
-    /// Resolves the two ends of a foreign key, in the order of its table's columns.
+    /// Resolves the two ends of a foreign key.
     fn reference(&self, table: &str, constraint: &ForeignKeyConstraint) -> Result<ReferenceEntry> {
         let columns = Vec::from_iter(constraint.columns.iter().map(identifier));
         let name = constraint.name.as_ref().map_or_else(|| self.constraint_name(table, &columns, "fkey"), identifier);
@@ -202,20 +213,25 @@ impl Schema {
             let message = "number of referencing and referenced columns for foreign key disagree";
             return Err(Error::new(SqlState::INVALID_FOREIGN_KEY, message));
         }
-        let mut pairs = Vec::new();
-        for (column, target_column) in columns.iter().zip(target_columns) {
-            let (here, there) = (self.column(table, column)?.sql.ty, self.column(&target, &target_column)?.sql.ty);
-            refuse_incompatible((column, here), (&target_column, there))?;
-            let at = self.tables[table].columns.iter().position(|slot| slot.sql.name == *column);
-            pairs.push((at.expect("it was found above"), column.clone(), target_column));
+        for (column, target_column) in columns.iter().zip(&target_columns) {
+            let (here, there) = (self.column(table, column)?.sql.ty, self.column(&target, target_column)?.sql.ty);
+            refuse_incompatible((column, here), (target_column, there))?;
         }
+        Ok(ReferenceEntry { name, columns, target, target_columns, by_value: None })
+    }
+
+    /// The same key in the order of its table's columns, which must be adjacent.
+    pub(super) fn in_table_order(&self, table: &str, key: ReferenceEntry) -> Result<ReferenceEntry> {
+        let position = |column: &String| self.tables[table].columns.iter().position(|slot| slot.sql.name == *column);
+        let positions = Vec::from_iter(key.columns.iter().filter_map(position));
+        let mut pairs = Vec::from_iter(positions.into_iter().zip(key.columns.into_iter().zip(key.target_columns)));
         pairs.sort();
         if pairs.windows(2).any(|pair| pair[0].0 + 1 != pair[1].0) {
             return Err(Error::unsupported("a foreign key whose columns are not next to each other")
                 .with_hint("They are one field: declare them one after the other."));
         }
-        let (columns, target_columns): (Vec<_>, _) = pairs.into_iter().map(|(_, here, there)| (here, there)).unzip();
-        Ok(ReferenceEntry { name, columns, target, target_columns })
+        let (columns, target_columns) = pairs.into_iter().map(|(_, pair)| pair).unzip();
+        Ok(ReferenceEntry { columns, target_columns, ..key })
     }
 
     /// The table and the unique columns that a foreign key refers to.
@@ -245,19 +261,12 @@ impl Schema {
     fn replaced_fields(&self, table: &str, key: &ReferenceEntry) -> Result<Vec<String>> {
         let entry = &self.tables[table];
         let overlaps = |columns: &[String]| columns.iter().any(|column| key.columns.contains(column));
-        let is_whole = |columns: &[String]| columns.windows(key.columns.len()).any(|window| window == key.columns);
         let refuse = |what: &str| Err(Error::unsupported(format_args!("a foreign key over {what}")));
-        if entry.foreign_keys.iter().any(|other| overlaps(&other.columns)) {
-            return Err(Error::unsupported("a foreign key over a column of another foreign key").with_hint(
-                "A foreign key is one reference, which holds its columns. Let it have columns of its own, or refer to \
-                 a key of one column.",
-            ));
+        if let Some(what) = self.obstacle_to_reference(table, key) {
+            return refuse(what);
         }
         if entry.checks.iter().any(|check| overlaps(&check.columns)) {
             return refuse("a column that has a check");
-        }
-        if entry.indexes.iter().any(|index| overlaps(&index.columns) && !is_whole(&index.columns)) {
-            return refuse("columns that a key or an index covers only partly");
         }
         if self.leads_to((&key.target, &key.target_columns), (table, &key.columns)) {
             return refuse("the columns that it refers to");
@@ -272,22 +281,39 @@ impl Schema {
             return refuse("a column that an expression reads");
         }
         let mut directives = item.members.iter().filter(|it| fields.contains(&it.name)).flat_map(|it| &it.directives);
-        let is_default =
-            |it: &Directive| it.name == "default" || it.name == "column" && it.argument("default").is_some();
-        if fields.len() > 1 && directives.clone().any(is_default) {
-            return refuse("several columns of which one has a default");
-        }
         match directives.find(|it| ["computed", "access", "readOnly", "encrypted"].contains(&it.name.as_str())) {
             Some(directive) => refuse(&format!("a column with @{}", directive.name)),
             None => Ok(fields),
         }
     }
 
+    /// What keeps one reference from holding the columns of a key, which are in the order of their table.
+    pub(super) fn obstacle_to_reference(&self, table: &str, key: &ReferenceEntry) -> Option<&'static str> {
+        let entry = &self.tables[table];
+        let overlaps = |columns: &[String]| columns.iter().any(|column| key.columns.contains(column));
+        let is_whole = |columns: &[String]| columns.windows(key.columns.len()).any(|window| window == key.columns);
+        let is_default =
+            |it: &Directive| it.name == "default" || it.name == "column" && it.argument("default").is_some();
+        let has_default = self.members(table, &key.columns).iter().flat_map(|it| &it.directives).any(is_default);
+        if entry.references().any(|other| overlaps(&other.columns)) {
+            Some("a column of another foreign key")
+        } else if entry.indexes.iter().any(|index| overlaps(&index.columns) && !is_whole(&index.columns)) {
+            Some("columns that a key or an index covers only partly")
+        } else if key.columns.len() > 1 && has_default {
+            Some("several columns of which one has a default")
+        } else if self.references_to(table).any(|(from, it)| overlaps(&it.target_columns) && self.is_checked(from, it))
+        {
+            Some("a key that another table checks")
+        } else {
+            None
+        }
+    }
+
     /// Whether columns are among `to`, directly or through foreign keys. These have no cycle, so the recursion
     /// terminates.
-    fn leads_to(&self, (table, columns): (&str, &[String]), to: (&str, &[String])) -> bool {
+    pub(super) fn leads_to(&self, (table, columns): (&str, &[String]), to: (&str, &[String])) -> bool {
         let overlaps = |others: &[String]| others.iter().any(|other| columns.contains(other));
-        let keys = self.tables.get(table).into_iter().flat_map(|entry| &entry.foreign_keys);
+        let keys = self.tables.get(table).into_iter().flat_map(Entry::references);
         table == to.0 && overlaps(to.1)
             || keys
                 .filter(|key| overlaps(&key.columns))
@@ -316,7 +342,7 @@ impl Schema {
     }
 
     /// `references` of `@column`, unless the key refers to the primary key in its order.
-    fn referenced_fields(&self, key: &ReferenceEntry) -> Result<Option<Input>> {
+    pub(super) fn referenced_fields(&self, key: &ReferenceEntry) -> Result<Option<Input>> {
         if self.tables[&key.target].primary_key().is_some_and(|primary| primary.columns == key.target_columns) {
             return Ok(None);
         }
@@ -349,7 +375,7 @@ fn refuse_incompatible((column, here): (&str, Type), (key, there): (&str, Type))
 }
 
 /// Whether a type with its modifier holds every value of another.
-fn holds(new: (Type, i32), (ty, modifier): (Type, i32)) -> bool {
+pub(super) fn holds(new: (Type, i32), (ty, modifier): (Type, i32)) -> bool {
     match new.0 {
         Type::Int2 | Type::Int4 | Type::Int8 => ty.is_integer() && ty.length() <= new.0.length(),
         Type::Text | Type::Varchar => {
@@ -362,7 +388,7 @@ fn holds(new: (Type, i32), (ty, modifier): (Type, i32)) -> bool {
 }
 
 /// What a reference without `@foreignKey` does.
-fn following() -> Directive {
+pub(super) fn following() -> Directive {
     Directive::new("foreignKey").with("onUpdate", Input::Enum("CASCADE".to_owned()))
 }
 

@@ -131,6 +131,7 @@ fn entry(table: &str, type_name: String, field: String, ends: [End; 2]) -> Entry
             columns: vec![column],
             target,
             target_columns: vec![target_column],
+            by_value: None,
         });
     }
     entry

@@ -3,6 +3,7 @@
 //! Invariant: an edit changes only the declarations that its statement names, and a statement that fails changes nothing.
 //! No edit loses values that PostgreSQL would keep: one that cannot carry them over requires an empty table.
 
+mod by_value;
 mod check;
 mod column;
 mod column_type;

@@ -22,7 +22,7 @@ pub fn print(catalog: &Catalog) -> String {
     blocks.extend(records.iter().map(|table| create_table(&tables, table)));
     // Foreign keys can form cycles, so they come after all tables.
     let keys = records.iter().flat_map(|table| {
-        let known = table.foreign_keys.iter().filter(|key| has_printed_target(&tables, key));
+        let known = table.all_foreign_keys().filter(|key| has_printed_target(&tables, key));
         known.map(|key| {
             let columns = key.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
             let named = constraint(&key.name, &names::constraint(&table.name, columns, "fkey"));
@@ -69,7 +69,7 @@ fn create_table(tables: &Tables, table: &Table) -> String {
 /// Those of the constraints that are printed.
 fn constraint_comments(tables: &Tables, table: &Table) -> String {
     let keys = table.indexes.iter().filter(|index| index.is_constraint).map(|index| &index.name);
-    let references = table.foreign_keys.iter().filter(|key| has_printed_target(tables, key)).map(|key| &key.name);
+    let references = table.all_foreign_keys().filter(|key| has_printed_target(tables, key)).map(|key| &key.name);
     let names = keys.chain(references).chain(table.checks.iter().map(|check| &check.name));
     let owner = qualified(&table.schema, &table.name);
     names.map(|name| comment(&format!("CONSTRAINT {} ON {owner}", quote(name)), table.comment_on(name))).collect()

@@ -13,13 +13,23 @@ use vivarium_sql_engine::Result;
 impl Schema {
     /// Prepares to replace the fields of columns. Returns whether there may be values to carry over.
     pub(super) fn begin_replacement(&mut self, table: &str, columns: &[String]) -> Result<bool> {
-        if self.tables[table].stored.is_none() || columns.iter().all(|column| self.slot(table, column).is_empty) {
+        let is_empty = columns.iter().all(|column| self.slot(table, column).is_empty);
+        // Only a conversion tells the SDL that a foreign key by value keeps its values.
+        let is_read = self.may_exist(table) && self.is_in_key_by_value(table, columns);
+        if !is_read && (self.tables[table].stored.is_none() || is_empty) {
             return Ok(false);
         }
-        if **self.steps.last().unwrap_or(&self.first_text) != *self.filling_text() {
-            self.end_step()?;
-        }
-        Ok(true)
+        self.end_changed_step().map(|()| true)
+    }
+
+    /// Whether the schema before the current step may have a table.
+    pub(super) fn may_exist(&self, table: &str) -> bool {
+        self.tables[table].stored.is_some() || !self.steps.is_empty()
+    }
+
+    /// Ends the step, unless it has no edit.
+    pub(super) fn end_changed_step(&mut self) -> Result<()> {
+        if **self.steps.last().unwrap_or(&self.first_text) == *self.filling_text() { Ok(()) } else { self.end_step() }
     }
 
     /// Ends the step in which the fields `new` get their values from the fields `old`.
@@ -57,6 +67,7 @@ impl Schema {
         }
         self.rename_in_keys(table, fields, std::slice::from_ref(&field));
         key.columns.iter().for_each(|column| self.slot(table, column).path = vec![field.clone()]);
+        self.name_key_sources(table);
     }
 
     /// Replaces a reference with a field for each of its columns, and returns those. Its key is no longer listed.
@@ -88,6 +99,7 @@ impl Schema {
             fields.push(new);
         }
         self.rename_in_keys(table, &[field.to_owned()], &fields);
+        self.name_key_sources(table);
         match &fields[..] {
             [only] => self.member(table, only).directives.extend(indexes),
             _ => self.item(table).directives.extend(indexes.into_iter().map(|it| it.with("fields", list(&fields)))),

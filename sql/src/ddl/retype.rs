@@ -38,6 +38,7 @@ impl Schema {
         if using.is_some_and(|using| !is_plain_cast(using, column, data_type)) {
             return Err(Error::unsupported("USING with more than a cast to the new type").with_hint(BY_HAND));
         }
+        self.refuse_type_of_read_key(table, column, data_type)?;
         if self.tables[table].foreign_key(column).is_some() {
             return self.retype_reference(table, column, data_type);
         }

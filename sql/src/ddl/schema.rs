@@ -98,6 +98,8 @@ pub(super) struct ReferenceEntry {
     pub(super) columns: Vec<String>,
     pub(super) target: String,
     pub(super) target_columns: Vec<String>,
+    /// Its hidden reference, if other fields hold its columns. These are then in the order of its definition.
+    pub(super) by_value: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -313,6 +315,13 @@ impl Entry {
                 &key.target_table,
             ),
             target_columns: in_order(key).1,
+            by_value: None,
+        };
+        let by_value = |(field, key): &(String, tables::ForeignKey)| ReferenceEntry {
+            columns: names(&key.columns),
+            target_columns: key.target_columns.clone(),
+            by_value: Some(field.clone()),
+            ..reference(key)
         };
         Entry {
             type_name: collection.name.clone(),
@@ -320,7 +329,12 @@ impl Entry {
             stored: Some(collection.id),
             columns: table.columns.iter().map(slot).collect(),
             indexes: table.indexes.iter().map(index).collect(),
-            foreign_keys: table.foreign_keys.iter().map(reference).collect(),
+            foreign_keys: table
+                .foreign_keys
+                .iter()
+                .map(reference)
+                .chain(table.keys_by_value.iter().map(by_value))
+                .collect(),
             checks: table.checks.iter().filter_map(check).collect(),
         }
     }
@@ -333,8 +347,14 @@ impl Entry {
         self.indexes.iter().find(|index| index.kind == IndexKind::Primary)
     }
 
+    /// The foreign keys whose references hold their columns.
+    pub(super) fn references(&self) -> impl Iterator<Item = &ReferenceEntry> {
+        self.foreign_keys.iter().filter(|key| key.by_value.is_none())
+    }
+
+    /// The one of those that has a column.
     pub(super) fn foreign_key(&self, column: &str) -> Option<&ReferenceEntry> {
-        self.foreign_keys.iter().find(|key| key.columns.iter().any(|each| each == column))
+        self.references().find(|key| key.columns.iter().any(|each| each == column))
     }
 }
 

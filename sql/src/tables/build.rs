@@ -73,6 +73,7 @@ fn sketch(name: WantedName, collection: &Collection, description: Option<&String
         indexes: Vec::new(),
         stored_indexes: Vec::new(),
         foreign_keys: Vec::new(),
+        keys_by_value: Vec::new(),
         checks: Vec::new(),
     };
     Sketch { name, table, columns: Vec::new() }
@@ -153,24 +154,55 @@ impl Sketch {
 
     /// Makes a foreign key of the columns from `first` on.
     fn add_foreign_key(&mut self, first: usize, target: CollectionId, on_delete: OnDelete, field: &Field) {
-        let declared = field.foreign_key();
-        self.table.foreign_keys.push(ForeignKey {
-            name: declared.and_then(|key| key.name.clone()).unwrap_or_default(),
-            columns: (first..self.columns.len()).collect(),
-            target,
-            target_table: String::new(),
-            target_columns: Vec::new(),
-            on_delete: match on_delete {
-                OnDelete::Restrict if declared.is_some_and(|key| key.restricts_deletes) => ReferentialAction::Restrict,
-                OnDelete::Restrict => ReferentialAction::NoAction,
-                OnDelete::Cascade => ReferentialAction::Cascade,
-                OnDelete::SetNull => ReferentialAction::SetNull,
-            },
-            on_update: field.on_update(),
-            deferral: declared.map(|key| key.deferral).unwrap_or_default(),
-            is_match_full: declared.is_some_and(|key| key.is_match_full),
-        });
+        self.table.foreign_keys.push(foreign_key((first..self.columns.len()).collect(), target, on_delete, field));
     }
+}
+
+/// The foreign key of a reference, without the names that it has not declared.
+fn foreign_key(columns: Vec<usize>, target: CollectionId, on_delete: OnDelete, field: &Field) -> ForeignKey {
+    let declared = field.foreign_key();
+    ForeignKey {
+        name: declared.and_then(|key| key.name.clone()).unwrap_or_default(),
+        columns,
+        target,
+        target_table: String::new(),
+        target_columns: Vec::new(),
+        on_delete: match on_delete {
+            OnDelete::Restrict if declared.is_some_and(|key| key.restricts_deletes) => ReferentialAction::Restrict,
+            OnDelete::Restrict => ReferentialAction::NoAction,
+            OnDelete::Cascade => ReferentialAction::Cascade,
+            OnDelete::SetNull => ReferentialAction::SetNull,
+        },
+        on_update: field.on_update(),
+        deferral: declared.map(|key| key.deferral).unwrap_or_default(),
+        is_match_full: declared.is_some_and(|key| key.is_match_full),
+    }
+}
+
+/// The foreign keys by value of a table. `positions` has the table of each collection.
+fn keys_by_value(
+    catalog: &Catalog,
+    table: &Table,
+    (tables, positions): (&[Table], &BTreeMap<CollectionId, usize>),
+) -> Vec<(String, ForeignKey)> {
+    let of = |field: &Field| {
+        let FieldKind::ToOne { target, on_delete, .. } = field.kind else { return None };
+        let position = |(source, part): (FieldId, usize)| {
+            (0..table.columns.len()).filter(|at| table.columns[*at].start == Start::Field(vec![source])).nth(part)
+        };
+        let columns = field.key_sources().into_iter().map(position).collect::<Option<_>>()?;
+        let (mut key, there) = (foreign_key(columns, target, on_delete, field), &tables[positions[&target]]);
+        if key.name.is_empty() {
+            let names = key.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
+            key.name = names::constraint(&table.name, names, "fkey");
+        }
+        key.target_table.clone_from(&there.name);
+        let shown = reference_parts(catalog, field, target).into_iter().map(|part| column(Start::Id, part));
+        key.target_columns.extend(shown.map(|column| shown_column(&column, there).sql.name.clone()));
+        Some((field.name.clone(), key))
+    };
+    let collection = catalog.collection(table.collection).filter(|_| table.links.is_none());
+    collection.iter().flat_map(|it| &it.fields).filter(|field| field.is_by_value()).filter_map(of).collect()
 }
 
 fn column_name(field: &Field) -> String {
@@ -292,6 +324,7 @@ fn name_foreign_keys(catalog: &Catalog, tables: &mut [Table]) {
             reorder(key, declared.map_or(&[], |it| &it.order));
         }
         tables[at].foreign_keys = keys;
+        tables[at].keys_by_value = keys_by_value(catalog, &tables[at], (&*tables, &positions));
     }
 }
 
@@ -388,6 +421,7 @@ fn restricted(visible: &Catalog, mut table: Table) -> Option<Table> {
     table.indexes.retain(|index| index.include.iter().all(|name| readable.contains(name)));
     table.indexes.retain_mut(|index| is_ready(index) && renumber(&mut index.columns));
     table.foreign_keys.retain_mut(|key| renumber(&mut key.columns));
+    table.keys_by_value.retain_mut(|(_, key)| renumber(&mut key.columns));
     table.checks.retain_mut(|check| renumber(&mut check.columns));
     Some(table)
 }

@@ -64,12 +64,12 @@ pub struct IndexElement {
     pub nulls_first: bool,
 }
 
-/// The columns of one reference. They are always indexed.
+/// The columns of one reference. They are always indexed, unless it is by value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForeignKey {
     /// The name of its constraint.
     pub name: String,
-    /// Positions in [`Table::columns`], which all have the same start. They are null together or not at all.
+    /// Positions in [`Table::columns`]. Unless it is by value, they have the same start, and are null together or not at all.
     pub columns: Vec<usize>,
     /// The collection referred to.
     pub target: CollectionId,

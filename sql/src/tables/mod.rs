@@ -71,6 +71,8 @@ pub struct Table {
     pub stored_indexes: Vec<StoredIndex>,
     /// One for each reference, and for each end of a link table.
     pub foreign_keys: Vec<ForeignKey>,
+    /// The foreign keys over columns that other fields hold, each with the name of its hidden reference.
+    pub keys_by_value: Vec<(String, ForeignKey)>,
     /// The `@check`s that SQL can express, and that no column's type implies.
     pub checks: Vec<Check>,
 }
@@ -240,7 +242,12 @@ impl Table {
         self.indexes.first().filter(|index| index.kind == IndexKind::Primary)
     }
 
-    /// The foreign key that a column is part of.
+    /// Its foreign keys, with those by value.
+    pub fn all_foreign_keys(&self) -> impl Iterator<Item = &ForeignKey> {
+        self.foreign_keys.iter().chain(self.keys_by_value.iter().map(|(_, key)| key))
+    }
+
+    /// The foreign key whose reference holds a column.
     pub fn foreign_key(&self, column: usize) -> Option<&ForeignKey> {
         self.foreign_keys.iter().find(|key| key.columns.contains(&column))
     }

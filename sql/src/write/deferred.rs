@@ -31,7 +31,7 @@ pub(crate) fn set_constraints(source: &TableSource, names: Option<&[String]>, mo
     for name in names.unwrap_or_default() {
         let found = source.schema.tables.tables.iter().flat_map(|table| {
             let keys = table.indexes.iter().filter(|it| it.is_constraint).map(|it| (&it.name, it.deferral));
-            let references = table.foreign_keys.iter().map(|it| (&it.name, it.deferral));
+            let references = table.all_foreign_keys().map(|it| (&it.name, it.deferral));
             let all = keys.chain(references).chain(table.checks.iter().map(|it| (&it.name, Deferral::Never)));
             all.filter(|(each, _)| *each == name).map(move |(_, deferral)| (table.collection, deferral))
         });
@@ -230,7 +230,9 @@ impl Referrer<'_> {
 
 /// A reference that shows ids could not show the id of a row that it does not lead to.
 pub(super) fn can_dangle(source: &TableSource, table: &Table, key: &ForeignKey) -> Result<bool> {
-    let shows_key = field_of(table, key).is_some() && !table.columns[key.columns[0]].steps.is_empty();
+    let shows_key = table.foreign_keys.contains(key)
+        && field_of(table, key).is_some()
+        && !table.columns[key.columns[0]].steps.is_empty();
     source.with(|open| Ok(shows_key && open.can_defer()))
 }
 

@@ -227,7 +227,10 @@ impl Target<'_> {
                     None => Input::Null,
                     Some(key) => {
                         let id = match referenced.get(position, &key) {
-                            None if !key.iter().any(Value::is_null) => self.defer(foreign_key, &key)?,
+                            None if !key.iter().any(Value::is_null) => {
+                                self.check_absent_key(foreign_key, &key)?;
+                                self.defer(foreign_key, &key)?
+                            }
                             found => found,
                         };
                         let id = id.ok_or_else(|| {

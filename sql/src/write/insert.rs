@@ -212,7 +212,9 @@ impl Target<'_> {
             let inputs: Result<Vec<_>> =
                 batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect();
             let inputs = inputs.map_err(|error| self.unless_forward(&rows[ids.len()..], error))?;
-            ids.extend(self.write(async |transaction| transaction.create(self.table.collection, &inputs).await)?);
+            let created = self.write(async |transaction| transaction.create(self.table.collection, &inputs).await);
+            let is_last = ids.len() + ready == rows.len();
+            ids.extend(created.map_err(|error| if is_last { error } else { self.unless_in_later_batch(error) })?);
             self.settle(&ids[ids.len() - ready..])?;
             self.source.note_drawn()?;
             size = BATCH.min(2 * ready);
@@ -238,6 +240,16 @@ impl Target<'_> {
         }
         Error::unsupported("a NOT NULL foreign key to the row itself or to a later row")
             .with_hint("Make the column nullable, or the key DEFERRABLE INITIALLY DEFERRED.")
+    }
+
+    /// A foreign key by value is checked after each batch, although a later one may have the row that it refers to.
+    fn unless_in_later_batch(&self, error: Error) -> Error {
+        let is_to_itself = self.table.keys_by_value.iter().any(|(_, key)| key.target == self.table.collection);
+        if error.code != SqlState::FOREIGN_KEY_VIOLATION || !is_to_itself {
+            return error;
+        }
+        Error { detail: error.detail, ..Error::unsupported("a foreign key by value to a much later row") }
+            .with_hint("Insert each row after the one that it refers to.")
     }
 
     /// The foreign keys of a row that is not inserted need not hold. Returns the record that it conflicts with, if that

@@ -31,7 +31,7 @@ pub(crate) fn of_new_constraint(
             Some(named(Error { detail, ..Error::new(SqlState::UNIQUE_VIOLATION, message) }, new, &index.name))
         }
         Violation::Reference => {
-            let key = new.foreign_keys.iter().find(|key| old.foreign_keys.iter().all(|each| each.name != key.name))?;
+            let key = new.all_foreign_keys().find(|key| old.all_foreign_keys().all(|each| each.name != key.name))?;
             let values = key.columns.iter().map(|at| Some(found.1[old.position(&new.columns[*at].sql.name)?].clone()));
             Some(dangling(new, key, &values.collect::<Option<Row>>()?))
         }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a write has computed all its rows before it writes the first, and never reads its own writes.
 
+mod absent_key;
 mod arbiter;
 mod assignments;
 mod bind;

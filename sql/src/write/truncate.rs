@@ -87,7 +87,7 @@ fn all_rows(source: &TableSource, table: &Table) -> Result<(Vec<Row>, Memory)> {
 /// The foreign keys from a table to another one.
 fn keys<'t>(table: &'t Table, to: &'t Table) -> impl Iterator<Item = &'t ForeignKey> {
     let is_other = table.path() != to.path() && to.links.is_none();
-    table.foreign_keys.iter().filter(move |key| is_other && key.target == to.collection)
+    table.all_foreign_keys().filter(move |key| is_other && key.target == to.collection)
 }
 
 fn is_nullable(table: &Table, key: &ForeignKey) -> bool {

@@ -105,7 +105,7 @@ impl Target<'_> {
 
 /// The foreign keys of a table and those to it, each with the table that has it.
 fn keys_of<'s>(source: &'s TableSource, table: &'s Table) -> impl Iterator<Item = (&'s Table, &'s ForeignKey)> {
-    let all = source.schema.tables.tables.iter().flat_map(|from| from.foreign_keys.iter().map(move |key| (from, key)));
+    let all = source.schema.tables.tables.iter().flat_map(|from| from.all_foreign_keys().map(move |key| (from, key)));
     let is_target = move |key: &ForeignKey| table.links.is_none() && key.target == table.collection;
     all.filter(move |(from, key)| (&from.schema, &from.name) == (&table.schema, &table.name) || is_target(key))
 }
@@ -115,7 +115,9 @@ fn refuse_immediate(source: &TableSource, table: &Table) -> Result<()> {
     for (from, key) in keys_of(source, table) {
         if !can_dangle(source, from, key)? {
             return Err(Error::unsupported(format_args!("disabling the foreign key \"{}\"", key.name))
-                .with_detail("It shows the ids of records, or access rules apply to the session.")
+                .with_detail(
+                    "It shows the ids of records, it shares its columns, or access rules apply to the session.",
+                )
                 .with_hint("Enable the triggers, and write the rows in an order that satisfies it."));
         }
     }

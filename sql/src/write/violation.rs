@@ -28,6 +28,16 @@ pub(super) fn of_write(source: &TableSource, table: &Table, failure: ApiError) -
     match failure.code {
         Code::UniqueViolation => duplicate(source, about, &failure, found),
         Code::CheckViolation => broken_check(about, failure, found),
+        Code::ReferenceViolation if text(&failure, "reason") == Some("KEY_BY_VALUE") => {
+            Error::unsupported("ON UPDATE CASCADE into the columns of a foreign key by value")
+                .with_hint("Insert a row with the new key, update the rows that refer to it, and delete the old one.")
+        }
+        Code::ReferenceViolation if text(&failure, "reason") == Some("ABSENT_KEY") => {
+            absent_key(source, about, &failure, found()).unwrap_or_else(|| {
+                let message = format!("insert or update on table \"{}\" violates a foreign key constraint", about.name);
+                Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_name(Object::Table, &about.name)
+            })
+        }
         Code::ReferenceViolation => match restricting(source, &failure) {
             Some((from, key)) => restricted(source, from, key, record),
             None => {
@@ -64,6 +74,14 @@ pub(super) fn dangling(table: &Table, key: &ForeignKey, values: &[Value]) -> Err
         format!("Key ({names})=({values}) is not present in table \"{}\".", key.target_table)
     };
     named(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_detail(detail), table, &key.name)
+}
+
+/// No row has the values that a written one holds in a foreign key by value.
+fn absent_key(source: &TableSource, table: &Table, failure: &ApiError, found: Option<Found>) -> Option<Error> {
+    let ((_, field), (_, row)) = (constraint(source, failure)?, found?);
+    let (_, key) = table.keys_by_value.iter().find(|(name, _)| name == field)?;
+    let error = dangling(table, key, &Row::from_iter(key.columns.iter().map(|at| row[*at].clone())));
+    Some(undeferred(source, table, (&key.name, key.deferral), error))
 }
 
 /// A row of `from` refers to a key that is gone.
@@ -150,9 +168,13 @@ fn broken_check(table: &Table, failure: ApiError, found: impl FnOnce() -> Option
             .with_detail(failure.message)
             .with_name(Object::Table, &table.name);
     };
+    Error { detail: found().map(|(_, row)| failing_row(table, &row)), ..violated(table, check) }
+}
+
+/// A new row violates a check.
+pub(super) fn violated(table: &Table, check: &Check) -> Error {
     let message = format!("new row for relation \"{}\" violates check constraint \"{}\"", table.name, check.name);
-    let detail = found().map(|(_, row)| failing_row(table, &row));
-    named(Error { detail, ..Error::new(SqlState::CHECK_VIOLATION, message) }, table, &check.name)
+    named(Error::new(SqlState::CHECK_VIOLATION, message), table, &check.name)
 }
 
 fn failing_row(table: &Table, row: &[Value]) -> String {
@@ -168,6 +190,11 @@ fn failing_row(table: &Table, row: &[Value]) -> String {
 fn restricting<'s>(source: &'s TableSource, failure: &ApiError) -> Option<(&'s Table, &'s ForeignKey)> {
     let (collection, path) = constraint(source, failure)?;
     let (field, target) = (collection.field_named(path), text(failure, "record").and_then(GlobalId::parse)?.collection);
+    if let Some(table) = source.schema.tables.of_collection(collection.id)
+        && let Some((_, key)) = table.keys_by_value.iter().find(|(name, _)| name == path)
+    {
+        return Some((table, key));
+    }
     let is_it = |table: &Table, key: &ForeignKey| match (&table.columns[key.columns[0]].start, table.links) {
         (Start::Field(own), _) => {
             table.collection == collection.id && collection.path_names(&source.schema.catalog, own).join(".") == path

@@ -3,7 +3,7 @@
 //! Invariant: several declarations over the same fields share one stored index, which is unique if any of them is.
 
 use serde::{Deserialize, Serialize};
-use vivarium_storage::IndexId;
+use vivarium_storage::{FieldId, IndexId};
 
 /// One `@unique` or `@index`, as SQL lists it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +72,12 @@ pub struct ForeignKeyMapping {
     pub order: Vec<i64>,
     /// The SQL types of its columns, where they are not those of the key.
     pub types: Vec<String>,
+    /// For a reference by value: the record's field that holds each column of the key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<FieldId>,
+    /// The position of that column among those of its field, from 1. Empty if each is the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<i64>,
 }
 
 /// What becomes of a record when the one that it refers to is deleted, or gets another key.
@@ -136,6 +142,18 @@ impl super::Field {
     /// `@foreignKey`.
     pub fn foreign_key(&self) -> Option<&ForeignKeyMapping> {
         self.column.as_ref()?.foreign_key.as_ref()
+    }
+
+    /// Whether it is a reference that the writer looks up by the values of other fields.
+    pub fn is_by_value(&self) -> bool {
+        self.foreign_key().is_some_and(|key| !key.fields.is_empty())
+    }
+
+    /// For such a reference, the field that holds each column of the key, and the position among that field's columns.
+    pub fn key_sources(&self) -> Vec<(FieldId, usize)> {
+        let Some(key) = self.foreign_key() else { return Vec::new() };
+        let part = |at: usize| key.parts.get(at).map_or(0, |part| usize::try_from(part - 1).unwrap_or(usize::MAX));
+        key.fields.iter().enumerate().map(|(at, field)| (*field, part(at))).collect()
     }
 
     /// What becomes of this reference when the key of its target changes.

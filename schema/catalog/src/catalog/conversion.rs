@@ -52,7 +52,7 @@ pub struct KeyConversion {
     pub holder: CollectionId,
     /// Its `ToOne` field.
     pub reference: FieldId,
-    /// Its field for each of the key's [`super::key_values`].
+    /// Its field for each of the key's [`super::key_values`]. Empty for a reference by value, which replaces none.
     pub values: Vec<FieldId>,
     /// The collection referred to.
     pub target: CollectionId,

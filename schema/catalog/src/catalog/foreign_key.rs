@@ -1,6 +1,7 @@
 //! The references between collections, and where their cascades lead.
 
 use super::{Catalog, Collection, Field, FieldKind, Index, OnDelete};
+use crate::Input;
 use vivarium_storage::{CollectionId, Document, FieldId, ValueRef};
 
 /// A reference from documents to the records of a collection.
@@ -67,6 +68,24 @@ impl Collection {
         self.table.as_ref().is_some_and(|table| table.has_disabled_keys)
     }
 
+    /// Whether a check tests the key that one of its references shows.
+    pub fn checks_key_of(&self, field: &Field) -> bool {
+        matches!(field.kind, FieldKind::ToOne { .. })
+            && self.checks.iter().any(|check| check.field.is_none() && tests_key(&check.predicate, &field.name))
+    }
+
+    /// Those references, each with its target.
+    pub fn checked_references(&self) -> Vec<(FieldId, CollectionId)> {
+        let checked = self.fields.iter().filter(|field| self.checks_key_of(field));
+        checked.filter_map(|field| Some((field.id, field.relation()?.0))).collect()
+    }
+
+    /// Whether a reference by value is looked up by this field, or is this field.
+    pub fn looks_up_by(&self, field: &Field) -> bool {
+        let reads = |other: &Field| other.foreign_key().is_some_and(|key| key.fields.contains(&field.id));
+        field.is_by_value() || self.fields.iter().any(reads)
+    }
+
     /// When a record expires by the collection's `@ttl`, in microseconds since 1970.
     pub fn expiry(&self, document: Document<'_>) -> Option<i64> {
         let ttl = self.ttl.as_ref()?;
@@ -80,6 +99,18 @@ impl Field {
     pub fn referenced_key<'c>(&'c self, catalog: &'c Catalog) -> &'c [FieldId] {
         let given = self.column.as_ref().map(|column| &column.references[..]).filter(|key| !key.is_empty());
         given.or_else(|| catalog.collection(self.relation()?.0)?.table_key()).unwrap_or_default()
+    }
+}
+
+/// Whether the filter of a type tests more of a reference than whether it is null.
+pub fn tests_key(filter: &Input, reference: &str) -> bool {
+    match filter {
+        Input::List(parts) => parts.iter().any(|part| tests_key(part, reference)),
+        Input::Object(members) => members.iter().any(|(name, inner)| match inner {
+            Input::Object(tests) if name == reference => tests.iter().any(|(test, _)| test != "isNull"),
+            _ => matches!(name.as_str(), "and" | "or" | "not") && tests_key(inner, reference),
+        }),
+        _ => false,
     }
 }
 

@@ -50,14 +50,15 @@ impl Collection {
     pub fn is_encrypted_at(&self, catalog: &Catalog, path: &[FieldId]) -> bool {
         fields_along(self, catalog, path).any(|field| field.encrypted)
     }
-    /// Whether a check tests the field at a path: one of the collection, or of an embedded type on the way.
+    /// Whether a check tests the field at a path: one of the collection, or of an embedded type on the way. A
+    /// reference by value counts too: it cannot be left out while its values are there.
     pub fn is_checked_at(&self, catalog: &Catalog, path: &[FieldId]) -> bool {
         let names = self.path_names(catalog, path);
         let test = |checks: &[Check], depth: usize| checks.iter().any(|check| tests(&check.predicate, &names[depth..]));
         test(&self.checks, 0)
             || fields_along(self, catalog, path).enumerate().any(|(at, field)| match field.kind {
                 FieldKind::Embedded(id) => catalog.embedded(id).is_some_and(|embedded| test(&embedded.checks, at + 1)),
-                _ => false,
+                _ => field.is_by_value(),
             })
     }
     /// An index element in its declared form: `address.city`, `preferences.theme`.

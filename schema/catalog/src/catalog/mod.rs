@@ -40,7 +40,7 @@ pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use feature_level::RequiredLevel;
 pub use file::{FILE_TYPE, FileMember};
-pub use foreign_key::{ForeignKey, foreign_keys, key_values};
+pub use foreign_key::{ForeignKey, foreign_keys, key_values, tests_key};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
 pub use logic::{Argument, ArgumentKind, Hook, InputType, Logic, Module, RootFunction, Trigger};

@@ -130,7 +130,6 @@ pub(super) fn catalog(
     if origin != super::Origin::Edit {
         check_api_names(&catalog, shapes, report);
     }
-    check_predicates(&catalog, shapes, numbers, report);
     catalog.account = account::resolve(&catalog, shapes, numbers, report);
     catalog.buckets = bucket::rules(&catalog, shapes.buckets, report);
     lifetime::check(&catalog, shapes, numbers, report);
@@ -141,6 +140,10 @@ pub(super) fn catalog(
     if let Some(previous) = previous.filter(|_| report.count() == 0) {
         key_conversion::resolve(&mut catalog, (shapes, numbers), previous, report);
     }
+    if report.count() == 0 {
+        super::by_value::resolve(&mut catalog, (shapes, numbers), previous, report);
+    }
+    check_predicates(&catalog, (shapes, numbers), previous, report);
     file::check(&catalog, (shapes, numbers), previous, report);
     encryption::seal(&mut catalog, previous);
     encryption::check(&catalog, (shapes, numbers), previous, report);
@@ -443,14 +446,35 @@ fn written_checks<'a>(shape: &ObjectShape<'a>) -> Vec<(Option<usize>, DirectiveU
     of_type.chain(of_fields).collect()
 }
 
-/// Every `@check` must be a filter that can be evaluated on a single record.
-fn check_predicates(catalog: &Catalog, shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_>) {
+/// Whether a check tests the key of an existing reference that gets another. A backfill would read unconverted keys.
+fn tests_changing_key(previous: &Catalog, catalog: &Catalog, collection: &Collection, check: &Check) -> bool {
+    let Some(known) = previous.collection(collection.id).filter(|_| check.field.is_none()) else { return false };
+    collection.fields.iter().any(|field| {
+        field.relation().is_some()
+            && crate::catalog::tests_key(&check.predicate, &field.name)
+            && known.field(field.id).is_some_and(|old| old.referenced_key(previous) != field.referenced_key(catalog))
+    })
+}
+
+/// Every `@check` must be a filter that can be evaluated on a single record, with the keys that its references show.
+fn check_predicates(
+    catalog: &Catalog,
+    (shapes, numbers): (&Shapes<'_>, &Ids),
+    previous: Option<&Catalog>,
+    report: &mut Report<'_>,
+) {
     for (at, shape) in shapes.objects.iter().enumerate() {
         let written = written_checks(shape);
         let compile = |check: &Check| match &shape.collection {
             Some(_) => {
                 let collection = catalog.collection(numbers.collection(at)).expect("the catalog has what was declared");
-                CompiledCheck::compile(catalog, collection, check)
+                let compiled = CompiledCheck::compile(catalog, collection, check)?;
+                if previous.is_some_and(|previous| tests_changing_key(previous, catalog, collection, check)) {
+                    return Err(
+                        "The key that it tests changes too. Change the key first, without the check.".to_owned()
+                    );
+                }
+                Ok(compiled)
             }
             None => {
                 let embedded = catalog.embedded(numbers.objects[at].id).expect("the catalog has what was declared");

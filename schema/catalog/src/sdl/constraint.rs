@@ -34,6 +34,8 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
             is_match_full: each.is_true("matchFull"),
             order: each.numbers("order"),
             types: texts(each, "types"),
+            fields: Vec::new(),
+            parts: Vec::new(),
         });
     }
 }

@@ -309,6 +309,8 @@ const RULES: &[Rule] = &[
             ("matchFull", ArgumentType::Boolean, false),
             ("order", ArgumentType::Numbers, false),
             ("types", ArgumentType::Texts, false),
+            ("fields", ArgumentType::Texts, false),
+            ("parts", ArgumentType::Numbers, false),
         ],
     ),
     now("convert", &[Location::Field], &[("from", ArgumentType::Texts, true)]),

@@ -84,7 +84,7 @@ fn conversion(
     Ok(KeyConversion { holder: holder.id, reference: reference.id, values, target, key, direction })
 }
 
-fn is_stored_alike(one: FieldKind, other: FieldKind) -> bool {
+pub(super) fn is_stored_alike(one: FieldKind, other: FieldKind) -> bool {
     let is_whole = |scalar: Scalar| matches!(scalar.representation(), Representation::Int32 | Representation::Int64);
     match (one, other) {
         (FieldKind::Scalar(one), FieldKind::Scalar(other)) => {

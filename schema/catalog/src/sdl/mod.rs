@@ -10,6 +10,7 @@ mod account;
 pub(crate) mod annotation;
 mod bucket;
 mod build;
+mod by_value;
 mod caller_value;
 mod carry_over;
 mod column_type;

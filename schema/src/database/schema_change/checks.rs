@@ -5,7 +5,7 @@ use crate::compute;
 use crate::filter::CompiledCheck;
 use crate::migrate::record_name;
 use std::collections::BTreeMap;
-use vivarium_storage::{CollectionId, Document, DocumentId, ValueRef};
+use vivarium_storage::{Cell, CollectionId, Document, DocumentId, FieldId, ValueRef};
 
 /// The compiled checks of one catalog.
 pub(super) struct Checks<'a> {
@@ -37,18 +37,30 @@ impl<'a> Checks<'a> {
         Checks { catalog, collections: collections.collect(), embedded: embedded.collect() }
     }
 
+    /// `targets` are the records whose keys the checks test, by reference.
+    ///
     /// # Errors
     /// A message that names the record and the check that it violates.
-    pub(super) fn test(&self, collection: &Collection, id: DocumentId, stored: Document<'_>) -> Result<(), String> {
+    pub(super) fn test(
+        &self,
+        collection: &Collection,
+        (id, stored): (DocumentId, Document<'_>),
+        targets: &[(FieldId, Cell)],
+    ) -> Result<(), String> {
         let computed = compute::read(collection, stored);
-        self.checks(collection, computed.as_deref().map_or(stored, Document::trusted))
+        self.checks(collection, computed.as_deref().map_or(stored, Document::trusted), targets)
             .map_err(|problem| format!("{} {problem}", record_name(collection, id)))
     }
 
-    fn checks(&self, collection: &Collection, document: Document<'_>) -> Result<(), String> {
+    fn checks(
+        &self,
+        collection: &Collection,
+        document: Document<'_>,
+        targets: &[(FieldId, Cell)],
+    ) -> Result<(), String> {
         let compiled = collection.checks.iter().zip(&self.collections[&collection.id]);
         for (check, compiled) in compiled {
-            if !compiled.holds(document) {
+            if !compiled.holds_with(document, targets) {
                 return Err(broken(
                     &collection.name,
                     check.message.as_deref(),

@@ -4,7 +4,7 @@
 //! collections does not depend on when the records are migrated.
 
 use super::transition;
-use crate::catalog::{Catalog, Conversion, FieldKind};
+use crate::catalog::{Catalog, Collection, Conversion, FieldKind};
 use crate::migrate::Migration;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::ReadSet;
@@ -57,7 +57,7 @@ impl Migrated {
     }
 }
 
-/// The ends of the relations that an edit converts, and the collections to which their keys may lead.
+/// The ends of the relations that an edit converts or checks, and the collections to which their keys may lead.
 fn related(previous: &Catalog, target: &Catalog) -> BTreeSet<CollectionId> {
     let mut ahead = Vec::new();
     for conversion in &target.conversions {
@@ -68,6 +68,9 @@ fn related(previous: &Catalog, target: &Catalog) -> BTreeSet<CollectionId> {
             Conversion::Keys(keys) => ahead.extend([keys.holder, keys.target]),
         }
     }
+    let has_new_checks = |it: &&Collection| previous.collection(it.id).is_some_and(|known| known.checks != it.checks);
+    let checked = target.collections.iter().filter(|it| !it.checked_references().is_empty()).filter(has_new_checks);
+    ahead.extend(checked.map(|it| it.id));
     let mut found = BTreeSet::new();
     while let Some(id) = ahead.pop() {
         if !found.insert(id) {

@@ -7,6 +7,7 @@ use crate::auth::user::User;
 use crate::catalog::{Catalog, Collection, Conversion, Index};
 use crate::login::normalize_login;
 use crate::migrate::{DocumentMigrator, LostValues, Migration, Violation, record_name};
+use crate::view::KeyReader;
 use crate::write::{entries, sequence_key};
 use crate::{ApiError, Code, GlobalId, blind_keys, compute};
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,6 +203,7 @@ impl<'a> RecordMigrator<'a> {
             Conversion::Values { .. } | Conversion::Links { .. } => false,
         };
         !target.conversions.iter().any(is_related)
+            && collection.checked_references().is_empty()
             && transition::gaining_sequences(previous, target, collection).next().is_none()
     }
 
@@ -282,6 +284,8 @@ impl<'a> RecordMigrator<'a> {
         keys::convert(transaction, (self.database, self.migration), collection, &documents, &mut references).await?;
         let mut migrated = cells.iter().zip(references);
         let mut all = Vec::with_capacity(records.len());
+        let checked = collection.checked_references();
+        let mut reader = KeyReader { transaction, database: self.database, catalog: target };
         for record in records {
             let Some(((id, cell), references)) = record.after.is_some().then(|| migrated.next()).flatten() else {
                 all.push(None);
@@ -291,8 +295,13 @@ impl<'a> RecordMigrator<'a> {
             let document = document.map_err(|(kind, sentence)| InvalidDocument::Data(kind, sentence))?;
             let result = Document::trusted(document.as_deref().unwrap_or(&cell.value));
             self.check_login(collection, *id, result)?;
-            let checked = self.checks.test(collection, *id, result);
-            checked.map_err(|sentence| InvalidDocument::Data(Violation::Check, sentence))?;
+            let mut targets = Vec::new();
+            for (field, to) in checked.iter().copied() {
+                let found = reader.documents(to, &[result.field(field).to_value()]).await?;
+                targets.extend(found.into_iter().flatten().map(|cell| (field, cell)));
+            }
+            let tested = self.checks.test(collection, (*id, result), &targets);
+            tested.map_err(|sentence| InvalidDocument::Data(Violation::Check, sentence))?;
             all.push(document.map(|document| self.with_previous_computed(collection, document)));
         }
         Ok(all)

@@ -28,6 +28,7 @@ mod schemas;
 mod search;
 mod sessions;
 mod settings;
+mod shown_keys;
 mod sign_in;
 mod tool_statements;
 mod transactions;

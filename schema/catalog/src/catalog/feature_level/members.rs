@@ -146,7 +146,9 @@ structs! {
     IndexMapping @ 0 {
         index, unique, name, constraint, deferral, method, expressions @ 5, options, include, predicate @ 5
     }
-    ForeignKeyMapping @ 0 { name, on_update, restricts_deletes, deferral, is_match_full, order, types @ 5 }
+    ForeignKeyMapping @ 0 {
+        name, on_update, restricts_deletes, deferral, is_match_full, order, types @ 5, fields @ 9, parts @ 9
+    }
     Account @ 2 { collection, login, role, subject, verified, methods @ 9 }
     Rule @ 2 { operations, roles, filter, check }
     BucketRule @ 3 { bucket, rule, owner }

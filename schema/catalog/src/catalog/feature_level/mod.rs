@@ -95,6 +95,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand a comment on a constraint.",
     },
     Feature {
+        is_used: |catalog| fields(catalog).any(Field::is_by_value),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases would not check a foreign key by value.",
+    },
+    Feature {
         is_used: |catalog| catalog.collections.iter().any(Collection::has_disabled_keys),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases cannot disable the foreign keys of a table.",

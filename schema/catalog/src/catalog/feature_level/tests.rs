@@ -68,6 +68,10 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("the SQL type `inet`", r#"{ a: String @column(type: "inet") }"#),
     ("a comment on a constraint", r#"@sqlComment(constraint: "ts_pkey", text: "a") { }"#),
     ("disabled foreign keys", "@table(foreignKeysDisabled: true) { }"),
+    (
+        "a foreign key by value",
+        r#"@table(key: "a") { a: Int! @unique b: Int up: T @hidden @readOnly @foreignKey(fields: "b", parts: [1]) }"#,
+    ),
     ("a sequence that cycles", "{ a: Int! @autoIncrement @sequence(cycle: true) }"),
     ("a conversion of floats", r#"{ a: Int b: String @computed(expr: "text(float(a))") }"#),
     ("a conversion of floats", r#"{ a: Float b: Decimal @computed(expr: "decimal(rint(real(a)), 6)") }"#),
@@ -104,6 +108,10 @@ const BY_VALUE: &[(&str, &str)] = &[
         r#"{ a: [Int!] } extend type T @access(to: READ, role: "a", where: { a: { some: { gt: 1 } } })"#,
     ),
     ("a check of a reference", "{ up: T } extend type T @check(expr: { up: { isNull: true } })"),
+    (
+        "a check of a reference",
+        r#"@table(key: "a") { a: Int! @unique up: T } extend type T @check(expr: { up: { a: { gt: 0 } } })"#,
+    ),
     ("a check of a reference", "{ a: P } type P @check(expr: { not: { up: { isNull: true } } }) { up: T }"),
     (SQL, r#"{ a: Int b: Int @computed(expr: "a", stored: true, sql: "a") }"#),
     (SQL, r#"{ a: Int! @unique up: T @foreignKey @column(references: "a") }"#),

@@ -35,7 +35,12 @@ pub fn shared() -> Map<String, Value> {
         ("header", "Idempotency-Key", like("^[ -~]{1,255}$"), "A repetition under the same key gets the first answer."),
         ("header", "Prefer", text(), "`return=minimal` answers without a body."),
         ("header", "Prefer-Version", like("^[0-9]+$"), "A stale read waits for this `Vivarium-Version`."),
-        ("header", "Prefer-Staleness", scalar(Scalar::Duration), "The `maxStaleness` of a read that names no consistency."),
+        (
+            "header",
+            "Prefer-Staleness",
+            scalar(Scalar::Duration),
+            "The `maxStaleness` of a read that names no consistency.",
+        ),
     ];
     let define = |(place, name, schema, description): (&str, &str, Value, &str)| {
         let required = place == "path";

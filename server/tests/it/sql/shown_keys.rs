@@ -1,0 +1,123 @@
+//! Constraints over the columns of foreign keys: checks, and further foreign keys. The expected answers are PostgreSQL's.
+
+use super::fixture::SqlServer;
+use super::schema_transactions::assert_consistent;
+use crate::app::query;
+
+const TENANTS: &str = "
+    CREATE TABLE orgs (id int PRIMARY KEY, name text);
+    CREATE TABLE members (org int NOT NULL REFERENCES orgs ON DELETE CASCADE, no int, PRIMARY KEY (org, no));
+    INSERT INTO orgs VALUES (1), (2); INSERT INTO members VALUES (1, 1), (1, 2), (2, 1)";
+const DEFINITIONS: &str =
+    "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'docs'::regclass ORDER BY conname";
+
+/// The code of the error of a GraphQL operation.
+fn refusal(server: &SqlServer, operation: &str) -> String {
+    let answer = server.post("/graphql", None, &query(operation)).json();
+    answer["errors"][0]["extensions"]["code"].as_str().unwrap_or("none").to_owned()
+}
+
+#[test]
+fn a_check_compares_a_foreign_key_with_constants() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE orgs (no int PRIMARY KEY); INSERT INTO orgs VALUES (0), (1), (2);
+         CREATE TABLE docs (n int, org int REFERENCES orgs ON UPDATE CASCADE DEFERRABLE,
+             CONSTRAINT a CHECK (org IS NULL OR org > 0 AND org < 1000), CONSTRAINT b CHECK (org <> 2 OR n > 0));
+         INSERT INTO docs VALUES (0, 1), (1, 2), (0, NULL)",
+    );
+    for statement in [
+        "INSERT INTO docs VALUES (1, 0)",
+        "INSERT INTO docs VALUES (1, -1)",
+        "UPDATE docs SET n = 0",
+        "UPDATE orgs SET no = 1000 WHERE no = 1",
+        "ALTER TABLE docs ADD CHECK (org IN (1, 3))",
+    ] {
+        session.fails(statement, "23514");
+    }
+    session.fails("INSERT INTO docs VALUES (1, 5)", "23503");
+    session.fails("BEGIN; SET CONSTRAINTS ALL DEFERRED; INSERT INTO docs VALUES (1, -1)", "23514");
+    session.run("ROLLBACK; UPDATE orgs SET no = 1000 WHERE no = 0; UPDATE orgs SET no = 3 WHERE no = 1");
+    let connect = "mutation { createDoc(data: { n: 1, org: { connect: { no: 1000 } } }) { __typename } }";
+    assert_eq!(refusal(&server, connect), "CHECK_VIOLATION");
+    session.fails("ALTER TABLE orgs ALTER no TYPE text", "0A000");
+
+    session.run("ALTER TABLE orgs ALTER no TYPE bigint; ALTER TABLE docs DROP CONSTRAINT docs_org_fkey");
+    session.fails("INSERT INTO docs VALUES (1, 0)", "23514");
+    session.run("ALTER TABLE docs ADD FOREIGN KEY (org) REFERENCES orgs; ALTER TABLE docs RENAME org TO owner");
+    session.fails("INSERT INTO docs VALUES (1, 1000)", "23514");
+    assert_eq!(
+        session.rows(DEFINITIONS),
+        "CHECK (((owner IS NULL) OR ((owner > 0) AND (owner < 1000)))) CHECK (((owner <> 2) OR (n > 0))) \
+         FOREIGN KEY (owner) REFERENCES orgs(no)"
+    );
+    assert_eq!(session.rows("SELECT * FROM docs ORDER BY owner"), "1|2 0|3 0|NULL");
+    assert_consistent(&server);
+}
+
+#[test]
+fn a_column_belongs_to_several_foreign_keys() {
+    let server = SqlServer::start();
+    let mut session = server.session(TENANTS);
+    session.run(
+        "CREATE TABLE docs (org int NOT NULL REFERENCES orgs ON DELETE CASCADE ON UPDATE CASCADE, n int, owner int,
+             FOREIGN KEY (org, owner) REFERENCES members ON UPDATE CASCADE);
+         INSERT INTO docs VALUES (1, 1, 2), (2, 2, NULL), (2, 3, 1)",
+    );
+    for statement in [
+        "INSERT INTO docs VALUES (2, 4, 2)",
+        "UPDATE docs SET org = 2",
+        "UPDATE docs SET owner = 3 WHERE n = 2",
+        "DELETE FROM members WHERE no = 2",
+    ] {
+        assert!(session.fails(statement, "23503").contains("docs_org_owner_fkey"), "{statement}");
+    }
+    let create = "mutation { createDoc(data: { org: { connect: { orgId: 2 } }, owner: 2 }) { __typename } }";
+    assert_eq!(refusal(&server, create), "REFERENCE_VIOLATION");
+    session.fails("UPDATE members SET no = 9 WHERE no = 2", "0A000");
+    session.fails("TRUNCATE members", "0A000");
+
+    // It depends only on the keys.
+    session.run("BEGIN; UPDATE docs SET owner = 1 WHERE n = 1");
+    server.session("UPDATE orgs SET name = 'a'");
+    session.run("COMMIT; DELETE FROM members WHERE no = 2; DELETE FROM orgs WHERE id = 2");
+    assert_eq!(session.rows("SELECT * FROM docs"), "1|1|1");
+    assert_eq!(
+        session.rows(DEFINITIONS),
+        "FOREIGN KEY (org) REFERENCES orgs(id) ON UPDATE CASCADE ON DELETE CASCADE \
+         FOREIGN KEY (org, owner) REFERENCES members(org, no) ON UPDATE CASCADE"
+    );
+    assert_consistent(&server);
+}
+
+#[test]
+fn overlapping_foreign_keys_are_added_and_dropped_over_rows_in_any_order() {
+    const ADD: &str =
+        "ALTER TABLE docs ADD CONSTRAINT b FOREIGN KEY (org, editor) REFERENCES members ON DELETE CASCADE";
+    let server = SqlServer::start();
+    let mut session = server.session(TENANTS);
+    session.run("CREATE TABLE docs (org int, owner int, editor int); INSERT INTO docs VALUES (1, 1, 2), (2, 1, 2)");
+    session.run("ALTER TABLE docs ADD CONSTRAINT a FOREIGN KEY (org, owner) REFERENCES members");
+    session.fails(ADD, "23503");
+    session.run("UPDATE docs SET editor = NULL WHERE org = 2");
+    session.run(&format!("{ADD}; ALTER TABLE docs ADD CONSTRAINT c FOREIGN KEY (org) REFERENCES orgs"));
+    session.run("ALTER TABLE docs DROP CONSTRAINT a; ALTER TABLE members DROP CONSTRAINT members_org_fkey");
+    session.fails("INSERT INTO docs VALUES (2, 7, 2)", "23503");
+    session.fails("INSERT INTO docs VALUES (3, 7, NULL)", "23503");
+    session.fails("ALTER TABLE docs ALTER editor TYPE text", "0A000");
+    session.run("DELETE FROM members WHERE no = 2; ALTER TABLE docs DROP editor");
+    assert_eq!(session.rows("SELECT * FROM docs"), "2|1");
+    assert_eq!(session.rows(DEFINITIONS), "FOREIGN KEY (org) REFERENCES orgs(id)");
+    assert_consistent(&server);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn planted_bugs_are_detected() {
+    for (bug, test) in [
+        ("cascade-skips-checks-of-keys", "a_check_compares_a_foreign_key_with_constants"),
+        ("key-by-value-may-dangle", "a_column_belongs_to_several_foreign_keys"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("sql::shown_keys::{test}"));
+    }
+}
