@@ -81,10 +81,20 @@ impl Account {
         proved: &ProvedIdentity,
         now: u64,
     ) -> Result<(), ApiError> {
-        check_room(self.state.identities.len(), "identities")?;
         let (id, provider) = (proved.id(), proved.provider.clone());
-        self.state.identities.push(LinkedIdentity { id, provider, address: proved.address.clone(), created_at: now });
-        meta::put(transaction, key(self.user.database, id), &self.user.id.to_string());
+        let identity = LinkedIdentity { id, provider, address: proved.address.clone(), created_at: now };
+        self.add_identity(transaction, identity)
+    }
+
+    /// As [`Account::link`], for an identity that was proved elsewhere.
+    pub(crate) fn add_identity(
+        &mut self,
+        transaction: &mut Transaction,
+        identity: LinkedIdentity,
+    ) -> Result<(), ApiError> {
+        check_room(self.state.identities.len(), "identities")?;
+        meta::put(transaction, key(self.user.database, identity.id), &self.user.id.to_string());
+        self.state.identities.push(identity);
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! Matches imported rows to existing records: by id, by unique key, or by source.
 
+use super::accounts::Carried;
 use super::batch::BulkRow;
 use super::order::is_needed;
 use super::run::Place;
@@ -17,6 +18,7 @@ pub(super) struct Row<'b> {
     pub(super) at: usize,
     pub(super) given: &'b BulkRow,
     pub(super) input: Input,
+    pub(super) account: Carried,
     /// Its id and unique keys, in order of precedence.
     pub(super) names: Vec<RecordKey>,
     /// The source keys to look it up by.
@@ -40,6 +42,7 @@ pub(super) struct Found {
 impl<'a> BatchImport<'a> {
     pub(super) fn read(&self, at: usize, given: &'a BulkRow) -> Result<Row<'a>, ApiError> {
         let input = row::create(self.catalog, self.collection, &given.record, &InputPath::Root(&[]))?;
+        let account = Carried::read(self.catalog, self.collection, &given.record)?;
         let mut names = Vec::new();
         if let Some(id) = input.field("id") {
             let key = Input::Object(vec![("id".to_owned(), id.clone())]);
@@ -57,7 +60,7 @@ impl<'a> BatchImport<'a> {
         // A record with an id of its own would not show that the place is taken.
         let place = self.places.as_ref().zip(given.place).filter(|_| input.field("id").is_none());
         let place = place.and_then(|(places, index)| places.place(index, self.node.runtime()));
-        Ok(Row { at, given, input, names, sources, kept, place })
+        Ok(Row { at, given, input, account, names, sources, kept, place })
     }
 
     /// The key of a unique index that is made of these fields.

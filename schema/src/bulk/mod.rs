@@ -2,6 +2,7 @@
 //!
 //! [`Bulk::write`] accepts the output of [`BulkRead`].
 
+mod accounts;
 mod batch;
 mod change_batch;
 mod changes;

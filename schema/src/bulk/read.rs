@@ -4,7 +4,8 @@
 //! Memory does not grow with the data: lines are written in chunks, even for a record with a million links.
 
 use super::order::in_import_order;
-use super::{Bulk, sql_texts};
+use super::{Bulk, accounts, sql_texts};
+use crate::auth::user::User;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys, natural_key};
 use crate::commit::OpenTransaction;
 use crate::database::read_catalog;
@@ -15,6 +16,7 @@ use crate::view::{View, relation_prefix};
 use crate::{ApiError, Code, GlobalId, TransactionError, commit, scalar, spelling};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,6 +59,8 @@ pub struct BulkRead {
     catalog: Arc<Catalog>,
     collection: CollectionId,
     transaction: OpenTransaction,
+    /// For users: where their accounts are read. Those have no history, so it is this node's newest version.
+    present: Option<OpenTransaction>,
     with_ids: bool,
     links: Vec<Links>,
     /// The key range that remains to be read.
@@ -109,12 +113,19 @@ impl<'f> Bulk<'f> {
             let message = format!("There is no collection {collection}.");
             return Err(ApiError::new(Code::BadUserInput, message).into());
         };
+        let mut present = None;
+        if catalog.has_users_in(found) {
+            let deadline = runtime::now() + BEGIN_TIMEOUT;
+            let newest = Consistency::AtLeast(transaction.version());
+            present.insert(commit::begin(self.database.node(), newest, deadline).await?).read_only();
+        }
         Ok(BulkRead {
             node: self.database.node().clone(),
             expired: Expired::new(),
             database: self.database.id(),
             collection: found.id,
             transaction,
+            present,
             with_ids: options.with_ids || is_named_by_id(&catalog, found),
             links: links(&catalog, found, options),
             range: key::documents(self.database.id(), found.id),
@@ -147,7 +158,8 @@ impl BulkRead {
                 self.link(linking, out).await?;
             } else if let Some((id, cell)) = self.rows.pop_front() {
                 let files = self.files(id, &cell).await?;
-                self.record(id, &cell, &files, out);
+                let account = self.account(id, &cell)?;
+                self.record(id, &cell, &files, account, out);
             } else if !self.read().await? {
                 return Ok(false);
             }
@@ -254,8 +266,15 @@ impl BulkRead {
         Ok(files)
     }
 
-    /// Writes a record up to its links.
-    fn record(&mut self, id: DocumentId, cell: &Cell, files: &Files, out: &mut Vec<u8>) {
+    /// What a user's line has of its account.
+    fn account(&mut self, document: DocumentId, cell: &Cell) -> Result<Map<String, Value>, TransactionError> {
+        let Some(present) = &mut self.present else { return Ok(Map::new()) };
+        let id = GlobalId { collection: self.collection, document };
+        Ok(accounts::members(present, &self.catalog, User { database: self.database, id, cell: cell.clone() })?)
+    }
+
+    /// Writes a record up to its links. `extra` has members that are no fields.
+    fn record(&mut self, id: DocumentId, cell: &Cell, files: &Files, mut extra: Map<String, Value>, out: &mut Vec<u8>) {
         let document = Document::trusted(&cell.value);
         let begin = out.len();
         if self.with_ids {
@@ -263,7 +282,7 @@ impl BulkRead {
             name("id", out);
             write_id(self.collection, id, out);
         }
-        let mut texts = serde_json::Map::new();
+        let mut texts = Map::new();
         for field in self.collection().fields.iter().filter(|field| field.is_stored() && field.computed.is_none()) {
             sql_texts::of_field(&self.catalog, (self.collection(), field), document, &mut texts);
             comma(begin, out);
@@ -279,9 +298,12 @@ impl BulkRead {
             }
         }
         if !texts.is_empty() {
+            extra.insert(spelling::MEMBER.to_owned(), texts.into());
+        }
+        for (member, value) in &extra {
             comma(begin, out);
-            name(spelling::MEMBER, out);
-            serde_json::to_writer(&mut *out, &texts).expect("a Vec takes every write");
+            name(member, out);
+            serde_json::to_writer(&mut *out, value).expect("a Vec takes every write");
         }
         if begin == out.len() {
             out.push(b'{');
@@ -371,7 +393,7 @@ fn is_named_by_id(catalog: &Catalog, collection: &Collection) -> bool {
 }
 
 /// A stored value in its exported form.
-pub(super) fn value(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> serde_json::Value {
+pub(super) fn value(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> Value {
     let mut text = Vec::new();
     write_value(catalog, &Expired::new(), field, value, &mut text);
     serde_json::from_slice(&text).expect("what an export writes is JSON")

@@ -3,7 +3,7 @@
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
 
 use super::sql_texts;
-use crate::catalog::{Catalog, Collection, Field, FieldKind, natural_key};
+use crate::catalog::{ACCOUNT_MEMBERS, Catalog, Collection, Field, FieldKind, natural_key};
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, Input, spelling};
 use serde_json::{Map, Value};
@@ -27,7 +27,7 @@ pub(super) fn identities(collection: &Collection) -> impl Iterator<Item = Vec<&F
     })
 }
 
-/// Parses a record of a collection.
+/// Parses a record of a collection, without what its line has of an account.
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
@@ -37,7 +37,13 @@ pub(super) fn create(
     record: &Value,
     path: &InputPath<'_>,
 ) -> Result<Input, ApiError> {
+    let has_account = ACCOUNT_MEMBERS.iter().any(|name| record.get(name).is_some());
     match record {
+        Value::Object(given) if has_account && catalog.has_users_in(collection) => {
+            let mut fields = given.clone();
+            fields.retain(|name, _| !ACCOUNT_MEMBERS.contains(&name.as_str()));
+            members(catalog, collection, &fields, path)
+        }
         Value::Object(given) => members(catalog, collection, given, path),
         _ => Err(path.fail(Code::BadUserInput, "The line is not a JSON object.")),
     }

@@ -8,7 +8,7 @@ use super::matching::{Found, Row, can_wait};
 use super::run::{Place, Places};
 use super::{Bulk, read, references, row, source};
 use crate::catalog::foreign_keys;
-use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::catalog::{BLOCKED_MEMBER, Catalog, Collection, Field, FieldKind};
 use crate::commit::TransactOptions;
 use crate::database::request::response;
 use crate::database::transact::Attempt;
@@ -190,15 +190,8 @@ impl<'a> BatchImport<'a> {
         }
         let added: Vec<usize> = rows.iter_mut().map(|row| self.add_numbers(row.place, &mut row.input)).collect();
         let inputs: Vec<_> = rows.iter().map(|row| (&row.input, row.place.map(Place::id))).collect();
-        let collection = self.collection;
         self.transaction.savepoint();
-        let mut deferred = Deferred::default();
-        let mut writer = self.writer(&mut deferred);
-        let created = match writer.create_with_ids(collection, &inputs).await {
-            Ok(ids) => writer.check_deferred().await.map(|()| ids),
-            refused => refused,
-        };
-        match created {
+        match self.create_records(&inputs, rows).await {
             Ok(ids) => {
                 for (row, id) in rows.iter().zip(ids) {
                     self.remember(row, id);
@@ -220,9 +213,26 @@ impl<'a> BatchImport<'a> {
         }
     }
 
+    /// Creates the record of each row from an input and an optional id. After a refusal the caller rolls back.
+    async fn create_records(
+        &mut self,
+        inputs: &[(&Input, Option<DocumentId>)],
+        rows: &[Row<'_>],
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        let collection = self.collection;
+        let mut deferred = Deferred::default();
+        let mut writer = self.writer(&mut deferred);
+        let ids = writer.create_with_ids(collection, inputs).await?;
+        writer.check_deferred().await?;
+        for (row, id) in rows.iter().zip(&ids) {
+            self.set_up_account(*id, &row.account).await?;
+        }
+        Ok(ids)
+    }
+
     /// Creates one record, or reports why not. Returns its id if some of its relations remain to be written.
     async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, TransactionError> {
-        let failure = match self.try_create(row.input.clone(), row.place).await? {
+        let failure = match self.try_create(row.input.clone(), row).await? {
             Ok(id) => {
                 self.remember(row, id);
                 self.written.created += 1;
@@ -234,7 +244,7 @@ impl<'a> BatchImport<'a> {
             self.refuse(row.at, &failure, false);
             return Ok(None);
         }
-        match self.try_create(self.part(&row.input, Part::Rest), row.place).await? {
+        match self.try_create(self.part(&row.input, Part::Rest), row).await? {
             Ok(id) => {
                 sometimes("a record is written before what it refers to");
                 self.remember(row, id);
@@ -256,18 +266,12 @@ impl<'a> BatchImport<'a> {
     async fn try_create(
         &mut self,
         mut input: Input,
-        place: Option<Place>,
+        row: &Row<'_>,
     ) -> Result<Result<DocumentId, Box<ApiError>>, TransactionError> {
-        self.add_numbers(place, &mut input);
-        let collection = self.collection;
+        self.add_numbers(row.place, &mut input);
         self.transaction.savepoint();
-        let mut deferred = Deferred::default();
-        let mut writer = self.writer(&mut deferred);
-        let created = match writer.create_with_ids(collection, &[(&input, place.map(Place::id))]).await {
-            Ok(ids) => writer.check_deferred().await.map(|()| ids[0]),
-            Err(refused) => Err(refused),
-        };
-        self.roll_back_if_refused(created)
+        let created = self.create_records(&[(&input, row.place.map(Place::id))], std::slice::from_ref(row)).await;
+        self.roll_back_if_refused(created.map(|ids| ids[0]))
     }
 
     async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<ApiError>>, TransactionError> {
@@ -335,6 +339,7 @@ impl<'a> BatchImport<'a> {
         // The pending relations belong to an earlier row.
         let is_pending = |field| found.begun && can_wait(catalog, collection, field);
         differences.retain(|name| !collection.field_named(name).is_some_and(is_pending));
+        differences.extend(self.yet_to_block(found.id, &row.account).await?.map(|_| BLOCKED_MEMBER.to_owned()));
         // The records that a long list omits are only known once all of it is written.
         if differences.is_empty() && !(continues && self.batch.on_conflict == OnConflict::Update) {
             self.written.there += 1;
@@ -364,7 +369,10 @@ impl<'a> BatchImport<'a> {
             Err(failure) => Err(Box::new(failure)),
         };
         match updated {
-            Ok(()) => self.written.updated += 1,
+            Ok(()) => {
+                self.block(found.id, &row.account).await?;
+                self.written.updated += 1;
+            }
             Err(failure) => self.refuse(row.at, &failure, false),
         }
         Ok(())

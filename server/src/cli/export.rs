@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use vivarium_backup::atomic_file::AtomicFile;
 use vivarium_schema::Catalog;
 use vivarium_schema::bulk::in_import_order;
-use vivarium_schema::catalog::Collection;
+use vivarium_schema::catalog::{Collection, SignInMethod};
 
 /// The size of the download buffer.
 const PART_BYTES: usize = 256 << 10;
@@ -45,6 +45,13 @@ pub struct Export {
     with_ids: bool,
 }
 
+/// The lines of a collection, as they come.
+struct Download {
+    lines: Box<dyn Read>,
+    /// For a table: the members of accounts that get a column.
+    of_accounts: Vec<&'static str>,
+}
+
 #[derive(Deserialize)]
 struct Response {
     extensions: Extensions,
@@ -72,7 +79,7 @@ impl Export {
                 match out {
                     Some(file) => self.to_file(&client, (&catalog, collection), None, file),
                     None => {
-                        let lines = client.download(&self.path(collection, None))?;
+                        let lines = self.download(&client, (&catalog, collection), None)?;
                         match self.copy(lines, &mut io::stdout().lock(), (&catalog, collection)) {
                             Err(CopyError::Target(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
                             Err(broken) => Err(broken.into_failure("standard output")),
@@ -85,14 +92,34 @@ impl Export {
         }
     }
 
+    /// Begins the download of a collection. For a table of users, an earlier one finds the columns of their accounts.
+    fn download(
+        &self,
+        client: &Client,
+        (catalog, collection): (&Catalog, &Collection),
+        version: Option<u64>,
+    ) -> Result<Download, CliError> {
+        let path = self.path(collection, version);
+        let mut of_accounts = Vec::new();
+        if catalog.has_users_in(collection) {
+            warn_of_credentials(catalog, collection);
+            if self.csv || self.spreadsheet {
+                of_accounts = export_csv::account_members(client.download(&path)?)
+                    .map_err(|error| CopyError::Server(error).into_failure(&collection.name))?;
+            }
+        }
+        Ok(Download { lines: Box::new(client.download(&path)?), of_accounts })
+    }
+
     /// Copies lines unchanged, or converts them to CSV.
-    fn copy(&self, lines: impl Read, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, CopyError> {
+    fn copy(&self, download: Download, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, CopyError> {
+        let Download { lines, of_accounts } = download;
         if !self.csv && !self.spreadsheet {
             return copy(lines, target);
         }
         let mut target = BufWriter::new(target);
         let audience = if self.spreadsheet { Audience::Spreadsheet } else { Audience::Program };
-        let written = export_csv::write(lines, &mut target, of, audience).map_err(CopyError::Server)?;
+        let written = export_csv::write(lines, &mut target, of, &of_accounts, audience).map_err(CopyError::Server)?;
         let Written { records, formulas, simplified } = written.map_err(CopyError::Target)?;
         target.flush().map_err(CopyError::Target)?;
         if formulas > 0 {
@@ -154,7 +181,7 @@ impl Export {
         path: &Path,
     ) -> Result<(), CliError> {
         let failed = |error: io::Error| CliError::file("write", path, &error);
-        let lines = client.download(&self.path(collection, version))?;
+        let lines = self.download(client, (catalog, collection), version)?;
         let is_special = path.metadata().is_ok_and(|metadata| !metadata.is_file());
         let count = if is_special {
             let mut file = File::options().write(true).open(path).map_err(failed)?;
@@ -176,6 +203,20 @@ impl Export {
             path.display()
         ));
         Ok(())
+    }
+}
+
+/// Says that an export of users lacks their passwords and passkeys, if they can have any.
+fn warn_of_credentials(catalog: &Catalog, users: &Collection) {
+    let Some(account) = catalog.account.filter(|account| account.login.is_some()) else { return };
+    let secrets = [(SignInMethod::Password, "passwords"), (SignInMethod::Passkey, "passkeys")];
+    let lost = Vec::from_iter(secrets.into_iter().filter_map(|(way, name)| account.methods.has(way).then_some(name)));
+    if !lost.is_empty() {
+        output::print_info(&format!(
+            "Warning: an export of {} holds no {}, so imported users need new ones. To keep them, use vivarium backup.",
+            users.name,
+            lost.join(" or ")
+        ));
     }
 }
 

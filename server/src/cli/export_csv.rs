@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use vivarium_import::read::{NULL, spreadsheet};
 use vivarium_schema::bulk::natural_key;
-use vivarium_schema::catalog::{Collection, FieldKind, Scalar};
+use vivarium_schema::catalog::{ACCOUNT_MEMBERS, Collection, FieldKind, Scalar};
 use vivarium_schema::{Catalog, spelling};
 
 /// The byte order mark.
@@ -30,7 +30,22 @@ pub struct Written {
     pub simplified: u64,
 }
 
-/// Writes each line as a row.
+/// The members of accounts that any line has. They need a column before the first row is written.
+///
+/// # Errors
+/// From reading.
+pub fn account_members(lines: impl Read) -> io::Result<Vec<&'static str>> {
+    let mut is_used = ACCOUNT_MEMBERS.map(|_| false);
+    for line in BufReader::new(lines).lines() {
+        let record: Map<String, Value> = serde_json::from_str(&line?)?;
+        for (name, is_used) in ACCOUNT_MEMBERS.iter().zip(&mut is_used) {
+            *is_used |= record.contains_key(*name);
+        }
+    }
+    Ok(ACCOUNT_MEMBERS.into_iter().zip(is_used).filter_map(|(name, is_used)| is_used.then_some(name)).collect())
+}
+
+/// Writes each line as a row. `of_accounts` are the [`account_members`] of these lines.
 ///
 /// # Errors
 /// The outer error is from reading, the inner one from writing.
@@ -38,6 +53,7 @@ pub fn write(
     lines: impl Read,
     target: &mut impl Write,
     (catalog, collection): (&Catalog, &Collection),
+    of_accounts: &[&str],
     audience: Audience,
 ) -> io::Result<io::Result<Written>> {
     let mut table = Table { audience, titles: Vec::new(), row: String::new(), written: Written::default() };
@@ -45,6 +61,14 @@ pub fn write(
     for line in BufReader::new(lines).lines() {
         let mut record: Map<String, Value> = serde_json::from_str(&line?)?;
         table.written.simplified += u64::from(record.shift_remove(spelling::MEMBER).is_some());
+        for name in ACCOUNT_MEMBERS {
+            let value = record.shift_remove(name);
+            if of_accounts.contains(&name) {
+                record.insert(name.to_owned(), value.unwrap_or_default());
+            } else if value.is_some() {
+                return Err(io::Error::other(format!("a user got {name} meanwhile, for which the table has no column")));
+            }
+        }
         let columns = columns.get_or_insert_with(|| {
             table.header(record.keys().map(|name| title(catalog, collection, name)).collect());
             record.keys().map(|name| (name.clone(), ColumnKind::of(catalog, collection, name))).collect()
@@ -182,7 +206,7 @@ mod tests {
         let person = catalog.collection_named("Person").unwrap();
         let table = |lines: &str| {
             let mut out = Vec::new();
-            write(lines.as_bytes(), &mut out, (&catalog, person), Audience::Program).unwrap().unwrap();
+            write(lines.as_bytes(), &mut out, (&catalog, person), &[], Audience::Program).unwrap().unwrap();
             String::from_utf8(out).unwrap()
         };
         let lines = concat!(
@@ -235,7 +259,7 @@ mod tests {
             let lines: Vec<Value> = rows.iter().map(line).collect();
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
             let mut table = Vec::new();
-            write(text.as_bytes(), &mut table, (&catalog, person), audience).unwrap().unwrap();
+            write(text.as_bytes(), &mut table, (&catalog, person), &[], audience).unwrap().unwrap();
             let options = ReadOptions { spreadsheet: (audience == Audience::Spreadsheet).then_some(true), ..ReadOptions::default() };
             let open = || Ok(Box::new(Cursor::new(table.clone())) as Box<dyn Read + Send>);
             let mut rows = Reading::of(&open, "a.csv", (&catalog, person), &options).unwrap().rows(open().unwrap()).unwrap();

@@ -50,7 +50,7 @@ pub use natural_key::natural_key;
 pub(crate) use schedule::time_zone;
 pub use schedule::{Run, Schedule, Times};
 pub use search::{ElementKind, Searchable};
-pub use sign_in::{SignInMethod, SignInMethods};
+pub use sign_in::{ACCOUNT_MEMBERS, BLOCKED_MEMBER, IDENTITIES_MEMBER, SignInMethod, SignInMethods};
 pub use table::{ColumnMapping, ConstraintComment, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;

@@ -1,6 +1,14 @@
-//! `@account(methods:)`: the ways in which users sign in.
+//! `@account(methods:)`: the ways in which users sign in, and what an export keeps of them.
 
+use super::{Catalog, Collection};
 use serde::{Deserialize, Serialize};
+
+/// The member of an exported line that tells that its user is blocked.
+pub const BLOCKED_MEMBER: &str = "$blocked";
+/// The member of an exported line that lists its user's identities at providers.
+pub const IDENTITIES_MEMBER: &str = "$identities";
+/// What an exported line may have of its user's account.
+pub const ACCOUNT_MEMBERS: [&str; 2] = [BLOCKED_MEMBER, IDENTITIES_MEMBER];
 
 /// A way to sign in. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +27,13 @@ pub enum SignInMethod {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SignInMethods(u8);
+
+impl Catalog {
+    /// Whether a collection is the one with `@account`.
+    pub fn has_users_in(&self, collection: &Collection) -> bool {
+        self.account.is_some_and(|account| account.collection == collection.id)
+    }
+}
 
 impl SignInMethod {
     /// All methods.

@@ -6,6 +6,7 @@ mod caller;
 mod cluster;
 mod cost;
 mod databases;
+mod exports;
 pub mod fixture;
 mod jwt;
 mod keys;
@@ -27,6 +28,8 @@ mod planted_bugs {
         token_outlives_change_of_address: "methods::a_new_address_needs_its_proof_and_ends_all_tokens",
         reset_bypasses_provider: "methods::no_mail_bypasses_a_provider_or_an_issuer",
         identity_outlives_erasure: "methods::an_erasure_and_the_cleanup_leave_no_cell",
+        export_omits_block: "exports::no_mail_opens_in_a_copy_what_it_does_not_open_in_the_original",
+        export_omits_identities: "exports::no_mail_opens_in_a_copy_what_it_does_not_open_in_the_original",
         live_result_shared_across_users: "caller::users_with_equal_rights_do_not_share_a_live_query_that_names_them",
     }
 }

@@ -7,7 +7,7 @@ use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, Reference, unique_fields};
 use std::collections::BTreeMap;
 use vivarium_catalog::Catalog;
-use vivarium_catalog::catalog::{Collection, Field, FieldKind};
+use vivarium_catalog::catalog::{ACCOUNT_MEMBERS, Collection, Field, FieldKind};
 use vivarium_catalog::spelling;
 use vivarium_catalog::suggest::nearest;
 
@@ -40,7 +40,7 @@ pub struct Targets {
     alike: BTreeMap<String, Vec<usize>>,
     /// Each relation as a foreign key such as `team_id` means it, by the relation's name.
     foreign: BTreeMap<String, Target>,
-    /// What only an exact title means: to-many relations by one key, such as `tags.slug`, and an export's `$sql`.
+    /// What only an exact title means: to-many relations by one key, such as `tags.slug`, and an export's `$sql` and the like.
     keyed: BTreeMap<String, Target>,
     /// Mappings from `--columns`, by title and by normalized title: a field, empty to skip the column.
     explicit: BTreeMap<String, String>,
@@ -86,8 +86,10 @@ impl Targets {
         for field in &collection.fields {
             targets.add_relation(catalog, field);
         }
-        let texts = Target { path: vec![spelling::MEMBER.to_owned()], kind: CellType::Json };
-        targets.keyed.insert(spelling::MEMBER.to_owned(), texts);
+        let of_account = ACCOUNT_MEMBERS.into_iter().filter(|_| catalog.has_users_in(collection));
+        for member in of_account.chain([spelling::MEMBER]) {
+            targets.keyed.insert(member.to_owned(), Target { path: vec![member.to_owned()], kind: CellType::Json });
+        }
         let written = collection.fields.iter().filter(|field| field.computed.is_none() && !field.is_to_many());
         let alias = |field: &Field| match field.column_names() {
             [title] => Some((title.clone(), field.name.clone())),

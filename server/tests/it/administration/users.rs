@@ -29,6 +29,27 @@ fn users_are_listed_blocked_and_signed_out() {
 }
 
 #[test]
+fn a_block_survives_an_export_in_every_format() {
+    let users = r#"type User @collection @account(login: "email") { id: ID! email: Email! @unique blocked: String }"#;
+    let instance = Instance::closed();
+    instance.declare("main", users);
+    instance.dir.write("User.csv", &format!("email,blocked\n{ADA},no\nbob@example.org,no\n"));
+    instance.cli("import User.csv").succeed();
+    assert_eq!(instance.cli("export --collection User --csv").exit(0).0.lines().next(), Some("email,blocked"));
+    instance.cli("user block bob@example.org").succeed();
+    let formats = [("", "jsonl", ""), (" --csv", "csv", ""), (" --spreadsheet", "csv", " --spreadsheet")];
+    for (at, (format, extension, option)) in formats.into_iter().enumerate() {
+        let (_, remarks) = instance.cli(&format!("export --all --out {at}{format}")).exit(0);
+        assert!(remarks.contains("holds no passwords,"), "{remarks}");
+        instance.cli("query mutation{deleteUsers(where:{blocked:{eq:\"no\"}}){affectedCount}}").succeed();
+        instance.cli(&format!("import {at}/User.{extension}{option}")).succeed();
+        let users = instance.cli("user list").json();
+        assert_eq!(column(&users, "login"), [ADA, "bob@example.org"]);
+        assert_eq!([&users[0]["blocked"], &users[1]["blocked"]], [false, true], "{format}");
+    }
+}
+
+#[test]
 fn an_admin_sees_the_grants_and_queries_as_another_caller() {
     let instance = Instance::closed();
     instance.declare("main", TODOS);
