@@ -65,7 +65,7 @@ impl Mail {
 ///
 /// # Errors
 /// `BAD_USER_INPUT`, with nothing of the address.
-pub fn check_address(address: &str) -> Result<String, ApiError> {
+pub(crate) fn check_address(address: &str) -> Result<String, ApiError> {
     let login = normalize_login(address);
     let is_plain = |part: &str| {
         let is_special = |letter: char| letter == '@' || letter.is_whitespace() || SEPARATORS.contains(letter);

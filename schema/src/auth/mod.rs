@@ -37,7 +37,8 @@ pub use identity::{
     Identity, Refusal, Scope, backup_only, invalid_proof, invalid_token, single_purpose, wrong_password,
 };
 pub use links::{LinkedIdentity, Passkey, ProvedIdentity};
-pub use mail::{Mail, MailKind, check_address};
+pub(crate) use mail::check_address;
+pub use mail::{Mail, MailKind};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};
 pub use token::{Digest, Secret, Token, TokenKind};

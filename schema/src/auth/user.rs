@@ -1,8 +1,9 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
-use crate::catalog::SignInMethods;
+use super::check_address;
+use crate::catalog::{FieldKind, Scalar, SignInMethods};
 use crate::login::{UserIndex, normalize_login};
-use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, blind_keys};
+use crate::{ApiError, Catalog, Code, GlobalId, Input, TransactionError, blind_keys, scalar};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::{Cell, DatabaseId, Document, FieldId, Key, Space, ValueRef, Version, key};
 
@@ -91,6 +92,18 @@ impl Directory<'_> {
     /// `None` if users have no login, and so no sessions.
     pub(crate) fn methods(self) -> Option<SignInMethods> {
         self.catalog.account.filter(|account| account.login.is_some()).map(|account| account.methods)
+    }
+
+    /// The address as a login, if it names one mailbox and the type of the login's field takes it.
+    pub(crate) fn login_for(self, address: &str) -> Result<String, ApiError> {
+        let login = check_address(address)?;
+        let field = self.catalog.account.and_then(|account| self.catalog.users()?.field(account.login?));
+        if field.is_some_and(|field| field.kind == FieldKind::Scalar(Scalar::Email))
+            && let Err(message) = scalar::coerce(Scalar::Email, None, &Input::String(login.clone()))
+        {
+            return Err(ApiError::new(Code::BadUserInput, message));
+        }
+        Ok(login)
     }
 
     pub(crate) async fn by_id(self, transaction: &mut Transaction, id: GlobalId) -> Result<Option<User>, Error> {

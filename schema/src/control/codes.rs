@@ -32,7 +32,7 @@ impl<'f> Accounts<'f> {
     /// The same with the mail's code. A wrong one is counted before this returns.
     ///
     /// # Errors
-    /// As [`Accounts::sign_in_by_link`]; those of [`check_address`].
+    /// As [`Accounts::sign_in_by_link`]; `BAD_USER_INPUT` unless the address is one mailbox.
     pub fn sign_in_by_code(
         self,
         address: &'f str,
@@ -55,11 +55,20 @@ impl<'f> Accounts<'f> {
         })
     }
 
+    /// The login that a code for this address would sign in. It does not look at any user.
+    ///
+    /// # Errors
+    /// `NOT_FOUND` without the method `CODE`; `BAD_USER_INPUT` unless the address is one mailbox that the login's field
+    /// takes; node errors.
+    pub fn login_for_code(self, address: &'f str) -> BoxFuture<'f, Result<String, TransactionError>> {
+        Box::pin(async move { Ok(self.database.begin_read().await?.login_for_code(address)?) })
+    }
+
     pub(super) async fn request_code(self, address: &str) -> Result<Option<Mail>, TransactionError> {
-        let login = &check_address(address)?;
         self.database
             .transact(self.database.control_options(), |attempt| {
                 Box::pin(async move {
+                    let login = &attempt.login_for_code(address)?;
                     let mails = attempt.sign_in_mails(login)?;
                     attempt.transaction.check_room_for(MetaKind::Credential)?;
                     let account = attempt.account_by_login(login).await?;
@@ -105,6 +114,11 @@ impl Attempt<'_> {
             return Err(ApiError::new(Code::Forbidden, message).into());
         }
         self.prove_address(account).await
+    }
+
+    fn login_for_code(&mut self, address: &str) -> Result<String, ApiError> {
+        self.require_method(SignInMethod::Code)?;
+        self.directory().0.login_for(address)
     }
 
     fn sign_in_mails(&mut self, login: &str) -> Result<SignInMails, TransactionError> {

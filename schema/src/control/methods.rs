@@ -25,14 +25,6 @@ pub struct OwnMethods {
 }
 
 impl<'f> Accounts<'f> {
-    /// Refuses a method that the schema lacks.
-    ///
-    /// # Errors
-    /// `NOT_FOUND`; node errors.
-    pub fn require_method(self, method: SignInMethod) -> BoxFuture<'f, Result<(), TransactionError>> {
-        Box::pin(async move { Ok(self.database.begin_read().await?.require_method(method)?) })
-    }
-
     /// The caller's ways to sign in.
     ///
     /// # Errors

@@ -76,6 +76,26 @@ fn a_code_signs_up_under_the_rules_and_survives_bad_data() {
 }
 
 #[test]
+fn a_mail_goes_only_to_an_address_that_the_login_can_hold() {
+    run(async {
+        for scalar in ["Email", "String"] {
+            let host = Host::open(&ALL_METHODS.replace("Email", scalar)).await;
+            let (_, session) = host.enter(ANN).await;
+            for address in ["jürgen@example.com", "a@exämple.com", "a@b..c", "a@-b.c", "a@b_c.d"] {
+                if scalar == "String" {
+                    host.enter(address).await;
+                    continue;
+                }
+                assert_eq!(code(host.accounts().login_for_code(address).await), Code::BadUserInput);
+                assert_eq!(code(host.accounts().request_mail(address, MailKind::SignIn).await), Code::BadUserInput);
+                assert_eq!(code(host.accounts().request_address(&session, address).await), Code::BadUserInput);
+            }
+            host.enter("o'neil+{x}@xn--exmple-cua.com").await;
+        }
+    });
+}
+
+#[test]
 fn after_ten_wrong_codes_in_a_day_only_links_work() {
     run(async {
         let host = Host::open(ALL_METHODS).await;

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use vivarium_consensus::Consistency;
 use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
-    Entered, LinkedIdentity, Mail, MailKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword, Token, check_address,
+    Entered, LinkedIdentity, Mail, MailKind, Passkey, Secret, SignedIn, SignedUp, StoredPassword, Token,
     normalize_login, wrong_password,
 };
 use vivarium_schema::catalog::SignInMethod;
@@ -187,10 +187,7 @@ impl Accounts<'_> {
         let (email, kind) = match form {
             MailRequest::Verify { email } => (email, MailKind::Verify),
             MailRequest::Reset { email } => (email, MailKind::Reset),
-            MailRequest::SignIn { email } => {
-                self.stored().require_method(SignInMethod::Code).await?;
-                (check_address(&email)?, MailKind::SignIn)
-            }
+            MailRequest::SignIn { email } => (self.stored().login_for_code(&email).await?, MailKind::SignIn),
         };
         self.context.audit("mail.requested", "");
         let database = self.database.clone();
