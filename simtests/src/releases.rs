@@ -52,6 +52,11 @@ pub fn end() {
     *RELEASES.lock().unwrap_or_else(PoisonError::into_inner) = None;
 }
 
+/// Whether the run has releases.
+pub fn are_mixed() -> bool {
+    with(|_| ()).is_some()
+}
+
 /// Gives a machine a release at once. No other node may have heard of it yet.
 pub fn set(machine: NodeId, level: u8) {
     with(|releases| releases.machines.insert(machine, Release { running: level, installed: level }));

@@ -15,7 +15,7 @@ impl<'f> Accounts<'f> {
     /// Issues a token to mail to a new address, whether or not another user has it. `None` after too many.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` or `FORBIDDEN` without a fresh session; `NOT_FOUND` unless the schema verifies logins; 
+    /// `UNAUTHENTICATED` or `FORBIDDEN` without a fresh session; `NOT_FOUND` unless the schema verifies logins;
     /// `BAD_USER_INPUT` unless the address is one mailbox; those of updating the record as its user;
     /// `PRECONDITION_FAILED` during an upgrade.
     pub fn request_address(

@@ -66,7 +66,9 @@ pub fn write(
             if of_accounts.contains(&name) {
                 record.insert(name.to_owned(), value.unwrap_or_default());
             } else if value.is_some() {
-                return Err(io::Error::other(format!("a user got {name} meanwhile, for which the table has no column")));
+                return Err(io::Error::other(format!(
+                    "a user got {name} meanwhile, for which the table has no column"
+                )));
             }
         }
         let columns = columns.get_or_insert_with(|| {

@@ -426,7 +426,10 @@ async fn publish_status(node: Node, published: SharedStatus) {
 }
 
 async fn declare(database: &Database, workload: Workloads) -> Result<(), String> {
-    let sdl = encryption::marked(&workload.schema());
+    let mut sdl = encryption::marked(&workload.schema());
+    if releases::are_mixed() {
+        sdl = sdl.replace(crate::workload::access::METHODS, "");
+    }
     let applied = database.apply_schema(&sdl, ApplyOptions::default()).await;
     applied.map(|_| ()).map_err(|error| format!("the schema is not applied: {error:?}"))
 }
