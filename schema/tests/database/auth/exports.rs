@@ -10,14 +10,14 @@ use vivarium_schema::{Code, Session};
 
 const BOB: &str = "bob@example.com";
 
-async fn export(host: &Host, options: BulkReadOptions) -> Vec<Value> {
+pub async fn export(host: &Host, options: BulkReadOptions) -> Vec<Value> {
     let mut read = Bulk::of(&host.main).read("User", options).await.unwrap();
     let mut lines = Vec::new();
     while read.next(&mut lines).await.unwrap() {}
     String::from_utf8(lines).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-async fn import(host: &Host, records: &[Value], on_conflict: &str) -> BulkWritten {
+pub async fn import(host: &Host, records: &[Value], on_conflict: &str) -> BulkWritten {
     let rows = Vec::from_iter(records.iter().map(|record| json!({ "record": record })));
     let batch = json!({ "collection": "User", "onConflict": on_conflict, "rows": rows });
     Bulk::of(&host.main).write(&serde_json::from_value(batch).unwrap()).await.unwrap()

@@ -6,7 +6,7 @@ mod caller;
 mod cluster;
 mod cost;
 mod databases;
-mod exports;
+pub mod exports;
 pub mod fixture;
 mod jwt;
 mod keys;

@@ -1,14 +1,19 @@
 //! Only who has proved an address, was linked or holds a key has a session.
 //!
 //! Drawn callers use mails, identities and passkeys, old ones too, while admins rename, block, delete and erase users,
-//! time passes and a backup is restored. A model says who gets in, and which sessions and ways in remain.
+//! time passes, a backup is restored and an export is imported. A model says who gets in, which sessions and ways in
+//! remain, and which links to pictures work.
 
+use crate::auth::exports::{export, import};
 use crate::auth::fixture::*;
 use crate::auth::ways::*;
 use crate::fixtures::rng::Rng;
+use crate::fixtures::server::{json, request};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::auth::{Flow, Mail, MailKind, ProvedIdentity, SignedIn, SignedUp};
+use vivarium_schema::bulk::BulkReadOptions;
 use vivarium_schema::control::{ProviderOutcome, Users};
+use vivarium_schema::file::FileAddress;
 use vivarium_schema::{Code, GlobalId, Session, TransactionError};
 use vivarium_storage::runtime::mutation_testing::law_seeds;
 
@@ -53,9 +58,22 @@ struct Letter {
     is_live: bool,
 }
 
+/// The URL of a picture, with a file token of the session that uploaded it.
+struct Link {
+    visit: usize,
+    url: String,
+    token: String,
+    /// The picture was not replaced, and the token has not expired.
+    is_current: bool,
+}
+
 struct World {
     host: Host,
+    schema: String,
     rng: Rng,
+    /// For uploads, so that they shift no other draw.
+    file_rng: Rng,
+    links: Vec<Link>,
     people: Vec<(GlobalId, Person)>,
     visits: Vec<Visit>,
     letters: Vec<Letter>,
@@ -350,13 +368,46 @@ impl World {
             self.void(|_| true);
             self.visits.iter_mut().for_each(|visit| visit.is_fresh = false);
             self.wrong_codes.clear();
+            self.links.iter_mut().for_each(|link| link.is_current = false);
         }
         self.host.travel_to(self.days * DAY + self.minutes * MINUTE);
         self.host.databases.clean_up().await.unwrap();
     }
 
-    async fn restore(&mut self) {
-        self.host = self.host.restored(None).await;
+    async fn upload(&mut self) -> Option<()> {
+        let visit = self.visits.iter().rposition(|visit| visit.is_live)?;
+        let Visit { user, session, .. } = &self.visits[visit];
+        let query = r#"mutation ($id: ID!, $picture: Upload) {
+            updateUser(by: { id: $id }, data: { picture: $picture }) { user { picture { url } } }
+        }"#;
+        // The same file again would keep its URL.
+        let picture = serde_json::json!({ "name": self.links.len().to_string(), "base64": "bWU=" });
+        let upload = request(query, serde_json::json!({ "id": user.to_string(), "picture": picture }));
+        let answer = json(&self.host.main.execute(upload.into(), session).await);
+        let url = answer["data"]["updateUser"]["user"]["picture"]["url"].as_str().unwrap_or_else(|| panic!("{answer}"));
+        let token = self.host.main.file_token(session).await.unwrap().token.expose().to_owned();
+        for link in &mut self.links {
+            link.is_current &= self.visits[link.visit].user != *user;
+        }
+        self.links.push(Link { visit, url: url.to_owned(), token, is_current: true });
+        Some(())
+    }
+
+    async fn export_and_import(&mut self) {
+        let lines = export(&self.host, BulkReadOptions { with_ids: true, ..BulkReadOptions::default() }).await;
+        let copy = Host::in_folder(tempfile::tempdir().unwrap(), 10).await;
+        apply(&copy.main, &self.schema).await;
+        assert_eq!(import(&copy, &lines, "REFUSE").await.created, self.people.len() as u64);
+        assert_eq!(export(&copy, BulkReadOptions { with_ids: true, ..BulkReadOptions::default() }).await, lines);
+        for (_, person) in &mut self.people {
+            person.has_password = false;
+            person.passkeys.clear();
+        }
+        self.move_to(copy);
+    }
+
+    fn move_to(&mut self, copy: Host) {
+        self.host = copy;
         self.host.travel_to(self.days * DAY + self.minutes * MINUTE);
         self.void(|_| true);
         self.visits.iter_mut().for_each(|visit| visit.is_live = false);
@@ -385,6 +436,13 @@ impl World {
     }
 
     async fn check(&mut self) {
+        for Link { visit, url, token, is_current } in self.links.iter().rev().take(2) {
+            let mut is_served = false;
+            if let Some(session) = self.host.main.open_file_token(token).await.unwrap() {
+                is_served = self.host.main.download(&session, FileAddress::of_url(url).unwrap(), None).await.is_ok();
+            }
+            assert_eq!(is_served, *is_current && self.visits[*visit].is_live, "{url}");
+        }
         for at in self.visits.len().saturating_sub(6)..self.visits.len() {
             let Visit { user, session, is_live, .. } = &self.visits[at];
             let (user, refusal) = (*user, (!is_live).then_some(Code::Unauthenticated));
@@ -402,9 +460,13 @@ fn only_who_has_proved_an_address_was_linked_or_holds_a_key_has_a_session() {
         println!("seed {seed}");
         run(async {
             let login = if seed.is_multiple_of(2) { "Email! @encrypted @unique" } else { "Email! @unique" };
+            let schema = ALL_METHODS.replace("Email! @unique", login).replace("name: String", "picture: File");
             let mut world = World {
-                host: Host::open(&ALL_METHODS.replace("Email! @unique", login)).await,
+                host: Host::open(&schema).await,
+                schema,
                 rng: Rng::new(seed),
+                file_rng: Rng::new(!seed),
+                links: Vec::new(),
                 people: Vec::new(),
                 visits: Vec::new(),
                 letters: Vec::new(),
@@ -415,7 +477,13 @@ fn only_who_has_proved_an_address_was_linked_or_holds_a_key_has_a_session() {
             };
             for step in 0..STEPS {
                 if step == STEPS * 3 / 4 {
-                    world.restore().await;
+                    let copy = world.host.restored(None).await;
+                    world.move_to(copy);
+                } else if step == STEPS * 7 / 8 {
+                    world.export_and_import().await;
+                }
+                if world.file_rng.percent(10) {
+                    world.upload().await;
                 }
                 world.step().await;
                 world.check().await;

@@ -8,6 +8,7 @@ use crate::harness::{Server, TestDir, files};
 use crate::instance::{Invocation, cli};
 use serde_json::{Value, json};
 use vivarium_backup::Decoder;
+use vivarium_schema::hex;
 use vivarium_simtests::rng::Rng;
 use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 
@@ -15,7 +16,8 @@ const SCHEMA: &str = r#"
 type Mutation { misuse(how: String!, ssn: String!): Boolean @function(role: "public") }
 enum Diagnosis { NONE HEPATITIS }
 type Place { city: String street: String }
-type Patient @collection @history { id: ID! text: String @index pad: String scan: File }
+type Patient @collection @history @account(login: "login", verified: "verifiedAt", methods: [PROVIDER]) {
+  id: ID! text: String @index pad: String scan: File login: String @unique verifiedAt: DateTime }
 type Visit @collection @history { id: ID! text: String pad: String owner: Patient! @relation(onDelete: CASCADE) faith: String
   scan: File }
 type Note @collection { id: ID! text: String pad: String owner: Visit! @relation(onDelete: CASCADE) place: Place scan: File }
@@ -55,6 +57,8 @@ const PATIENTS: usize = 4;
 /// A column with a text of `PAD_BYTES` does not fit this cache, so it goes to a file with the columns beside it.
 const CACHE_BYTES: usize = 32 << 10;
 const PAD_BYTES: usize = 6 << 10;
+/// Those of the canaries in files and identities.
+const FILE_LETTERS: &[u8] = b"LMNPRSTYlmnprsty23456789";
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -94,11 +98,13 @@ enum Kind {
     Encrypted,
     /// In a field that the history removes.
     Removed,
+    /// The digest of a user's identity at a provider.
+    Identity,
 }
 
 struct History {
     rng: Rng,
-    /// For the bytes of files, so that they shift no other draw.
+    /// For the bytes of files and for identities, so that they shift no other draw.
     file_rng: Rng,
     dir: TestDir,
     server: Option<Server>,
@@ -136,6 +142,7 @@ fn erasure_law_kills_its_planted_bugs() {
         "slow-log-keeps-encrypted-enums",
         "purge-misses-embedded-fields",
         "replaced-file-outlives-erasure",
+        "identity-outlives-erasure",
     ] {
         assert_killed(bug, "laws::erased::what_must_be_gone_is_in_no_file_no_new_backup_and_no_log");
     }
@@ -234,10 +241,27 @@ impl History {
             data += &field.replace("TEXT", &format!("{:?}", self.canary(Some(record), Kind::Removed)));
         }
         let payload = format!("made: {} {{ id }}", collection.to_lowercase());
-        let create = format!("mutation {{ done: create{collection}(data: {{ {data} }}) {{ {payload} }} }}");
+        let field = match collection {
+            "Patient" => format!("updatePatient(by: {{ login: {:?} }}, data: {{ {data} }})", self.import_user(record)),
+            _ => format!("create{collection}(data: {{ {data} }})"),
+        };
+        let create = format!("mutation {{ done: {field} {{ {payload} }} }}");
         let id = self.data(&create)["done"]["made"]["id"].as_str().unwrap().to_owned();
         self.records.push(Record { collection, id, owner, is_deleted: false, is_erased: false });
         record
+    }
+
+    /// Creates a patient with an identity whose digest begins with a canary, and returns its login.
+    fn import_user(&mut self, record: usize) -> String {
+        let text = unshared_text(&mut self.file_rng, FILE_LETTERS, &self.canaries);
+        let id = format!("{:0<64}", hex(text.as_bytes()));
+        self.canaries.push(Canary { text, record: Some(record), kind: Kind::Identity });
+        let identity = json!({ "id": id, "provider": "sso", "createdAt": "2025-01-01T00:00:00Z" });
+        let login = format!("patient-{record}");
+        let rows = json!([{ "record": { "login": login, "$identities": [identity] } }]);
+        let written = self.server().post("/admin/import", None, &json!({ "collection": "Patient", "rows": rows }));
+        assert_eq!(written.json()["created"], 1, "{}", written.text());
+        login
     }
 
     fn rotate(&mut self) {
@@ -309,6 +333,8 @@ impl History {
             let is_right = match (canary.kind, collection) {
                 _ if record.is_some_and(|record| record.is_erased) => !in_folder && !in_backup,
                 (Kind::Encrypted, _) => !in_folder && !in_backup,
+                // That of a deleted user stays until the next cleanup.
+                (Kind::Identity, _) => (in_folder && in_backup) || record.is_some_and(|record| record.is_deleted),
                 (Kind::Removed, "Note") => !in_backup && (!in_folder || purged.contains("Note")),
                 (Kind::Removed, _) => purged.contains(collection),
                 (Kind::Plain, "Card") => in_backup && compacted.contains("the history of Card"),
@@ -352,7 +378,7 @@ impl History {
         if collection == "Card" {
             return String::new();
         }
-        let text = unshared_text(&mut self.file_rng, b"LMNPRSTYlmnprsty23456789", &self.canaries);
+        let text = unshared_text(&mut self.file_rng, FILE_LETTERS, &self.canaries);
         let kind = if collection == "Chart" { Kind::Encrypted } else { Kind::Plain };
         self.canaries.push(Canary { text: text.clone(), record: Some(record), kind });
         format!("scan: {} ", Sample::text(&text).literal())
