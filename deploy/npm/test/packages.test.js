@@ -60,7 +60,7 @@ test('an empty folder becomes a live page', async t => {
   await page.getByRole('button', { name: 'Sign up', exact: true }).click();
   const mailed = () => /auth\/verify: (\S+)\n/.exec(dev.printed)?.[1];
   await until('the terminal shows a token', () => dev.assertRuns() && mailed());
-  await page.getByLabel('Token').fill(mailed());
+  await page.getByLabel('Token').fill(mailed() ?? assert.fail());
   await page.getByRole('button', { name: 'Sign in', exact: true }).click();
   await page.getByRole('textbox', { name: 'Message' }).waitFor();
   const data = '{ channel: { connect: { name: "general" } }, text: "From the command line" }';
