@@ -3,7 +3,7 @@
 //! Invariant: it covers every read. Beyond its size bounds it over-approximates, which can only cause false conflicts.
 
 use serde::{Deserialize, Serialize};
-use vivarium_storage::key::successor;
+use vivarium_storage::key::{DOCUMENT_KEY_BYTES, successor};
 use vivarium_storage::{Key, KeyRange, Space};
 
 /// Individual keys tracked per space. An import of 10,000 documents in one transaction stays exact.
@@ -21,9 +21,6 @@ const WATCHED_RANGES_MAX: usize = 500;
 const WATCH_BYTES: usize = 512;
 const WATCHED_KEY_BYTES: usize = 56;
 const WATCHED_RANGE_BYTES: usize = 400;
-
-/// The length of a document's key. A longer one is a deletion mark.
-const DOCUMENT_KEY_BYTES: usize = 24;
 
 /// The number of spaces.
 pub(crate) const SPACES: usize = 4;

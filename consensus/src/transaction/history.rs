@@ -213,7 +213,9 @@ impl Transaction {
         {
             let (version, oldest) = (self.version, self.snapshot.oldest_readable(space, key));
             if version < oldest {
-                return Err(Error::NotRetained { version, oldest, space, id: u32::from_be_bytes(*id) });
+                let owner = key::document_owner(key).filter(|_| space == Space::Document);
+                let id = owner.map_or(u32::from_be_bytes(*id), |owner| owner.collection.0);
+                return Err(Error::NotRetained { version, oldest, space, id });
             }
         }
         self.load_tombstones(space, first)

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_storage::cipher::{Fingerprint, Generation, Sealed};
 use vivarium_storage::engine::Bytes;
-use vivarium_storage::key::AfterLostKey;
+use vivarium_storage::key::{AfterLostKey, document_owner};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, Key, MetaKind, Space};
 
@@ -142,8 +142,10 @@ impl Transaction {
         let (mut sealed, mut last) = (Vec::new(), None);
         for (key, value) in self.writes.puts(Space::Document) {
             let keyring = self.keyring_of(key, &mut last)?;
-            let collection = || CollectionId(number_at(key, 4)).owner();
-            let Some(keyring) = keyring.filter(|it| it.stored().sealed.contains(&collection())) else { continue };
+            let Some(keyring) = keyring else { continue };
+            if !document_owner(key).is_some_and(|owner| keyring.stored().sealed.contains(&owner.collection)) {
+                continue;
+            }
             let (generation, document) = (keyring.stored().newest(), Document::trusted(value));
             let bytes = keyring.key(generation)?.seal_document(generation, key, document, &self.node.runtime);
             sealed.push((Space::Document, key.clone(), bytes));

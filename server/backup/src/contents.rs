@@ -12,6 +12,7 @@ use vivarium_schema::auth::KeyInfo;
 use vivarium_schema::counted;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
 use vivarium_storage::engine::{Chunk, Chunks, Position, catalog_key};
+use vivarium_storage::key::{DocumentKind, document_owner};
 use vivarium_storage::{CollectionId, DatabaseId, Space, Version};
 
 /// A backup's summary. Counts come from the data, not from the header.
@@ -177,8 +178,8 @@ impl ContentsBuilder {
             match rows.newest() {
                 Some(Space::Document) => {
                     for (key, _) in rows.cells() {
-                        if let Some(collection) = collection(key).filter(|(_, id)| !id.has_chunks()) {
-                            *self.records.entry(collection).or_default() += 1;
+                        if let Some(owner) = document_owner(key).filter(|owner| owner.kind == DocumentKind::Record) {
+                            *self.records.entry((owner.database, owner.collection)).or_default() += 1;
                         }
                     }
                 }
@@ -265,10 +266,6 @@ fn as_text<S: serde::Serializer>(version: &Version, serializer: S) -> Result<S::
 }
 
 /// The database and collection that a document's key begins with.
-fn collection(key: &[u8]) -> Option<(DatabaseId, CollectionId)> {
-    Some((DatabaseId(number(key, 0)?), CollectionId(number(key, size_of::<u32>())?)))
-}
-
 fn number(key: &[u8], at: usize) -> Option<u32> {
     Some(u32::from_be_bytes(*key.get(at..)?.first_chunk()?))
 }

@@ -120,10 +120,9 @@ impl Snapshot {
 pub(super) struct ChangeRows(Vec<(RowKey, Vec<u8>)>);
 
 impl ChangeRows {
-    /// Records a write in [`Space::Document`]. Chunks, and keys without a document key's length, are ignored.
+    /// Records the write of a record. Keys without a document key's length are ignored.
     pub fn record(&mut self, key: &[u8], old: Option<&Cell>, new: Option<&Cell>) {
-        let parts = key.split_at_checked(8).filter(|(_, id)| id.len() == 16 && !key::is_chunk(key));
-        let Some((collection, id)) = parts else { return };
+        let Some((collection, id)) = key.split_at_checked(8).filter(|(_, id)| id.len() == 16) else { return };
         let kind = match (old, new) {
             (None, None) => return,
             (None, Some(_)) => ChangeKind::Created,

@@ -21,7 +21,7 @@ pub(super) struct CountDeltas(Arc<Vec<(Prefix, i64)>>);
 pub(super) struct BaseCounts(Mutex<BTreeMap<Prefix, i64>>);
 
 impl CountDeltas {
-    /// Accounts for one document write. Keys too short for a document are ignored.
+    /// Accounts for the write of one record. Keys too short for a document are ignored.
     pub fn record(&mut self, key: &[u8], was_there: bool, is_there: bool) {
         let Some(prefix) = key.first_chunk::<8>().filter(|_| was_there != is_there) else { return };
         // A planted bug: deleted documents are still counted.

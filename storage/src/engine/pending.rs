@@ -13,7 +13,7 @@ use super::shards::ReplacedPair;
 use super::snapshot::Snapshot;
 use super::{Apply, META_INTERNAL_END, Mutation, Space, catalog_database};
 use crate::runtime::mutant;
-use crate::{DatabaseId, MetaKind, Result, Version};
+use crate::{DatabaseId, MetaKind, Result, Version, key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -133,6 +133,8 @@ impl<'a> PendingWrites<'a> {
         }
         let new = mutation.value.as_deref().map(|value| Cell::for_write(version, value));
         match space {
+            // Chunks have no change rows and no counts.
+            Space::Document if key::is_chunk(key) => {}
             Space::Document => {
                 self.count_deltas.record(key, old.is_some(), new.is_some());
                 self.change_rows.record(key, old.as_ref(), new.as_ref());

@@ -131,7 +131,7 @@ pub(super) fn key_group(space: Space, key: &[u8]) -> Option<KeyGroup> {
     let (first, second) = numbers(key)?;
     Some(match change_row_collection(space, key) {
         Some(collection) => (Space::Document, first, collection.0),
-        None if space == Space::Document => (space, first, CollectionId(second).owner().0),
+        None if space == Space::Document => (space, first, crate::key::document_owner(key)?.collection.0),
         None => (space, first, second),
     })
 }

@@ -1,7 +1,7 @@
 //! The keys of the chunks of files: documents with the id of their record, in collections that no catalog lists.
 //!
 //! Such a collection's number is `[1][owner: 15 bits][field: 10 bits][chunk: 6 bits]`. So a chunk lies in its record's
-//! shard, and history, erasure and encryption find its [`CollectionId::owner`] without a catalog.
+//! shard, and history, erasure and encryption find its [`document_owner`] without a catalog.
 
 use super::{CollectionId, DatabaseId, FieldId, KeyRange, documents};
 
@@ -16,6 +16,26 @@ const IS_CHUNK: u32 = 1 << 31;
 const OWNER_SHIFT: u32 = 16;
 const FIELD_SHIFT: u32 = 6;
 const LAST_CHUNK: u32 = (1 << FIELD_SHIFT) - 1;
+
+/// What a document holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DocumentKind {
+    /// The fields of a record.
+    Record,
+    /// Bytes of one of its files.
+    Chunk,
+}
+
+/// The collection of the record that a document belongs to. The key ends with that record's id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DocumentOwner {
+    /// Whether the document is the record itself.
+    pub kind: DocumentKind,
+    /// The record's database.
+    pub database: DatabaseId,
+    /// Its collection, as the catalog lists it.
+    pub collection: CollectionId,
+}
 
 impl CollectionId {
     /// The collection that has chunk `number` of each file in a field of this one.
@@ -45,7 +65,20 @@ pub fn chunks(database: DatabaseId, first: CollectionId) -> KeyRange {
     KeyRange { start: documents(database, first).start, end: documents(database, last).end }
 }
 
-/// Whether a key of [`crate::Space::Document`] is that of a chunk.
+/// Whether a key of [`crate::Space::Document`] is that of a record or of a chunk, and whose it is. The start of a range
+/// will do; `None` if it is too short to name a collection.
+///
+/// Whatever reads such keys outside the range of one collection must ask this.
+#[inline]
+pub fn document_owner(key: &[u8]) -> Option<DocumentOwner> {
+    let &[a, b, c, d, e, f, g, h, ..] = key else { return None };
+    let stored = CollectionId(u32::from_be_bytes([e, f, g, h]));
+    let kind = if stored.has_chunks() { DocumentKind::Chunk } else { DocumentKind::Record };
+    Some(DocumentOwner { kind, database: DatabaseId(u32::from_be_bytes([a, b, c, d])), collection: stored.owner() })
+}
+
+/// Whether [`document_owner`] finds a chunk.
+#[inline]
 pub fn is_chunk(key: &[u8]) -> bool {
-    key.get(size_of::<DatabaseId>()).is_some_and(|first| u32::from_be_bytes([*first, 0, 0, 0]) & IS_CHUNK != 0)
+    matches!(document_owner(key), Some(DocumentOwner { kind: DocumentKind::Chunk, .. }))
 }

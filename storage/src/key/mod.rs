@@ -14,13 +14,16 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
 
-pub use chunk::{CHUNK_BYTES, FILE_COLLECTION_MAX, FILE_FIELD_MAX, chunks, is_chunk};
+pub use chunk::{CHUNK_BYTES, DocumentKind, DocumentOwner, FILE_COLLECTION_MAX, FILE_FIELD_MAX, chunks, document_owner, is_chunk};
 pub use meta::{AfterLostKey, InBackup, InCopy, InQuota, InReserve, MetaGuards, MetaKind, MetaOwner, Purge};
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
 pub(crate) use tuple::{leading_direction, leading_uuid};
 
 /// The maximum key length (fjall panics past 65,535).
 pub const KEY_BYTES_MAX: usize = 4096;
+
+/// The length of the key of a [`document`].
+pub const DOCUMENT_KEY_BYTES: usize = 24;
 
 /// The bytes of a key. They compare as the values they encode do.
 pub type Key = Box<[u8]>;
@@ -150,7 +153,7 @@ pub enum Direction {
 
 /// The key of a document in [`crate::Space::Document`]: `[database][collection][id]`.
 pub fn document(database: DatabaseId, collection: CollectionId, id: DocumentId) -> Key {
-    let mut key = [0; 24];
+    let mut key = [0; DOCUMENT_KEY_BYTES];
     key[..8].copy_from_slice(&pair(database.0, collection.0));
     key[8..].copy_from_slice(&id.0);
     Box::new(key)

@@ -373,3 +373,20 @@ fn key_costs() {
         println!("{value:?}: {encoding:.1} ns to encode, {decoding:.1} ns to decode, {} bytes", key.len());
     }
 }
+
+#[test]
+fn a_document_key_tells_its_kind_and_its_owner() {
+    let database = DatabaseId(7);
+    for collection in [CollectionId(1), FILE_COLLECTION_MAX] {
+        let owner = |kind| Some(DocumentOwner { kind, database, collection });
+        for (stored, kind) in [
+            (collection, DocumentKind::Record),
+            (collection.of_chunks(FieldId(0), 0), DocumentKind::Chunk),
+            (collection.of_chunks(FILE_FIELD_MAX, 63), DocumentKind::Chunk),
+        ] {
+            assert_eq!(document_owner(&document(database, stored, DocumentId::MIN)), owner(kind));
+            assert_eq!(document_owner(&documents(database, stored).start), owner(kind));
+        }
+    }
+    assert_eq!(document_owner(&[0, 0, 0, 7, 128]), None);
+}

@@ -28,8 +28,6 @@ pub(super) const LEVEL: FeatureLevel = FeatureLevel::EXACT_RESULTS;
 const ROWS_READ_MAX: usize = 50_000;
 /// `[database][collection]` and `[database][index]`.
 const OWNER_BYTES: usize = 8;
-/// `[database][collection][id]`.
-const DOCUMENT_KEY_BYTES: usize = 24;
 /// `[collection][field]`. The key of a sequence's reset is longer.
 const SEQUENCE_BYTES: usize = 6;
 
@@ -64,7 +62,8 @@ pub(super) struct HeldCommit {
 }
 
 impl HeldWrites {
-    /// Separates the transaction's own writes from those of its migrations. `reads` are its own.
+    /// Separates the transaction's own writes from those of its migrations. `reads` are its own, without deletion
+    /// marks.
     pub(crate) async fn of(
         database: &Database,
         transaction: &Transaction,
@@ -151,10 +150,7 @@ impl HeldWrites {
         let mut rows_left = ROWS_READ_MAX;
         for (space, first_new) in [(Space::Document, new_documents), (Space::Index, new_entries)] {
             let (keys, ranges) = reads.in_space(space);
-            // A read of a record's existence has a key that begins with the record's.
-            let length =
-                |key: &Key| if space == Space::Document { key.len().min(DOCUMENT_KEY_BYTES) } else { key.len() };
-            let points = keys.iter().map(|key| &key[..length(key)]).map(|key| (Key::from(key), key::successor(key)));
+            let points = keys.iter().map(|key| (key.clone(), key::successor(key)));
             let ranges = ranges.iter().map(|range| (range.start.clone(), range.end.clone()));
             for (start, end) in BTreeSet::from_iter(points.chain(ranges)) {
                 let range = KeyRange { start, end: end.min(first_new.clone()) };
@@ -261,7 +257,9 @@ async fn refuse_created(
     stored: &mut Transaction,
     change: &BufferedChange,
 ) -> Result<(), SchemaRefusal> {
-    let name = |key: &Key| change.migrated.name(CollectionId(number(key.get(4..)?)?));
+    // An old record may get new chunks.
+    let record = |key: &Key| key::document_owner(key).filter(|owner| owner.kind == key::DocumentKind::Record);
+    let name = |key: &Key| change.migrated.name(record(key)?.collection);
     let keys = Vec::from_iter(transaction.written(Space::Document).into_iter().filter(|key| name(key).is_some()));
     let cells = stored.get_many(Space::Document, &keys).await?;
     let created = keys.iter().zip(cells).find(|(_, cell)| cell.is_none()).and_then(|(key, _)| name(key));
@@ -286,7 +284,7 @@ fn owner(
             }
             collection
         }
-        (Space::Document, Some(collection), _) => CollectionId(collection).owner(),
+        (Space::Document, Some(_), _) => key::document_owner(key).expect("the key has two numbers").collection,
         (Space::Index, Some(index), _) if change.migrated.has_index(IndexId(index)) || change.drops(IndexId(index)) => {
             return Ok(None);
         }

@@ -44,14 +44,10 @@ impl ErasedRecord {
         ErasedRecord::of_document(key.strip_prefix(&[ERASURE_PREFIX])?)
     }
 
+    /// The record that a document is, or is a chunk of.
     pub(super) fn of_document(key: &[u8]) -> Option<ErasedRecord> {
-        let (database, rest) = key.split_first_chunk()?;
-        let (collection, id) = rest.split_first_chunk()?;
-        Some(ErasedRecord {
-            database: DatabaseId(u32::from_be_bytes(*database)),
-            collection: CollectionId(u32::from_be_bytes(*collection)),
-            id: DocumentId(id.try_into().ok()?),
-        })
+        let owner = key::document_owner(key).filter(|_| key.len() == key::DOCUMENT_KEY_BYTES)?;
+        Some(ErasedRecord { database: owner.database, collection: owner.collection, id: DocumentId(*key.last_chunk()?) })
     }
 }
 

@@ -190,9 +190,8 @@ impl Erasures {
         let markers = self.markers();
         let is_erased = |record: Option<ErasedRecord>| record.and_then(|it| self.of(&markers, it)) > Some(written);
         if space == Space::Document {
-            let owner = |record: ErasedRecord| ErasedRecord { collection: record.collection.owner(), ..record };
-            let record = ErasedRecord::of_document(&key);
-            return is_erased(if mutant("replaced-file-outlives-erasure") { record } else { record.map(owner) });
+            let is_missed = mutant("replaced-file-outlives-erasure") && crate::key::is_chunk(&key);
+            return !is_missed && is_erased(ErasedRecord::of_document(&key));
         }
         let Some(index @ &[a, b, c, d, ..]) = key.first_chunk::<8>() else { return false };
         let database = DatabaseId(u32::from_be_bytes([a, b, c, d]));

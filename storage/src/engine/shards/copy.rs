@@ -211,7 +211,7 @@ impl ShardChunk {
         }
         for (key, cell) in cells {
             snapshot.engine.tables.put_prefixed(&mut rewrite.batch, space.newest(), key, &cell.value);
-            if space == Space::Document {
+            if space == Space::Document && !crate::key::is_chunk(key) {
                 rewrite.count_deltas.record(key, false, true);
             }
         }

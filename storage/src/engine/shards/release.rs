@@ -33,7 +33,7 @@ impl Store {
                     None => {
                         rewrite.batch.supersede(table, key.len() + value_bytes);
                         tables.remove(&mut rewrite.batch, table, &key);
-                        if Space::of_newest(table) == Some(Space::Document) {
+                        if Space::of_newest(table) == Some(Space::Document) && !crate::key::is_chunk(&key) {
                             rewrite.count_deltas.record(&key, true, false);
                         }
                     }
