@@ -41,3 +41,4 @@ mod sim;
 mod simulation;
 mod slow_disks;
 mod sql;
+mod unread_responses;

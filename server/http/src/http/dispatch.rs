@@ -24,7 +24,8 @@ impl Endpoint for HttpService {
     async fn call(&self, mut request: Request) -> poem::Result<Response> {
         path_prefix::remove(&self.options().http.path_prefix, &mut request);
         let body = BodyDrain::of(&mut request);
-        let response = response_memory::attach(dispatch(self, &mut request).await).await;
+        let client = request.remote_addr().as_socket_addr().copied();
+        let response = response_memory::attach(dispatch(self, &mut request).await, self.stalls(), client).await;
         // Returns an unread body to the drain.
         drop(request);
         if let Some(body) = body {

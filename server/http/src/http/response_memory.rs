@@ -3,18 +3,25 @@
 //! Invariant: the total size of large query responses is bounded.
 
 use super::response::{self, HttpError};
+use super::stalls::WriteStalls;
 use bytes::Bytes;
+use futures_util::Stream;
 use poem::http::{StatusCode, header};
 use poem::{Body, Response};
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_schema::Code;
 use vivarium_schema::memory::{Limit, MemoryBudget, Reservation};
+use vivarium_storage::runtime::mutant;
 
 /// Smaller responses are not counted: the connection limit bounds their total.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
 /// The same for messages of subscriptions, of which there are many more than connections.
 const COUNTED_MESSAGE_BYTES_MIN: usize = 4 << 10;
+/// What a connection gets of a larger body at once. It may hold that much uncounted, as it may a small response.
+const PIECE_BYTES: usize = COUNTED_BYTES_MIN;
 /// `Retry-After` when the budget is exhausted: a local client reads a response in this time.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -94,17 +101,40 @@ pub fn hold(bytes: impl Into<Bytes>, reservation: Option<SharedReservation>) -> 
 }
 
 /// Attaches the reservation to the body's bytes, so that it is released once the connection has written them.
-pub async fn attach(mut response: Response) -> Response {
-    if let Some(reservation) = response.extensions_mut().remove::<SharedReservation>() {
-        let bytes = response.take_body().into_bytes().await.expect("what is in memory can be read");
-        response.set_body(Body::from(hold(bytes, Some(reservation))));
+pub async fn attach(mut response: Response, stalls: &Arc<WriteStalls>, client: Option<SocketAddr>) -> Response {
+    let Some(reservation) = response.extensions_mut().remove::<SharedReservation>() else { return response };
+    let bytes = response.take_body().into_bytes().await.expect("what is in memory can be read");
+    let bytes = hold(bytes, Some(reservation));
+    if bytes.len() <= PIECE_BYTES || mutant("unread-response-is-not-counted") {
+        response.set_body(bytes);
+    } else {
+        response.headers_mut().insert(header::CONTENT_LENGTH, bytes.len().into());
+        response.set_body(Body::from_bytes_stream(in_pieces(bytes, Arc::clone(stalls), client)));
     }
     response
+}
+
+/// Gives a connection the next piece when it has written the last, and keeps `bytes` until then. For HTTP/1, hyper
+/// would copy them all at once and drop them, and with them their reservation.
+pub fn in_pieces(
+    bytes: Bytes,
+    stalls: Arc<WriteStalls>,
+    client: Option<SocketAddr>,
+) -> impl Stream<Item = io::Result<Bytes>> {
+    let client = client.filter(|_| bytes.len() >= COUNTED_MESSAGE_BYTES_MIN);
+    futures_util::stream::unfold((bytes, 0, stalls), move |(bytes, start, stalls)| async move {
+        if let Some(client) = client.filter(|_| start > 0) {
+            stalls.until_written(client).await;
+        }
+        let end = bytes.len().min(start + PIECE_BYTES);
+        (start < end).then(|| (Ok(bytes.slice(start..end)), (bytes, end, stalls)))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::StreamExt;
 
     #[tokio::test]
     async fn an_answer_holds_memory_until_it_is_written() {
@@ -123,10 +153,14 @@ mod tests {
         let mutation = response_memory.reserve(700 << 10, true).unwrap();
         assert_eq!(taken(), 1400 << 10, "what a mutation did is said");
         drop(mutation);
-        let body = attach(response(first)).await.into_body().into_bytes().await.unwrap();
-        assert_eq!((body.len(), taken()), (700 << 10, 700 << 10));
-        drop(body);
-        assert_eq!(taken(), 0);
+        let stalls = Arc::default();
+        let mut body = Box::pin(attach(response(first), &stalls, None).await.into_body().into_bytes_stream());
+        let mut written = 0;
+        while let Some(piece) = body.next().await {
+            written += piece.unwrap().len();
+            assert_eq!(taken(), 700 << 10);
+        }
+        assert_eq!((written, taken()), (700 << 10, 0));
         assert!(response_memory.reserve(5 << 20, false).unwrap().is_some(), "one alone has its own bound");
     }
 }

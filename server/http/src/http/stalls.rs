@@ -1,7 +1,7 @@
 //! The connections whose clients do not take what is written.
 //!
-//! hyper copies a streamed body of HTTP/1 into a buffer of 400 KiB that no budget counts, however slow the client is. A
-//! body that waits here after each piece leaves only that piece in it.
+//! hyper copies a body of HTTP/1 into a buffer that no budget counts, however slow the client is: 400 KiB of a streamed
+//! one, and all of any other. A body that waits here after each piece leaves only that piece in it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -12,11 +12,12 @@ use super::response_memory;
 use super::service::HttpService;
 use crate::auth::Caller;
 use bytes::Bytes;
+use futures_util::StreamExt;
 use poem::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Body, Request, Response};
-use std::io;
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
+use std::sync::Arc;
 use vivarium_schema::{Code, EndReason, ResumeToken};
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
@@ -66,14 +67,16 @@ pub async fn handle(
         request_id: request_id.to_owned(),
         _slot: slot,
     };
+    let (stalls, client) = (Arc::clone(service.stalls()), stream.client);
     let chunks = futures_util::stream::unfold(Some(stream), |stream| async {
         let mut stream = stream?;
         Some(match stream.next_chunk().await {
-            Continue(chunk) => (io::Result::Ok(chunk), Some(stream)),
-            Break(last) => (Ok(last.into()), None),
+            Continue(chunk) => (chunk, Some(stream)),
+            Break(last) => (Bytes::from(last), None),
         })
     });
-    Ok(respond(format, Body::from_bytes_stream(chunks), request_id))
+    let pieces = chunks.flat_map(move |chunk| response_memory::in_pieces(chunk, Arc::clone(&stalls), client));
+    Ok(respond(format, Body::from_bytes_stream(pieces), request_id))
 }
 
 /// Whether an `EventSource` is reconnecting. It gives up permanently on any status but 200.
@@ -172,7 +175,11 @@ fn single_result(
         format == StreamFormat::EventStream && matches!(status, StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN);
     let mut response = if status == StatusCode::OK || is_event {
         let memory = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
-        respond(format, response_memory::hold(format.last_message(&answer.body), memory).into(), context.request_id)
+        let mut response = respond(format, format.last_message(&answer.body).into(), context.request_id);
+        if let Some(memory) = memory {
+            response.extensions_mut().insert(memory);
+        }
+        response
     } else {
         response::respond(status, ResponseMediaType::Json, one_line("", &answer.body, "\n"), context.request_id)
     };

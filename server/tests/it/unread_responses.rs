@@ -1,0 +1,44 @@
+//! A response counts against the node's memory until its client has read it.
+
+use crate::harness::cluster::until;
+use crate::harness::{Reply, Server, TestDir, request};
+use serde_json::json;
+use std::io::Write;
+use vivarium_storage::runtime::mutation_testing::assert_killed;
+
+const TEXT_BYTES: usize = 400_000;
+/// Together they exceed what the two sockets hold.
+const COPIES: usize = 20;
+
+fn reserved_bytes(server: &Server) -> usize {
+    let metrics = server.get("/metrics", None);
+    let value = metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_memory_bytes{part=\"responses\"} "));
+    value.unwrap().parse().unwrap()
+}
+
+#[test]
+fn a_response_is_counted_until_it_is_read() {
+    let dir = TestDir::new();
+    let server = dir.serve();
+    let create = "mutation ($text: String!) { createNote(data: { number: 1, text: $text }) { __typename } }";
+    server.data(create, json!({ "text": "x".repeat(TEXT_BYTES) }));
+    let copies = String::from_iter((0..COPIES).map(|nth| format!("t{nth}: text ")));
+    let body = json!({ "query": format!("{{ note(by: {{ number: 1 }}) {{ {copies} }} }}") }).to_string();
+    for accepted in ["application/json", "application/x-ndjson"] {
+        let headers = [("content-type", "application/json"), ("accept", accepted)];
+        let mut stream = server.connect();
+        stream.write_all(&request("POST", "/graphql", &headers, body.as_bytes())).unwrap();
+        stream.peek(&mut [0]).unwrap();
+        assert!(reserved_bytes(&server) > COPIES * TEXT_BYTES, "{accepted}");
+        let reply = Reply::read(stream).unwrap();
+        assert_eq!(reply.header("content-length"), Some(reply.body.len().to_string().as_str()));
+        assert!(reply.body.len() > COPIES * TEXT_BYTES && reply.body.trim_ascii_end().ends_with(b"}"));
+        until("the memory is free", || (reserved_bytes(&server) == 0).then_some(()));
+    }
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bug_of_responses_is_detected() {
+    assert_killed("unread-response-is-not-counted", "unread_responses::a_response_is_counted_until_it_is_read");
+}
