@@ -40,6 +40,8 @@ pub struct Limits {
     pub answer_bytes_max: usize,
     /// Bytes of the files of one mutation.
     pub file_bytes_max: usize,
+    /// The pace at which a server admits uploads while other writes arrive; 0 for none.
+    pub upload_bytes_per_second: u64,
     /// Records and index entries that an operation reads.
     pub rows_read_max: u64,
     /// Bytes of read data that an operation holds in memory.
@@ -127,6 +129,8 @@ impl Default for Limits {
             plans_max: 1_000,
             answer_bytes_max: 64 << 20,
             file_bytes_max: crate::file::FILE_BYTES_MAX,
+            // A mebibyte holds other writes up for about 10 ms, which in each second is the hundredth that a p99 ignores.
+            upload_bytes_per_second: 1 << 20,
             // Ten million records, plus the index entries that lead to them.
             rows_read_max: 30_000_000,
             // A million records of half a kilobyte.

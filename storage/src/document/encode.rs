@@ -37,7 +37,11 @@ pub(super) fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()>
         }
         Value::Decimal(decimal) => push_decimal(*decimal, out),
         Value::String(text) => push_long(TAG_STRING, text.as_bytes(), out)?,
-        Value::Bytes(bytes) => push_long(TAG_BYTES, bytes, out)?,
+        Value::Bytes(bytes) => {
+            // With room for the checksum, which would otherwise move the whole chunk of a file once more.
+            out.reserve(1 + bytes.len().min(DOCUMENT_BYTES_MAX) + CHECKSUM_BYTES);
+            push_long(TAG_BYTES, bytes, out)?;
+        }
         Value::DateTime(micros) => push_tagged(TAG_DATE_TIME, &micros.to_le_bytes(), out),
         Value::Date(days) => push_tagged(TAG_DATE, &days.to_le_bytes(), out),
         Value::Duration(micros) => push_tagged(TAG_DURATION, &micros.to_le_bytes(), out),

@@ -60,7 +60,7 @@ pub use shards::{
     ShardChunk, ShardReader, ShardRefusal, ShardSet,
 };
 pub use snapshot::{ScanRows, Snapshot};
-pub use store::{Compaction, Shrunk, Store, StoreMemory};
+pub use store::{CommitCounts, Compaction, Shrunk, Store, StoreMemory};
 pub use verify::{TableVerification, Verification};
 
 /// The first caller key of [`Space::Meta`]; lower keys are internal to the store.

@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 use std::fmt;
 
-pub use chunk::{CHUNK_BYTES, DocumentKind, DocumentOwner, FILE_COLLECTION_MAX, FILE_FIELD_MAX, chunks, document_owner, is_chunk};
+pub use chunk::{
+    CHUNK_BYTES, DocumentKind, DocumentOwner, FILE_COLLECTION_MAX, FILE_FIELD_MAX, chunks, document_owner, is_chunk,
+};
 pub use meta::{AfterLostKey, InBackup, InCopy, InQuota, InReserve, MetaGuards, MetaKind, MetaOwner, Purge};
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
 pub(crate) use tuple::{leading_direction, leading_uuid};

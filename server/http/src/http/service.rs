@@ -3,6 +3,7 @@
 use super::admission::Admission;
 use super::connection::TimeoutExemptions;
 use super::cors::Cors;
+use super::files::pace::UploadQueue;
 use super::handlers::Handlers;
 use super::occupancy::Occupancy;
 use super::persisted::PersistedQueries;
@@ -88,6 +89,7 @@ struct Inner {
     options: ServiceOptions,
     request_ids: RequestIds,
     admission: Admission,
+    upload_queue: UploadQueue,
     response_memory: ResponseMemory,
     exemptions: Arc<TimeoutExemptions>,
     stalls: Arc<WriteStalls>,
@@ -123,6 +125,7 @@ impl HttpService {
             metrics,
             request_ids: RequestIds::new(process),
             admission: Admission::new(&options.http, limits).with_memory(memory.clone(), query_bytes),
+            upload_queue: UploadQueue::default(),
             response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX), &memory),
             exemptions: Arc::default(),
             stalls: Arc::default(),
@@ -246,6 +249,9 @@ impl HttpService {
     }
     pub(super) fn admission(&self) -> &Admission {
         &self.inner.admission
+    }
+    pub(super) fn upload_queue(&self) -> &UploadQueue {
+        &self.inner.upload_queue
     }
     pub(super) fn response_memory(&self) -> &ResponseMemory {
         &self.inner.response_memory

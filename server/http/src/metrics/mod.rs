@@ -33,6 +33,8 @@ use vivarium_schema::{Code, Databases};
 /// From 50 µs, doubling, to about 26 s: beyond the longest operation that is allowed by default.
 const DURATION_SECONDS_FIRST: f64 = 50e-6;
 const DURATION_BUCKETS: u16 = 20;
+/// An upload waits for 10 s at most, so those beyond the last have not had their turn.
+const UPLOAD_WAIT_SECONDS: [f64; 5] = [0.125, 0.5, 2.0, 5.0, 10.0];
 
 /// Everything that is counted.
 pub struct Metrics {
@@ -105,6 +107,7 @@ impl SqlMetrics {
 pub struct Counters {
     queries: Histogram,
     mutations: Histogram,
+    upload_waits: Histogram,
     errors: Family<ErrorLabels, Counter>,
 }
 
@@ -188,7 +191,9 @@ impl Default for Metrics {
         // Separate statements: the guard from `get_or_create` holds the family's lock until the statement ends.
         let queries = durations.get_or_create_owned(&OperationLabels { operation: "query" });
         let mutations = durations.get_or_create_owned(&OperationLabels { operation: "mutation" });
-        let requests = Counters { queries, mutations, errors: Family::default() };
+        let upload_waits = Histogram::new(UPLOAD_WAIT_SECONDS);
+        registry.register("upload_wait_seconds", "Waits of uploads beside other writes", upload_waits.clone());
+        let requests = Counters { queries, mutations, upload_waits, errors: Family::default() };
         registry.register("request_duration_seconds", "Time to execute operations, by kind", durations);
         registry.register("request_errors", "Errors in responses, by code", requests.errors.clone());
 
@@ -269,6 +274,11 @@ impl Counters {
         let histogram = if mutation { &self.mutations } else { &self.queries };
         histogram.observe(elapsed.as_secs_f64());
         self.failed(errors);
+    }
+
+    /// Counts an upload that has waited for its turn.
+    pub fn upload_waited(&self, elapsed: Duration) {
+        self.upload_waits.observe(elapsed.as_secs_f64());
     }
 
     /// Counts the errors of a response.

@@ -1,7 +1,7 @@
 //! Sample files, multipart requests, and a collection that holds files.
 
 use crate::app::{data, query};
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, TestDir};
 use crate::instance::{Instance, Invocation};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -94,6 +94,13 @@ pub fn docs() -> Instance {
     let instance = Instance::open();
     instance.declare("main", DOCS);
     instance
+}
+
+/// The same with a configuration file.
+pub fn with_limits(config: &str) -> (Server, TestDir) {
+    let dir = TestDir::new();
+    let (schema, config) = (dir.write("schema.graphql", DOCS), dir.write("vivarium.toml", config));
+    (Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--config", &config]), dir)
 }
 
 /// Applies a schema, whatever it loses.

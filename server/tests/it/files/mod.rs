@@ -4,6 +4,7 @@ mod downloads;
 mod fixture;
 mod functions;
 mod lifecycle;
+mod pace;
 mod s3;
 mod surfaces;
 mod uploads;

@@ -25,12 +25,6 @@ fn count(server: &Server) -> Value {
     server.data("{ docs { totalCount } }", json!({}))["docs"]["totalCount"].take()
 }
 
-fn with_limits(config: &str) -> (Server, TestDir) {
-    let dir = TestDir::new();
-    let (schema, config) = (dir.write("schema.graphql", DOCS), dir.write("vivarium.toml", config));
-    (Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--config", &config]), dir)
-}
-
 /// A form that creates a `Doc` for each file.
 fn many(files: &[Sample]) -> Vec<u8> {
     let rows = Value::from_iter((0..files.len()).map(|at| json!({ "name": format!("n{at}"), "file": null })));

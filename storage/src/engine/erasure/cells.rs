@@ -47,7 +47,11 @@ impl ErasedRecord {
     /// The record that a document is, or is a chunk of.
     pub(super) fn of_document(key: &[u8]) -> Option<ErasedRecord> {
         let owner = key::document_owner(key).filter(|_| key.len() == key::DOCUMENT_KEY_BYTES)?;
-        Some(ErasedRecord { database: owner.database, collection: owner.collection, id: DocumentId(*key.last_chunk()?) })
+        Some(ErasedRecord {
+            database: owner.database,
+            collection: owner.collection,
+            id: DocumentId(*key.last_chunk()?),
+        })
     }
 }
 

@@ -1,9 +1,11 @@
 //! The store's write path: applies committed entries, publishes snapshots and tracks the exact log position.
 
+mod commit_counts;
 mod compactor;
 mod memory;
 mod upkeep;
 
+pub use commit_counts::CommitCounts;
 pub use memory::StoreMemory;
 pub use upkeep::{Compaction, Shrunk};
 
@@ -25,6 +27,7 @@ use super::{Apply, CATALOG, Position, Space, StoreOptions, StoreUsage, catalog_d
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
 use crate::runtime::mutant;
 use crate::{DatabaseId, DiskActivity, Error, Result, Version};
+use commit_counts::CommitCounters;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -47,6 +50,7 @@ struct Inner {
     published: Mutex<Arc<Snapshot>>,
     size: Mutex<Size>,
     written_rows: AtomicU64,
+    commits: CommitCounters,
     upkeep: Upkeep,
 }
 
@@ -120,6 +124,7 @@ impl Store {
             published: Mutex::new(Arc::new(snapshot)),
             size: Mutex::new(size),
             written_rows: AtomicU64::new(0),
+            commits: CommitCounters::default(),
             upkeep: Upkeep::default(),
         });
         let store = Store { thread: None, inner };
@@ -183,6 +188,7 @@ impl Store {
         let mut pending = PendingWrites::new(before, entries);
         for entry in entries {
             pending.add(entry.mutations, entry.position.version)?;
+            self.inner.commits.add(entry.mutations);
         }
         let newest = pending.finish(position.version);
         let PendingWrites { mut batch, count_deltas, catalogs, retained, erasures, format, replaced_pairs, .. } =
@@ -319,6 +325,10 @@ impl Store {
             cache_hits: engine.caches.documents.hits(),
             cache_misses: engine.caches.documents.misses(),
         }
+    }
+    /// What has been applied since opening.
+    pub fn commit_counts(&self) -> CommitCounts {
+        self.inner.commits.get()
     }
     /// Resolves when the last handle and the last snapshot are dropped, and nothing uses the store's files any
     /// more. Does not keep the store open itself.

@@ -2,6 +2,7 @@
 
 pub(super) mod download;
 mod file_map;
+pub(super) mod pace;
 mod pieces;
 mod range;
 pub(super) mod token;

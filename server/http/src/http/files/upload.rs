@@ -3,6 +3,7 @@
 //! Invariant: the operation runs only after the last byte has arrived, so a broken upload writes nothing.
 
 use super::file_map::FileMap;
+use super::pace;
 use crate::auth::Caller;
 use crate::http::admission::busy;
 use crate::http::body::{self, BodyError};
@@ -40,6 +41,8 @@ struct Parts {
     multipart: Multipart<'static>,
     /// When the next bytes must have arrived. Those before them have moved it.
     deadline: Instant,
+    /// The most that the remaining parts can have, for which memory is claimed.
+    bytes_left: usize,
 }
 
 /// Whether a request is a POST with a multipart body.
@@ -73,7 +76,8 @@ pub async fn handle(
 
     let limit = Constraints::new().size_limit(SizeLimit::new().whole_stream(expected as u64));
     let multipart = Multipart::with_constraints(request.take_body().into_bytes_stream(), boundary, limit);
-    let mut parts = Parts { multipart, deadline: Instant::now() + service.options().http.arrival_max() };
+    let mut parts =
+        Parts { multipart, deadline: Instant::now() + service.options().http.arrival_max(), bytes_left: expected };
     let text = parts.text("operations", text_bytes_max).await?;
     let mut operation = graphql::prepare(context, caller, request, Operation::from_body(&text)?)?;
     // Its variables are parsed from here on.
@@ -93,7 +97,9 @@ pub async fn handle(
 
     let files = parts.files(&mut map, file_bytes_max).await?;
     drop(parts);
-    claim.set(files.iter().map(|file| file.bytes().len()).sum::<usize>() * WEIGHT + text.len() * body::WEIGHT);
+    let file_bytes: usize = files.iter().map(|file| file.bytes().len()).sum();
+    claim.set(file_bytes * WEIGHT + text.len() * body::WEIGHT);
+    pace::wait(service, database, file_bytes, allowance.timeout).await;
     operation.variables = Some(map.variables());
     operation.uploads = Uploads::new(files, Some(claim));
     execution::execute_boxed(context, caller, operation, None).await
@@ -141,7 +147,7 @@ impl Parts {
         let misplaced =
             || HttpError::bad_request("A multipart request has the parts operations and map, and then its files.");
         let part = self.next().await?.filter(|part| part.name() == Some(name)).ok_or_else(misplaced)?;
-        self.bytes(part, bytes_max).await?.ok_or_else(|| body_refusal(BodyError::TooLarge, bytes_max))
+        self.bytes(part, Vec::new(), bytes_max).await?.ok_or_else(|| body_refusal(BodyError::TooLarge, bytes_max))
     }
 
     /// The remaining parts, which must be the files of the map.
@@ -158,7 +164,9 @@ impl Parts {
             let file_name = part.file_name().unwrap_or_default().replace("%22", "\"");
             let media_type = part.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
             let media_type = String::from_utf8_lossy(media_type).into_owned();
-            let bytes = self.bytes(part, left).await?.ok_or_else(|| too_large(bytes_max))?;
+            // Growing would copy the file again and again.
+            let buffer = Vec::with_capacity(left.min(self.bytes_left));
+            let bytes = self.bytes(part, buffer, left).await?.ok_or_else(|| too_large(bytes_max))?;
             left -= bytes.len();
             let content =
                 tokio::task::spawn_blocking(|| Content::new(bytes)).await.map_err(|_| HttpError::stopping())?;
@@ -181,9 +189,13 @@ impl Parts {
         arrival(self.deadline, self.multipart.next_field()).await
     }
 
-    /// The content of a part; `None` if it has more than `bytes_max`.
-    async fn bytes(&mut self, mut part: Field<'static>, bytes_max: usize) -> Result<Option<Vec<u8>>, HttpError> {
-        let mut bytes = Vec::new();
+    /// Fills the empty `bytes` with the content of a part; `None` if that has more than `bytes_max`.
+    async fn bytes(
+        &mut self,
+        mut part: Field<'static>,
+        mut bytes: Vec<u8>,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<u8>>, HttpError> {
         while let Some(piece) = arrival(self.deadline, part.chunk()).await? {
             if bytes.len() + piece.len() > bytes_max {
                 return Ok(None);
@@ -192,6 +204,7 @@ impl Parts {
             self.deadline += Duration::from_secs_f64(piece.len() as f64 / BYTES_PER_SECOND_MIN as f64);
         }
         bytes.shrink_to_fit();
+        self.bytes_left = self.bytes_left.saturating_sub(bytes.len());
         Ok(Some(bytes))
     }
 }

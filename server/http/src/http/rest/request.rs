@@ -6,6 +6,8 @@ use crate::http::body::{self, BodyError};
 use crate::http::context::RequestContext;
 use crate::http::credential::percent_decode;
 use crate::http::encoding::Encoding;
+use crate::http::execution::Allowance;
+use crate::http::files::pace;
 use crate::http::graphql::{body_refusal, idempotency_key, is_get, prefer_staleness, prefer_version, require_json};
 use crate::http::response::HttpError;
 use bytes::Bytes;
@@ -170,8 +172,14 @@ pub async fn read_body(
         }
         error => body_refusal(error, bytes_max),
     })?;
-    if is_large && body.len() - base64_bytes(&body) > bytes_max {
-        return Err(body_refusal(BodyError::TooLarge, bytes_max));
+    if is_large {
+        let encoded_bytes = base64_bytes(&body);
+        if body.len() - encoded_bytes > bytes_max {
+            return Err(body_refusal(BodyError::TooLarge, bytes_max));
+        }
+        let database = context.service.database(caller)?;
+        let timeout = Allowance::left(context, caller, database).timeout;
+        pace::wait(context.service, database, encoded_bytes / 4 * 3, timeout).await;
     }
     if request.method() == Method::DELETE && !body.is_empty() {
         return Err(HttpError::bad_request("DELETE takes no body. Filters go into the query string."));
