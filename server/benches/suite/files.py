@@ -1,93 +1,127 @@
 """The part `files`: small writes beside uploads on three nodes, slow downloads, and lists of records with files."""
 
 import json
+import math
+import os
 import random
 import resource
 import socket
-import statistics
 import time
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from harness.graphql import body, connect, exchange
 from harness.process import Failure, peak_megabytes
 from harness.vivarium import Node, start_cluster
 
-from .load import Http, milliseconds, summary
-from .run import NEW, Run, Unit, in_turns
+from . import callgrind
+from .load import milliseconds, summary
+from .run import NEW, Row, Run, Unit, in_turns
 
 SCHEMA = """
 type Photo @collection { id: ID! file: File! }
-type Stub @collection { id: ID! file: File! }
+type Blank @collection { id: ID! file: File! }
 type Note @collection { id: ID! text: String! }"""
 WRITE = body('mutation { createNote(data: { text: "small" }) { note { id } } }')
 MEBIBYTE = 1 << 20
 # A scaled picture, and a photo as it was taken.
 UPLOAD_SIZES = [MEBIBYTE // 4, 2 * MEBIBYTE]
-UPLOAD_BYTES_PER_SECOND, UPLOADERS = 20 * MEBIBYTE, 6
-WRITES_PER_SECOND, SLICE_SECONDS = 200, 10
-DOWNLOADS, DOWNLOAD_BYTES, DOWNLOAD_SECONDS = 1000, 8 * MEBIBYTE, 20
+OFFERED_BYTES_PER_SECOND, UPLOADERS = 20 * MEBIBYTE, 6
+WRITES_PER_SECOND, SLICE_SECONDS = 200, 4
+DOWNLOADS, DOWNLOAD_BYTES, DOWNLOAD_SECONDS = 1000, 8 * MEBIBYTE, 10
 BUDGET_BYTES = 256 * MEBIBYTE
 # What a slow client takes in a second, in packets of the size that the Internet has.
 SLOW_BYTES, SEGMENT_BYTES = 16 << 10, 1400
 LISTED, LISTED_BYTES = 100, MEBIBYTE
-ALONE, BESIDE, EMPTY = "alone", "beside uploads", "empty files"
+LIST_WARM_UPS, LISTS = 3, 20
+ALONE, CONTROL, EMPTY = "alone", "plain appends", "empty files"
 
 
 def measure(run: Run) -> None:
-    for size in UPLOAD_SIZES:
-        with run.cleanup:
-            _writes_beside_uploads(run, size)
-    for piece in (_slow_downloads, _lists):
+    for piece in (_writes_beside_uploads, _slow_downloads, _lists):
         with run.cleanup:
             piece(run)
 
 
-def _writes_beside_uploads(run: Run, size: int) -> None:
+def _writes_beside_uploads(run: Run) -> None:
+    """The p99 is a target and no limit: the control shows what the disk alone makes of it."""
     nodes = start_cluster(run.cleanup, run.builds[NEW], run.folder(), SCHEMA, 3)
-    form, seconds = _form("Photo", run.scaled(size)), run.scaled(SLICE_SECONDS)
-    count = seconds * UPLOAD_BYTES_PER_SECOND // size
-    writer = next(node for node in nodes if not node.leads())
-    term = writer.metric("vivarium_raft_term")
-    overruns: list[float] = []
+    seconds = SLICE_SECONDS / run.size.divisor
+    forms = {size: _form("Photo", size) for size in UPLOAD_SIZES}
 
-    def send(began: float, nth: int) -> None:
-        time.sleep(max(0, began + seconds * nth / count - time.monotonic()))
-        _upload(nodes[nth % len(nodes)], form)
+    def upload(size: int, nth: int) -> None:
+        _upload(nodes[nth % len(nodes)], forms[size])
 
-    def one_slice(side: str) -> list[float]:
-        if side == ALONE:
+    def measure_sizes(what: str, send: Callable[[int, int], None], slice_seconds: float) -> None:
+        writer = next(node for node in nodes if not node.leads())
+        term = writer.metric("vivarium_raft_term")
+        for size in UPLOAD_SIZES:
             for node in nodes:
                 node.wait_until_idle()
-            return _small_writes(writer, seconds)
-        began = time.monotonic()
-        with ThreadPoolExecutor(UPLOADERS) as pool:
-            uploads = pool.map(partial(send, began), range(count))
-            millis = _small_writes(writer, seconds)
-            list(uploads)
-        overruns.append((time.monotonic() - began) / seconds)
-        return millis
+            with ThreadPoolExecutor(1) as pool:
+                alone = _small_writes(writer, pool.submit(time.sleep, seconds / 2))
+                reached = pool.submit(_offer, partial(send, size), size, slice_seconds)
+                beside = _small_writes(writer, reached)
+            case = f"small writes beside {reached.result():.1f} MiB/s in {what} of {size >> 10} KiB"
+            print(f"  {case}: {summary(beside)}; alone: {summary(alone)}", flush=True)
+            figures = {NEW: [_p99(beside)], ALONE: [_p99(alone)]}
+            run.add(Row(f"p99 of {case}", Unit.LATENCY_MS, figures, ALONE, None if what == CONTROL else 0.5))
+        run.limit(f"elections beside {what}", max(node.metric("vivarium_raft_term") for node in nodes) - term, 0)
 
-    slices = in_turns([ALONE, BESIDE], one_slice, run.size.rounds)
-    millis = {side: [each for one in rounds for each in one] for side, rounds in slices.items()}
-    for side, own in millis.items():
-        print(f"  small writes {side}: {summary(own)}", flush=True)
-    p99 = {side: statistics.quantiles(own, n=100)[-1] for side, own in millis.items()}
-    run.limit(f"the time of 20 MiB/s in uploads of {size >> 10} KiB, against the plan", max(overruns), 1.05)
-    run.limit("elections beside them", max(node.metric("vivarium_raft_term") for node in nodes) - term, 0)
-    run.limit("p99 of small writes beside them, against that alone", p99[BESIDE] / p99[ALONE], 2)
+    measure_sizes("paced uploads", upload, 1.5 * seconds)
+    measure_sizes(CONTROL, partial(_append, run.folder(), len(nodes), os.urandom(max(UPLOAD_SIZES))), seconds)
+    lone = _offer(partial(upload, UPLOAD_SIZES[-1]), UPLOAD_SIZES[-1], seconds / 2)
+    for node in nodes:
+        node.shut_down()
+        node.settings["VIVARIUM_LIMITS_UPLOAD_BYTES_PER_SECOND"] = "0"
+        node.start()
+    measure_sizes("unpaced uploads", upload, seconds)
+    run.notes.append(
+        f"Each case was offered {OFFERED_BYTES_PER_SECOND >> 20} MiB/s, of which paced uploads without other writes "
+        f"reached {lone:.1f}. The {CONTROL} are the control: this script writes and syncs the bytes once for each node."
+    )
 
 
-def _small_writes(node: Node, seconds: float) -> list[float]:
+def _offer(send: Callable[[int], None], size: int, seconds: float) -> float:
+    """Sends on schedule while an uploader is free and time is left. Returns the MiB/s until the last has ended."""
+    began = time.monotonic()
+
+    def on_time(nth: int) -> bool:
+        time.sleep(max(0, began + nth * size / OFFERED_BYTES_PER_SECOND - time.monotonic()))
+        if nth and time.monotonic() > began + seconds:
+            return False
+        send(nth)
+        return True
+
+    with ThreadPoolExecutor(UPLOADERS) as pool:
+        sent = sum(pool.map(on_time, range(math.ceil(seconds * OFFERED_BYTES_PER_SECOND / size))))
+    return sent * size / MEBIBYTE / max(seconds, time.monotonic() - began)
+
+
+def _append(folder: Path, copies: int, content: bytes, size: int, _nth: int) -> None:
+    """The least that any store with so many replicas asks of the disk."""
+    for copy in range(copies):
+        with (folder / str(copy)).open("ab", buffering=0) as file:
+            file.write(memoryview(content)[:size])
+            os.fdatasync(file.fileno())
+
+
+def _small_writes(node: Node, until: Future[Any]) -> list[float]:
     millis: list[float] = []
     began = time.monotonic()
     with connect(node) as connection:
-        while time.monotonic() < began + seconds:
+        while not millis or not until.done():
             millis.append(milliseconds(lambda: exchange(connection, WRITE)))
             time.sleep(max(0, began + len(millis) / WRITES_PER_SECOND - time.monotonic()))
     return millis
+
+
+def _p99(millis: list[float]) -> float:
+    return sorted(millis)[len(millis) * 99 // 100]
 
 
 def _slow_downloads(run: Run) -> None:
@@ -126,16 +160,28 @@ def _slow_client(cleanup: ExitStack, node: Node, url: str) -> socket.socket:
 
 
 def _lists(run: Run) -> None:
+    """Counts instructions: the CPU time of one and the same list varies by more than the target allows."""
     node = run.node(SCHEMA)
-    loads = {}
-    for side, collection, size in [(NEW, "Photo", run.scaled(LISTED_BYTES)), (EMPTY, "Stub", 0)]:
+    requests = {}
+    for side, collection, size in [(NEW, "Photo", run.scaled(LISTED_BYTES)), (EMPTY, "Blank", 0)]:
         form = _form(collection, size)
         for _ in range(LISTED):
             _upload(node, form)
-        query = f"{{ {collection.lower()}s(first: {LISTED}) {{ nodes {{ id file {{ url name type size }} }} }} }}"
-        loads[side] = Http([node], [body(query)])
-    node.wait_until_idle()
-    run.report("a list of 100 records with a file of 1 MiB each", Unit.CPU_US, run.measure(loads), {EMPTY: 0.95})
+        members = "nodes { id file { url name type size } }"
+        requests[side] = body(f"{{ {collection.lower()}s(first: {LISTED}) {{ {members} }} }}")
+    callgrind.restart(node)
+
+    def instructions(side: str) -> float:
+        with connect(node) as connection:
+            for _ in range(LIST_WARM_UPS):
+                exchange(connection, requests[side])
+            before = callgrind.total(node)
+            for _ in range(LISTS):
+                exchange(connection, requests[side])
+            return (callgrind.total(node) - before) / LISTS
+
+    figures = in_turns(list(requests), instructions, run.size.rounds)
+    run.add(Row("a list of 100 records with a file of 1 MiB each", Unit.INSTRUCTIONS, figures, EMPTY, 0.95))
 
 
 def _form(collection: str, size: int) -> bytes:

@@ -25,6 +25,7 @@ class Unit(Enum):
     RATE = "per second"
     MEGABYTES = "MB"
     BYTES = "bytes"
+    INSTRUCTIONS = "instructions"
     NDCG = "nDCG@10"
 
     def of(self, spent: Slice) -> float:
