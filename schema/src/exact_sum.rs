@@ -147,12 +147,15 @@ const PLACES: usize = (1074 + 1024) / PLACE_BITS + 4;
 
 /// A sum of doubles as one wide binary number, rounded only when the total is read.
 #[derive(Clone, Debug)]
-pub(super) struct FloatSum {
+pub(crate) struct FloatSum {
     /// Least significant first: limb n has weight 2^(32 n - 1074). Each can absorb 2^31 values without a carry.
     places: Box<[i64; PLACES]>,
 }
 
 impl FloatSum {
+    /// The memory that each allocates.
+    pub(super) const BYTES: usize = size_of::<[i64; PLACES]>();
+
     pub(super) fn new() -> FloatSum {
         FloatSum { places: Box::new([0; PLACES]) }
     }

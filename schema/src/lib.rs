@@ -28,6 +28,7 @@ pub mod query;
 mod record_key;
 pub mod reinstate;
 mod resume_token;
+mod running_sum;
 pub mod s3;
 mod sequence;
 pub mod surrogate;

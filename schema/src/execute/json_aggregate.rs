@@ -6,7 +6,7 @@ use crate::catalog::Scalar;
 use crate::plan::aggregate::{AggregateField, AggregateNode, AggregationField, GroupField, KeyField};
 use crate::plan::tree::Selected;
 use crate::query::AggregateRow;
-use crate::query::read::accumulator::Total;
+use crate::running_sum::Total;
 use crate::{ApiError, Code, scalar};
 use vivarium_storage::Value;
 use vivarium_storage::engine::Quoted;

@@ -33,7 +33,7 @@ pub(super) struct Summary {
 struct Folding<'m> {
     measures: &'m [Measure],
     summaries: Vec<Summary>,
-    /// The texts and single values that they keep.
+    /// The texts, single values and wide sums that they keep.
     bytes: usize,
 }
 

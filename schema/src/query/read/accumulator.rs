@@ -2,12 +2,12 @@
 
 use super::deviation::Moments;
 use crate::catalog::{Aggregation, Scalar};
-use crate::exact_sum::{DecimalSum, FloatSum};
+use crate::exact_sum::FloatSum;
 use crate::query::aggregate::FieldAggregate;
+use crate::running_sum::{Sum, Total, float};
 use crate::scalar::Representation;
 use crate::{ApiError, Code, TransactionError};
 use sha2::{Digest, Sha256};
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use vivarium_storage::key::{self, Direction};
 use vivarium_storage::value::Decimal;
@@ -62,7 +62,8 @@ impl AggregateBudget {
 pub(super) struct Accumulator {
     pub(super) count: u64,
     distinct: Distinct,
-    sum: Sum,
+    /// `None` unless it is wanted.
+    sum: Option<Sum>,
     moments: Option<Box<Moments>>,
     /// The minimum and maximum, in key encoding.
     extremes: Option<(Vec<u8>, Vec<u8>)>,
@@ -82,66 +83,6 @@ enum Distinct {
     },
 }
 
-#[derive(Debug)]
-enum Sum {
-    Unused,
-    Whole(i128),
-    Decimal(Box<DecimalSum>),
-    Float(FloatSum),
-}
-
-/// A sum or an average.
-#[derive(Clone, Debug)]
-pub(crate) enum Total {
-    /// There were no values, or it was not requested.
-    Nothing,
-    Value(Value),
-    /// Has more decimal places than fit a Decimal: the rounded sum, and the exact one.
-    Rounded(Value, Box<DecimalSum>),
-    /// Overflowed its type; this is an approximation.
-    Overflow(Value),
-    /// Overflowed a Decimal: an approximation, and the exact sum.
-    DecimalOverflow(Value, Box<DecimalSum>),
-}
-
-impl Total {
-    /// The value, unless it was rounded or overflowed.
-    pub(super) fn exact(&self) -> Option<ValueRef<'_>> {
-        matches!(self, Total::Nothing | Total::Value(_)).then(|| self.compared())
-    }
-
-    /// The value used for comparisons.
-    pub(crate) fn compared(&self) -> ValueRef<'_> {
-        match self {
-            Total::Nothing => ValueRef::Null,
-            Total::Value(value)
-            | Total::Rounded(value, _)
-            | Total::Overflow(value)
-            | Total::DecimalOverflow(value, _) => value.scalar().expect("totals are numbers"),
-        }
-    }
-
-    /// Compares two totals that are not null.
-    pub(super) fn compare(&self, other: &Total) -> Ordering {
-        match (self, other) {
-            (Total::Rounded(_, one) | Total::DecimalOverflow(_, one), other) => one.compare(&other.digits()),
-            (one, Total::Rounded(_, other) | Total::DecimalOverflow(_, other)) => one.digits().compare(other),
-            (one, other) => one.compared().compare(&other.compared()),
-        }
-    }
-
-    /// The exact value of a decimal sum.
-    fn digits(&self) -> DecimalSum {
-        let mut sum = DecimalSum::new();
-        match self {
-            Total::Rounded(_, digits) | Total::DecimalOverflow(_, digits) => return (**digits).clone(),
-            Total::Value(Value::Decimal(value)) => sum.add(*value),
-            other => unreachable!("{other:?} is no sum of Decimals"),
-        }
-        sum
-    }
-}
-
 impl Accumulator {
     pub(super) fn new(plan: &FieldAggregate, sorted: bool) -> Accumulator {
         let distinct = match (plan.wants.distinct, sorted) {
@@ -149,12 +90,13 @@ impl Accumulator {
             (true, true) => Distinct::Sorted { last: Vec::new(), count: 0 },
             (true, false) => Distinct::Kept { last: Vec::new(), seen: BTreeSet::new() },
         };
-        let sum = match plan.aggregation {
-            _ if !plan.wants.sum => Sum::Unused,
-            Aggregation::Decimal => Sum::Decimal(Box::new(DecimalSum::new())),
+        // Index keys do not keep the type of a number.
+        let sum = plan.wants.sum.then(|| match plan.aggregation {
+            Aggregation::Decimal => Sum::Scaled(0, 0),
             Aggregation::Float => Sum::Float(FloatSum::new()),
+            Aggregation::Duration => Sum::Micros(0),
             _ => Sum::Whole(0),
-        };
+        });
         let is_float = plan.aggregation == Aggregation::Float;
         let moments = plan.wants.deviation.then(if is_float { Moments::binary } else { Moments::decimal });
         Accumulator { count: 0, distinct, sum, moments: moments.map(Box::new), extremes: None }
@@ -232,8 +174,9 @@ impl Accumulator {
     /// Adds a value by its encoding, which is not null.
     pub(super) fn add_encoded(&mut self, mut encoded: &[u8], direction: Direction) -> Result<(), TransactionError> {
         match (&mut self.sum, key::short_number(encoded, direction)) {
-            (Sum::Whole(sum), Some((whole, 0))) => *sum += i128::from(whole),
-            (Sum::Decimal(sum), Some((mantissa, scale))) => sum.add_scaled(mantissa.into(), scale),
+            (Some(sum @ (Sum::Whole(_) | Sum::Scaled(..) | Sum::Mixed(..))), Some((mantissa, scale))) => {
+                sum.add_scaled(mantissa.into(), scale);
+            }
             _ => {
                 let value = key::decode(&mut encoded, direction)?;
                 self.add(&value.scalar().expect("what is added up is a scalar"));
@@ -245,13 +188,8 @@ impl Accumulator {
     /// Adds a value that is not null.
     #[inline]
     pub(super) fn add(&mut self, value: &ValueRef<'_>) {
-        match (&mut self.sum, value) {
-            (Sum::Unused, _) => {}
-            (Sum::Whole(sum), ValueRef::Int(value) | ValueRef::Duration(value)) => *sum += i128::from(*value),
-            (Sum::Decimal(sum), ValueRef::Decimal(value)) => sum.add(*value),
-            (Sum::Decimal(sum), ValueRef::Int(value)) => sum.add(Decimal::from(*value)),
-            (Sum::Float(sum), value) => sum.add(float(value)),
-            (sum, value) => unreachable!("{value:?} is nothing to add to {sum:?}"),
+        if let Some(sum) = &mut self.sum {
+            sum.add(value);
         }
     }
 
@@ -267,16 +205,13 @@ impl Accumulator {
     }
 
     pub(super) fn deviation(&self) -> Total {
-        self.moments.as_ref().and_then(|moments| moments.deviation(self.count)).map_or(Total::Nothing, finite)
+        self.moments.as_ref().and_then(|moments| moments.deviation(self.count)).map_or(Total::Nothing, Total::of_float)
     }
 
     /// Adds `mantissa / 10^scale`, a sum of integers or decimals.
     pub(super) fn add_scaled(&mut self, mantissa: i128, scale: u32) {
-        match (&mut self.sum, scale) {
-            (Sum::Unused, _) => {}
-            (Sum::Whole(sum), 0) => *sum += mantissa,
-            (Sum::Decimal(sum), _) => sum.add_scaled(mantissa, scale),
-            (sum, _) => unreachable!("a number of scale {scale} is nothing to add to {sum:?}"),
+        if let Some(sum) = &mut self.sum {
+            sum.add_scaled(mantissa, scale);
         }
     }
 
@@ -305,65 +240,14 @@ impl Accumulator {
     }
 
     pub(super) fn sum(&self, plan: &FieldAggregate) -> Total {
-        match &self.sum {
-            _ if self.count == 0 => Total::Nothing,
-            Sum::Unused => Total::Nothing,
-            Sum::Whole(sum) => match (i64::try_from(*sum), plan.aggregation) {
-                (Ok(sum), Aggregation::Duration) => Total::Value(Value::Duration(sum)),
-                (Ok(sum), _) => Total::Value(Value::Int(sum)),
-                (Err(_), _) => Total::Overflow(wide(*sum)),
-            },
-            Sum::Decimal(sum) => match sum.total() {
-                Some(total) => Total::Value(typed(Scalar::Decimal, plan.scale, &Value::Decimal(total))),
-                None => match sum.rounded() {
-                    Some(rounded) => Total::Rounded(Value::Decimal(rounded), sum.clone()),
-                    None => Total::DecimalOverflow(Value::Float(sum.double()), sum.clone()),
-                },
-            },
-            Sum::Float(sum) => finite(sum.total()),
+        match self.sum.as_ref().filter(|_| self.count > 0).map_or(Total::Nothing, Sum::total) {
+            Total::Value(Value::Decimal(total)) => Total::Value(Value::Decimal(scaled(total, plan.scale))),
+            total => total,
         }
     }
 
     pub(super) fn average(&self) -> Total {
-        #[allow(clippy::cast_precision_loss, reason = "an average of whole numbers is the nearest double")]
-        match &self.sum {
-            _ if self.count == 0 => Total::Nothing,
-            Sum::Unused => Total::Nothing,
-            Sum::Whole(sum) => Total::Value(Value::Float(*sum as f64 / self.count as f64)),
-            Sum::Decimal(sum) => match sum.average(self.count) {
-                Some(average) => Total::Value(Value::Decimal(average)),
-                None => Total::Overflow(Value::Float(sum.double() / self.count as f64)),
-            },
-            Sum::Float(sum) => finite(sum.total() / self.count as f64),
-        }
-    }
-}
-
-/// Normalizes negative zero, and treats infinity as overflow.
-fn finite(value: f64) -> Total {
-    if value.is_finite() {
-        Total::Value(Value::Float(if value == 0.0 { 0.0 } else { value }))
-    } else {
-        Total::Overflow(Value::Float(if value > 0.0 { f64::MAX } else { f64::MIN }))
-    }
-}
-
-/// An integer beyond `i64` as a value that compares like it.
-fn wide(sum: i128) -> Value {
-    #[allow(clippy::cast_precision_loss, reason = "only compared")]
-    let nearly = sum as f64;
-    Decimal::try_from_i128_with_scale(sum, 0).map_or(Value::Float(nearly), Value::Decimal)
-}
-
-/// A number as a double. Index keys store floats as integers or decimals when these are equal.
-fn float(value: &ValueRef<'_>) -> f64 {
-    match value {
-        ValueRef::Float(value) => *value,
-        #[allow(clippy::cast_precision_loss, reason = "the key of a double is exact")]
-        ValueRef::Int(value) => *value as f64,
-        // The shortest decimal form of a double round-trips.
-        ValueRef::Decimal(value) => value.to_string().parse().expect("the digits of a Decimal are a number"),
-        other => unreachable!("{other:?} is no number"),
+        self.sum.as_ref().filter(|_| self.count > 0).map_or(Total::Nothing, |sum| sum.average(self.count))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The aggregator: assigns records to groups, accumulates them, then filters, sorts and pages the groups.
 
-use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
+use super::accumulator::{Accumulator, AggregateBudget, typed};
 use super::group_nodes::Leaders;
 use crate::TransactionError;
 use crate::catalog::Statistic;
@@ -9,6 +9,7 @@ use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey
 use crate::query::order::ReorderedEnum;
 use crate::query::planner::access_path::Access;
 use crate::query::planner::aggregate::{AggregatePlan, Column};
+use crate::running_sum::Total;
 use crate::view::Record;
 use std::cmp::Ordering;
 use std::collections::HashMap;

@@ -1,6 +1,6 @@
 //! The reader: executes a [`SelectPlan`] through a view, in batches, within a deadline and a memory budget.
 
-pub(crate) mod accumulator;
+mod accumulator;
 mod aggregate;
 pub(crate) mod analysis;
 pub(crate) mod batches;

@@ -107,6 +107,31 @@ fn expressions_read_enums_json_times_and_other_computed_fields() {
     assert_eq!(admin.values("{ customers(where: { lastStatus: { eq: NEW } }) { totalCount } }"), "1");
 }
 
+#[test]
+fn sums_and_averages_of_relatives_are_those_of_aggregate() {
+    let app = App::open(
+        r#"type Lot @collection {
+          id: ID! items: [Item!]! @relation(inverse: "lot")
+          price: Decimal! @computed(expr: "sum(items.price)")
+          weight: Float! @computed(expr: "sum(items.weight)")
+          serial: Float @computed(expr: "avg(items.serial)")
+        }
+        type Item @collection { id: ID! price: Decimal weight: Float serial: BigInt lot: Lot @relation(inverse: "items") }"#,
+    );
+    let admin = app.admin();
+    admin.write(
+        r#"createLot(data: { items: { create: [
+          { price: "0", weight: 1e300, serial: "9223372036854775807" }
+          { price: "1.5", weight: 1, serial: "9223372036854775807" }
+          { price: "0.125", weight: -1e300 }
+          { price: "2" }
+        ] } })"#,
+    );
+    let aggregated = admin.values("{ items { aggregate { price { sum } weight { sum } serial { avg } } } }");
+    assert!(aggregated.starts_with("3.625 1"), "{aggregated}");
+    assert_eq!(admin.values("{ lots { nodes { price weight serial } } }"), aggregated);
+}
+
 /// With so many parents, one pass over the children finds the relatives of all.
 #[test]
 fn the_sums_of_many_parents_are_those_of_each() {
