@@ -70,22 +70,30 @@ impl View<'_> {
         values.into_iter().map(|value| self.checked(derivation, value)).collect()
     }
 
-    /// Gives records their values of those of `fields` that are derived.
-    pub(crate) async fn fill_derived(
+    /// Compiles those of `fields` that are derived.
+    pub(crate) fn derivations(
         &mut self,
         collection: CollectionId,
         fields: &[FieldId],
+    ) -> Result<Vec<Derivation>, TransactionError> {
+        let (catalog, collection) = (self.catalog, self.collection(collection));
+        let mut derivations = Vec::new();
+        for field in collection.derived.iter().filter(|field| fields.contains(&field.id)) {
+            derivations.push(self.compute(|| Derivation::of(catalog, collection, field))??);
+        }
+        Ok(derivations)
+    }
+
+    /// Gives records their values of derived fields.
+    pub(crate) async fn fill_derived(
+        &mut self,
+        derivations: &[Derivation],
         records: &mut [Record],
     ) -> Result<(), TransactionError> {
-        let (catalog, collection) = (self.catalog, self.collection(collection));
-        for field in &collection.derived {
-            if !fields.contains(&field.id) {
-                continue;
-            }
-            let derivation = self.compute(|| Derivation::of(catalog, collection, field))??;
-            let values = self.derive_all(&derivation, records).await?;
+        for derivation in derivations {
+            let values = self.derive_all(derivation, records).await?;
             for (record, value) in records.iter_mut().zip(values) {
-                record.set_field(field.id, value)?;
+                record.set_field(derivation.field.id, value)?;
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use super::ordered_range::OrderedRange;
 use super::selection::AggregateRows;
 use super::{BATCH, Reader};
 use crate::TransactionError;
-use crate::filter::Filter;
+use crate::filter::{Derivation, Filter};
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
@@ -22,6 +22,15 @@ use vivarium_storage::{DocumentId, FieldId, KeyRange};
 const ENTRIES: usize = 5_000;
 /// Maximum entries per read, over all parents.
 const ENTRIES_AT_ONCE: usize = 1_000_000;
+
+/// The records of a pass, and what the aggregators read of them.
+#[derive(Clone, Copy)]
+struct Pass<'p> {
+    access_path: &'p AccessPath,
+    fields: &'p [FieldId],
+    /// Those of the fields that are derived.
+    derivations: &'p [Derivation],
+}
 
 impl Reader<'_> {
     /// Computes aggregates over the same records: once, or for each of `parents`, which may repeat. A search
@@ -64,10 +73,11 @@ impl Reader<'_> {
             let began = self.start_step();
             let fields: Vec<FieldId> =
                 plans.iter().flat_map(|plan| fields_to_read(&plan.keys, &plan.aggregations)).collect();
-            let source = (&first.access_path, fields.as_slice());
+            let derivations = self.view.derivations(first.access_path.collection, &fields)?;
+            let pass = Pass { access_path: &first.access_path, fields: &fields, derivations: &derivations };
             match hits {
-                Some(hits) => Box::pin(self.aggregate_hits(source, hits, &mut aggregators, &mut budget)).await?,
-                None => self.aggregate_records(source, distinct.as_deref(), &mut aggregators, &mut budget).await?,
+                Some(hits) => Box::pin(self.aggregate_hits(pass, hits, &mut aggregators, &mut budget)).await?,
+                None => self.aggregate_records(pass, distinct.as_deref(), &mut aggregators, &mut budget).await?,
             }
             self.record_step(&first.access_path, 0, began);
         }
@@ -227,17 +237,16 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// The records that match a filter. Of `fields`, they have the derived ones, and null in references to hidden records.
+    /// The records that match a filter. Of its fields, they have the derived ones, and null in references to hidden records.
     async fn aggregate_inputs(
         &mut self,
-        access_path: &AccessPath,
-        fields: &[FieldId],
+        Pass { access_path, fields, derivations }: Pass<'_>,
         filter: Option<&Filter>,
         found: Vec<Record>,
     ) -> Result<Vec<Record>, TransactionError> {
         let mut records = self.matching(filter, found).await?;
-        if !self.view.collection(access_path.collection).derived.is_empty() {
-            Box::pin(self.view.fill_derived(access_path.collection, fields, &mut records)).await?;
+        if !derivations.is_empty() {
+            Box::pin(self.view.fill_derived(derivations, &mut records)).await?;
         }
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
         self.view.mask_erased_references(access_path.collection, fields, &mut records)?;
@@ -247,7 +256,7 @@ impl Reader<'_> {
     /// Feeds the hits of each parent to its aggregators.
     async fn aggregate_hits(
         &mut self,
-        (access_path, fields): (&AccessPath, &[FieldId]),
+        pass: Pass<'_>,
         hits: &[Vec<DocumentId>],
         aggregates: &mut [Vec<Aggregator<'_>>],
         budget: &mut AggregateBudget,
@@ -255,8 +264,8 @@ impl Reader<'_> {
         for (parent, hits) in hits.iter().enumerate() {
             for ids in hits.chunks(BATCH) {
                 self.check_deadline()?;
-                let found = self.records(access_path.collection, ids).await?;
-                for record in self.aggregate_inputs(access_path, fields, None, found).await? {
+                let found = self.records(pass.access_path.collection, ids).await?;
+                for record in self.aggregate_inputs(pass, None, found).await? {
                     aggregates.iter_mut().try_for_each(|each| each[parent].record(&record, budget))?;
                 }
                 self.rank_nodes(aggregates).await?;
@@ -268,7 +277,7 @@ impl Reader<'_> {
     /// Feeds the matching records to all aggregators without a covering index.
     async fn aggregate_records(
         &mut self,
-        (access_path, fields): (&AccessPath, &[FieldId]),
+        pass @ Pass { access_path, fields, .. }: Pass<'_>,
         parents: Option<&[DocumentId]>,
         aggregates: &mut [Vec<Aggregator<'_>>],
         budget: &mut AggregateBudget,
@@ -294,7 +303,7 @@ impl Reader<'_> {
                 let mut ids: Vec<DocumentId> = pairs.iter().map(|(id, _)| *id).collect();
                 ids.dedup();
                 let found = self.records(access_path.collection, &ids).await?;
-                let matched = self.aggregate_inputs(access_path, fields, access_path.residual.as_ref(), found).await?;
+                let matched = self.aggregate_inputs(pass, access_path.residual.as_ref(), found).await?;
                 for (id, parent) in pairs {
                     if let Ok(at) = matched.binary_search_by(|record| record.id.cmp(id)) {
                         add(aggregates, *parent, &matched[at], budget)?;
@@ -319,7 +328,7 @@ impl Reader<'_> {
                     return Ok(());
                 }
                 let found = rows.records(&mut self.view).await?;
-                for record in self.aggregate_inputs(access_path, fields, access_path.residual.as_ref(), found).await? {
+                for record in self.aggregate_inputs(pass, access_path.residual.as_ref(), found).await? {
                     add(aggregates, 0, &record, budget)?;
                 }
                 self.rank_nodes(aggregates).await?;
@@ -330,7 +339,7 @@ impl Reader<'_> {
             self.check_deadline()?;
             let found = self.records(access_path.collection, ids).await?;
             for record in
-                self.aggregate_inputs(access_path, fields, access_path.remaining_filter(complete), found).await?
+                self.aggregate_inputs(pass, access_path.remaining_filter(complete), found).await?
             {
                 add(aggregates, 0, &record, budget)?;
             }
