@@ -62,7 +62,7 @@ impl Mutant {
             None => Plan::draw(seed, &options),
         };
         plan.knobs.buggify |= self.buggify || !self.sites.is_empty();
-        plan.sites.clone_from(&self.sites);
+        plan.sites.extend(self.sites.iter().cloned());
         plan
     }
 

@@ -299,7 +299,7 @@ impl Plan {
         if is_free_cluster && rng.chance(1, FILES_ONE_IN) {
             built_in::adopt(plan, &mut rng)
         } else if is_drawn {
-            drawn::adopt(plan)
+            drawn::adopt(plan, options.profile)
         } else {
             plan.knobs.encrypted = plan.draw_encrypted(options.profile);
             let may_have_regions = options.profile == Profile::Swarm && plan.older_level().is_none();

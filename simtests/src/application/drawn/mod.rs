@@ -6,15 +6,17 @@
 mod design;
 
 use super::{Application, ApplicationPlan, Loaded, Source, init};
-use crate::plan::{Operation, Plan};
+use crate::plan::{Operation, Plan, Profile};
 use crate::rng::Rng;
-use design::{Design, Slot};
+use design::{Design, FEATURES, Feature, Slot};
 use vivarium_schema::{Catalog, OperationKind, sdl};
 
 /// The name of a drawn schema in a plan.
 const SCHEMA: &str = "drawn-schema.graphql";
 /// One in this many runs has neither a schema change nor a feature that commits alone, so that it is replayed.
 const REPLAYED_ONE_IN: u64 = 4;
+/// One in this many seeds of the profile `drawn` is kept for columns, which most schemas prevent by some feature.
+const COLUMNAR_ONE_IN: u64 = 4;
 /// The percentages of the features that a collection may get. With few, each has more steps; with many, more meet.
 const DENSITIES: [u64; 3] = [25, 40, 55];
 /// The compiler accepts far more than one in this many drawn schemas.
@@ -28,9 +30,24 @@ struct Drawn {
     next: Option<Design>,
 }
 
+/// Which features the first schema of a run has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    Any,
+    /// Those that read columns, none that prevents them, and any others.
+    Columnar,
+}
+
 /// Replaces the clients of a cluster's plan by the flows of a drawn application. Of its operations, the backups stay.
-pub fn adopt(plan: Plan) -> Plan {
-    let drawn = Drawn::new(&mut Rng::stream(plan.seed, "drawn schema"));
+/// `profile` is the one that was asked for.
+pub fn adopt(mut plan: Plan, profile: Profile) -> Plan {
+    let is_columnar = profile == Profile::Drawn && plan.seed % COLUMNAR_ONE_IN == COLUMNAR_ONE_IN - 1;
+    let choice = if is_columnar { Choice::Columnar } else { Choice::Any };
+    if is_columnar {
+        plan.knobs.buggify = true;
+        plan.sites.extend(FEATURES.iter().flat_map(|feature| feature.column_sites.iter().cloned()));
+    }
+    let drawn = Drawn::new(choice, &mut Rng::stream(plan.seed, "drawn schema"));
     let loaded = drawn.load();
     let mut operations = plan.operations.clone();
     operations.retain(|scheduled| {
@@ -72,14 +89,24 @@ pub fn schema_lines(plan: &ApplicationPlan) -> Vec<String> {
     lines
 }
 
+impl Choice {
+    fn requires(self, feature: &Feature) -> bool {
+        feature.is_always || self == Choice::Columnar && !feature.column_sites.is_empty()
+    }
+
+    fn allows(self, feature: &Feature) -> bool {
+        self == Choice::Any || !feature.prevents_columns
+    }
+}
+
 impl Drawn {
-    fn new(rng: &mut Rng) -> Drawn {
+    fn new(choice: Choice, rng: &mut Rng) -> Drawn {
         let is_replayed = rng.chance(1, REPLAYED_ONE_IN);
         let density = *rng.pick(&DENSITIES);
         let (first, catalog) = accepted(None, &mut || {
             let mut design = Design::default();
             for slot in Slot::all().filter(|slot| !(is_replayed && slot.feature().commits_alone)) {
-                if slot.feature().is_always || rng.chance(density, 100) {
+                if choice.requires(slot.feature()) || choice.allows(slot.feature()) && rng.chance(density, 100) {
                     design.0.insert(slot, rng.next());
                 }
             }
@@ -156,7 +183,7 @@ fn declarations(sdl: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Profile, RunOptions};
+    use crate::plan::RunOptions;
 
     /// A mistake in a feature would otherwise only keep it out of every run.
     #[test]
@@ -182,11 +209,22 @@ mod tests {
     }
 
     #[test]
+    fn some_seeds_can_add_up_relatives_from_columns() {
+        let profile = Profile::Drawn;
+        let options = RunOptions { profile, workload: None, time_s: 10, mutants: vec![], images: 0, black_box: false };
+        let plan = Plan::draw(COLUMNAR_ONE_IN - 1, &options);
+        assert!(plan.knobs.buggify && plan.sites == ["buggify: relatives are found in columns"]);
+        let application = plan.application.unwrap();
+        let sdl = &application.files.iter().find(|file| file.name == SCHEMA).unwrap().text;
+        assert!(sdl.contains("sum(postParts.mass)") && !sdl.contains("@encrypted") && !sdl.contains("@ttl"), "{sdl}");
+    }
+
+    #[test]
     fn a_plan_keeps_its_backups_demands_commits_and_shows_what_its_migration_changes() {
         let profile = Profile::Drawn;
         let options = RunOptions { profile, workload: None, time_s: 10, mutants: vec![], images: 0, black_box: false };
         let has_backups = |seed: &u64| !Plan::draw_with_clients(*seed, &options).operations.is_empty();
-        let is_migrated = |seed: &u64| Drawn::new(&mut Rng::stream(*seed, "drawn schema")).next.is_some();
+        let is_migrated = |seed: &u64| Drawn::new(Choice::Any, &mut Rng::stream(*seed, "drawn schema")).next.is_some();
         let plan = Plan::draw((1..100).filter(has_backups).find(is_migrated).unwrap(), &options);
         assert_eq!(Plan::parse(&plan.print()).unwrap(), plan);
         assert!(!plan.operations.is_empty() && plan.acknowledged_min > 5);
