@@ -91,8 +91,10 @@ impl Import {
         }
         let client = self.server.client()?;
         let mut rejected = 0;
+        let mut rejects_files = Vec::new();
         let mut tell = |summary: &Summary| {
             rejected += summary.rejected;
+            rejects_files.extend(summary.rejects_file.iter().map(|path| path.display().to_string()));
             self.print_summary(summary)
         };
         let dumps = self.files.iter().filter(|file| is_dump(file, &self.read)).count();
@@ -111,10 +113,11 @@ impl Import {
             }
             (false, false) => self.import_files(client, &mut tell)?,
         }
+        let files = rejects_files.join(", ");
         let message = match rejected {
             0 => return Ok(()),
-            1 => "1 line was rejected. The rejects file has the line and the reason.".to_owned(),
-            _ => format!("{rejected} lines were rejected. The rejects files have each line and its reason."),
+            1 => format!("1 line was rejected. The line and the reason are in {files}."),
+            _ => format!("{rejected} lines were rejected. The lines and their reasons are in {files}."),
         };
         Err(CliError::new(Exit::Refused, message))
     }

@@ -154,7 +154,6 @@ impl Linker<'_> {
         let Some(rejects) = &mut self.rejects else {
             return Err(ImportError::Row(problem, self.summary.source.clone(), None));
         };
-        self.summary.rejected += 1;
-        rejects.add(problem, text).map_err(ImportError::Fatal)
+        self.summary.reject(rejects, problem, text).map_err(ImportError::Fatal)
     }
 }

@@ -12,6 +12,7 @@ use super::source::{ImportSource, SourceContent, with_position};
 use crate::terminal::{CliError, Exit};
 use serde::Serialize;
 use std::io::{self, Read};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
@@ -77,6 +78,9 @@ pub struct Summary {
     pub is_known_by_lines: bool,
     /// Rows in the rejects file.
     pub rejected: u64,
+    /// That file, if it has any.
+    #[serde(skip)]
+    pub rejects_file: Option<PathBuf>,
     /// The number of links, for a link table, which has no records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub links: Option<u64>,
@@ -84,6 +88,20 @@ pub struct Summary {
     pub reading: Vec<String>,
     /// How long it took.
     pub seconds: f64,
+}
+
+impl Summary {
+    /// Counts a row as rejected, and adds it to the rejects.
+    ///
+    /// # Errors
+    /// A file that cannot be written.
+    pub fn reject(&mut self, rejects: &mut Rejects, problem: RowProblem, row: &str) -> Result<(), CliError> {
+        self.rejected += 1;
+        if let Rejects::File(path, None) = rejects {
+            self.rejects_file = Some(path.clone());
+        }
+        rejects.add(problem, row)
+    }
 }
 
 /// Receives the summary of each file or table.
@@ -440,8 +458,7 @@ impl Run<'_> {
         let mut files = lock(&self.files);
         let File { summary, rejects, .. } = &mut files[file];
         let Some(rejects) = rejects else { return Err(ImportError::Row(problem, summary.source.clone(), None)) };
-        summary.rejected += 1;
-        rejects.add(problem, text).map_err(ImportError::Fatal)
+        summary.reject(rejects, problem, text).map_err(ImportError::Fatal)
     }
 
     fn fail(&self, failed: ImportError) {

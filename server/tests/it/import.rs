@@ -132,6 +132,7 @@ fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_
     for _ in 0..2 {
         let words = fail(4, &["import", "--url", &server.url, "--keep-going", &notes]);
         assert!(words.contains("4 lines were rejected"), "{words}");
+        assert!(words.contains(&format!("are in {notes}.rejects.jsonl.")), "{words}");
         let rejects = std::fs::read_to_string(test_dir.path("Note.jsonl.rejects.jsonl")).unwrap();
         let mut rejected: Vec<u64> = rejects
             .lines()

@@ -152,7 +152,6 @@ impl Linker<'_> {
             let imported = Imported { records: 0, may_be_more: true };
             return Err(ImportError::Row(problem, self.summary.source.clone(), None).failure(imported));
         };
-        self.summary.rejected += 1;
-        rejects.add(problem, row)
+        self.summary.reject(rejects, problem, row)
     }
 }
