@@ -146,7 +146,7 @@ impl Import {
                     let surveyed = LinkFile::survey((&catalog, table), source, rejects, &self.read);
                     link_files.push(surveyed.map_err(|ended| ended.failure(Imported::default()))?);
                 }
-                (None, None) => return Err(CliError::new(Exit::Usage, unknown_file(&name, &catalog))),
+                (None, None) => return Err(CliError::new(Exit::Usage, self.unknown_file(file, &name, &catalog))),
             }
         }
         let order = in_import_order(&catalog);
@@ -175,6 +175,20 @@ impl Import {
             tell(&file.import(&destination).map_err(|(ended, imported)| ended.failure(imported))?)?;
         }
         Ok(())
+    }
+
+    /// The message for a file that is named after no collection and no table of links.
+    fn unknown_file(&self, file: &Path, name: &str, catalog: &Catalog) -> String {
+        let mut message = unknown_collection(name, catalog);
+        if let Some(table) = LinkTable::all(catalog).first() {
+            message = format!("{message} For a table of links, name its relation, as in {}.", table.name());
+        }
+        let shown = file.display().to_string();
+        match read::format(&shown, &self.read) {
+            // No option would make the file readable.
+            Err(refusal) if refusal.option.is_none() => format!("{shown}: {} {message}", refusal.reason),
+            _ => message,
+        }
     }
 
     fn rejects(&self, file: &Path) -> Result<Option<Rejects>, CliError> {
@@ -242,15 +256,6 @@ impl Import {
 fn print_reading(summary: &Summary) {
     if !summary.reading.is_empty() {
         output::print_info(&format!("Read as: {}.", summary.reading.join("; ")));
-    }
-}
-
-/// The message for a file that is named after no collection and no table of links.
-fn unknown_file(name: &str, catalog: &Catalog) -> String {
-    let message = unknown_collection(name, catalog);
-    match LinkTable::all(catalog).first() {
-        Some(table) => format!("{message} For a table of links, name its relation, as in {}.", table.name()),
-        None => message,
     }
 }
 

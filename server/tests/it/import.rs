@@ -253,6 +253,8 @@ fn unusable_input_is_reported() {
     assert!(fail(2, &["import", "--url", &server.url, &odd]).contains("--format"));
     let sheet = test_dir.write("Note.xlsx", "PK");
     assert!(fail(4, &["import", "--url", &server.url, &sheet]).contains("CSV UTF-8"));
+    let sheet = test_dir.write("Sales 2024.xlsx", "PK");
+    assert!(fail(2, &["import", "--url", &server.url, &sheet]).contains("save each sheet as \"CSV UTF-8\""));
     fail(3, &["import", "--url", "http://127.0.0.1:1", &file]);
     let nothing = test_dir.write("Tag.jsonl", "\n\n");
     succeed(&["import", "--url", &server.url, &nothing]);

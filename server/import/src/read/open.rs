@@ -67,7 +67,8 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputErro
     match ending(name).as_deref() {
         Some("jsonl" | "ndjson" | "json" | "geojson") => Ok(FileFormat::Jsonl),
         Some("csv" | "tsv" | "tab") => Ok(FileFormat::Csv),
-        Some("xlsx" | "xls" | "ods") => Err(InputError::invalid(SPREADSHEET)),
+        Some(ending) if SPREADSHEET_ENDINGS.contains(&ending) => Err(InputError::invalid(SPREADSHEET)),
+        Some("zip") => Err(InputError::invalid(ARCHIVE)),
         Some("rdf") => Err(InputError::invalid(format!("RDF is not supported. {DGRAPH}"))),
         Some("ion") => Err(InputError::invalid(ION)),
         Some("parquet") => Err(InputError::invalid(PARQUET)),
@@ -115,8 +116,10 @@ fn ending(name: &str) -> Option<String> {
     }
 }
 
-const SPREADSHEET: &str =
-    "This is a spreadsheet. Save it as \"CSV UTF-8\" in the program that made it, and import that file.";
+const SPREADSHEET_ENDINGS: [&str; 6] = ["xlsx", "xlsm", "xlsb", "xls", "ods", "numbers"];
+const SPREADSHEET: &str = "This is a spreadsheet, which cannot be read. In the program that made it, save each sheet as \
+                           \"CSV UTF-8\", and import those files.";
+const ARCHIVE: &str = "This is a ZIP archive. Unpack it, and import its files.";
 const ION: &str = "This is an Amazon Ion file. Export the table in the format DynamoDB JSON, and import that.";
 const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
 pub(super) const DUMP: &str =
@@ -274,6 +277,8 @@ mod tests {
         assert_eq!(named("a/b.csv.gz"), Ok(FileFormat::Csv));
         assert_eq!(named("b.JSON"), Ok(FileFormat::Jsonl));
         assert!(named("b.parquet").unwrap_err().reason.contains("duckdb"));
+        assert!(named("b.XLSM").unwrap_err().reason.contains("each sheet"));
+        assert!(named("b.zip").unwrap_err().reason.contains("Unpack"));
         assert_eq!(named("b.txt").unwrap_err().option, Some("format"));
     }
 }
