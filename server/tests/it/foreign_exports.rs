@@ -176,18 +176,34 @@ fn inference_finds_the_records_in_each_wrapper_or_asks() {
         (json!({ "data": { "total": 1, "items": [{ "n": 1 }] }, "meta": { "total": 1 } }), "id: ID!\n  n: Int!\n}"),
         (json!({ "fields": [{ "n": 1 }], "createTime": "x" }), "id: ID!\n  n: Int!\n}"),
         (json!([{ "id": "recipe-1", "fields": { "n": 1 } }, { "id": "soup", "fields": { "n": 2 } }]), "NoteFields!"),
+        (json!({ "home": { "city": "a" }, "work": { "city": "b" } }), "--records '*' (also to import).\ntype Note"),
+        (json!({ "name": "a", "scores": { "2023": { "n": 1 }, "2024": { "n": 2 } } }), "scores: JSON!"),
+        (json!({ "page": { "total": 1, "items": [{ "n": 1 }] }, "meta": { "total": 1 } }), "id: ID!\n  n: Int!\n}"),
+        (json!({ "2024": { "items": [{ "n": 1 }] } }), "id: ID!\n  n: Int!\n}"),
         (json!({ "data": [{ "n": 1 }], "included": keyed }), "id: ID!\n  n: Int!\n}"),
     ] {
         let sdl = infer(&test_dir, "notes.json", &content, &[]);
         assert!(sdl.contains(words), "{content}: {sdl}");
     }
     for (content, words) in [
-        (json!({ "ann": { "n": 1, "list": [{ "a": 1 }] }, "bob": { "n": 2 } }), "pass --records '*', or --records ."),
+        (json!({ "ann": { "n": 1, "list": [{ "a": 1 }] }, "bob": { "list": [{ "a": 2 }] } }), "--records '*', or --records ."),
+        (json!({ "version": 3, "users": keyed }), "--records 'users.*', or"),
         (json!({ "users": keyed, "posts": keyed }), "--records 'users.*' or --records 'posts.*'"),
     ] {
         let said = fail(4, &["schema", "infer", &test_dir.write("notes.json", &content.to_string())]);
         assert!(said.contains(words), "{content}: {said}");
     }
+}
+
+#[test]
+fn objects_around_one_list_are_records_only_if_they_have_fields() {
+    let moved = Move::with(TestDir::new(), "type Note @collection { id: ID! n: Int }");
+    let write = |content: Value| moved.test_dir.write("Note.json", &content.to_string());
+    moved.import(&[&write(json!({ "page": { "total": 1, "items": [{ "n": 1 }] }, "meta": { "total": 1 } }))]);
+    moved.import(&[&write(json!({ "pages": { "736": { "title": "a", "revisions": [{ "n": 2 }] } } }))]);
+    let people = write(json!({ "ann": { "n": 3, "list": [{ "n": 4 }] }, "bob": { "n": 5 } }));
+    assert!(moved.refusal(&[&people]).contains("pass --records '*'"));
+    assert_eq!(moved.read("{ notes(orderBy: { n: ASC }) { nodes { n } } }"), "{notes:{nodes:[{n:1},{n:2}]}}");
 }
 
 #[test]

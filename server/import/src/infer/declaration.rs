@@ -109,6 +109,9 @@ fn introduction(survey: &FileSurvey) -> String {
         lines.push(format!("The records are {place}."));
         lines.push("If the whole object is one record, pass --records . (also to import).".to_owned());
     }
+    if let Some(path) = &survey.alternative {
+        lines.push(format!("The file is one record. If it holds several, pass --records '{path}' (also to import)."));
+    }
     lines.extend(survey.origin.map(|origin| format!("The records are {origin}.")));
     if !survey.left_out.is_empty() {
         lines.push(format!("An import leaves out: {}.", Vec::from_iter(survey.left_out.iter().cloned()).join(", ")));

@@ -30,6 +30,8 @@ pub struct FileSurvey {
     pub columns: Vec<(String, Values)>,
     /// Where the records were guessed to be, if they are inside an object.
     pub place: Option<String>,
+    /// Where they may be instead, if an object was taken for one record.
+    pub alternative: Option<String>,
     /// Which database's export the files are, if their objects are not records as they stand.
     pub origin: Option<&'static str>,
     /// What an import leaves out of them.
@@ -105,6 +107,7 @@ impl FileSurvey {
             let id = id.map(|id| (tagged::id_column(&members).to_owned(), id));
             self.add_row(id.into_iter().chain(members), options, |values, value| values.add_json(value, options, 0))?;
         }
+        self.alternative = self.alternative.take().or_else(|| objects.alternative().map(str::to_owned));
         self.origin = self.origin.or(objects.origin());
         self.left_out.extend(objects.left_out().map(str::to_owned));
         self.has_expiring |= objects.has_expiring();

@@ -186,6 +186,11 @@ impl Targets {
         }
     }
 
+    /// Whether the collection is still to be inferred.
+    pub fn is_placeholder(&self) -> bool {
+        self.is_placeholder
+    }
+
     /// Whether a value with this title has a field, or will have one.
     pub fn takes(&self, title: &str) -> bool {
         self.is_placeholder || self.has(title)

@@ -297,6 +297,11 @@ impl WrittenObjects {
         self.objects.origin()
     }
 
+    /// The value of `--records` for another reading than as one record.
+    pub(crate) fn alternative(&self) -> Option<&str> {
+        self.objects.alternative()
+    }
+
     /// The names of what has been left out of them.
     pub(crate) fn left_out(&self) -> impl Iterator<Item = &str> {
         self.objects.omissions().names()

@@ -157,6 +157,11 @@ impl Objects {
         self.origin.as_ref()?.describe()
     }
 
+    /// The value of `--records` for another reading than as one record.
+    pub fn alternative(&self) -> Option<&str> {
+        self.wrapper.alternative.as_deref()
+    }
+
     /// What has been left out so far.
     pub fn omissions(&self) -> &Omissions {
         &self.omissions

@@ -43,6 +43,8 @@ pub struct Outline {
 struct Place {
     path: Vec<String>,
     kind: Kind,
+    /// The names of its members look generated, so they are no fields.
+    has_generated_ids: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,8 +66,11 @@ struct Shape {
     members: u64,
     /// Those that are objects, and no tagged values.
     objects: u64,
-    /// Those whose names look like ids.
+    /// Those whose names look like ids, and those of them that no person would write.
     ids: u64,
+    generated_ids: u64,
+    /// The lists of objects in them.
+    lists: usize,
     are_alike: bool,
     /// The fewest and the most levels of ids in one of them.
     inner_levels: Option<(usize, usize)>,
@@ -80,6 +85,8 @@ pub struct Wrapper {
     pub path: Vec<String>,
     /// They are GeoJSON features.
     pub has_features: bool,
+    /// The value of `--records` for another reading, if an inferred collection takes the object itself.
+    pub alternative: Option<String>,
 }
 
 /// What comes next in an object.
@@ -152,6 +159,9 @@ impl Outline {
         match found {
             Some(place) if !may_be_record => Ok(self.wrapper_at(place.path.clone())),
             _ if places.is_empty() => Ok(Wrapper::default()),
+            _ if targets.is_placeholder() && self.may_be_values(&places) => {
+                Ok(Wrapper { alternative: Some(places[0].path.join(".")), ..Wrapper::default() })
+            }
             _ => Err(question(&places)),
         }
     }
@@ -205,8 +215,14 @@ impl Outline {
         if others.is_empty() { alike.into_iter().rev().collect() } else { others }
     }
 
+    /// Whether the places are as likely to be values of one record: two addresses, or figures by year.
+    fn may_be_values(&self, places: &[&Place]) -> bool {
+        let is_value = |place: &&Place| place.kind == Kind::Alike || !(self.has_only_objects || place.has_generated_ids);
+        self.places.iter().all(|place| place.kind != Kind::List) && places.iter().all(is_value)
+    }
+
     fn wrapper_at(&self, path: Vec<String>) -> Wrapper {
-        Wrapper { has_features: self.is_geojson && path == ["features"], path }
+        Wrapper { has_features: self.is_geojson && path == ["features"], path, alternative: None }
     }
 
     /// Reads an object. `None` if it is not complete.
@@ -246,6 +262,7 @@ impl Outline {
                 return Ok(None);
             }
         }
+        shape.lists = self.places[outside..].iter().filter(|place| place.kind == Kind::List).count();
         if let Some(kind) = shape.settle(path, targets) {
             // What lies inside the records is no place of its own.
             if kind != Kind::Alike {
@@ -253,7 +270,7 @@ impl Outline {
             }
             let steps = path.iter().cloned().chain(std::iter::repeat_n(ANY.to_owned(), shape.levels.max(1)));
             if path.is_empty() || self.places.len() < NAMES_MAX {
-                self.places.push(Place { path: steps.collect(), kind });
+                self.places.push(Place { path: steps.collect(), kind, has_generated_ids: shape.generated_ids > 0 });
             }
         }
         Ok(Some(shape))
@@ -264,7 +281,7 @@ impl Outline {
         // DynamoDB writes a list within an item as `"tags": {"L": [...]}`, and Firestore has it in an `arrayValue`.
         let is_attribute = matches!(path, [_, .., last] if last == "L") || path.iter().any(|name| name == "arrayValue");
         if token(lines)? == Some(b'{') && !is_attribute && self.places.len() < NAMES_MAX {
-            self.places.push(Place { path: path.to_vec(), kind: Kind::List });
+            self.places.push(Place { path: path.to_vec(), kind: Kind::List, has_generated_ids: false });
         }
         while token(lines)? != Some(b']') {
             if !value(lines, &mut Vec::new(), 0)? {
@@ -277,9 +294,11 @@ impl Outline {
 
 impl Shape {
     fn add_name(&mut self, name: &str) {
-        let is_generated = name.len() >= ID_BYTES_MIN && name.contains(|letter: char| letter.is_ascii_digit());
+        let is_long = name.len() >= ID_BYTES_MIN && name.contains(|letter: char| letter.is_ascii_digit());
+        let is_generated = is_long || name.starts_with('-');
         self.members += 1;
-        self.ids += u64::from(is_generated || name.starts_with(|first: char| first.is_ascii_digit() || first == '-'));
+        self.generated_ids += u64::from(is_generated);
+        self.ids += u64::from(is_generated || name.starts_with(|first: char| first.is_ascii_digit()));
         if self.names.len() < SHOWN_MAX {
             self.names.push(name.to_owned());
         }
@@ -302,10 +321,13 @@ impl Shape {
     fn settle(&mut self, path: &[String], targets: &Targets) -> Option<Kind> {
         let (fewest, most) = self.inner_levels.filter(|_| self.objects == self.members)?;
         let is_called = path.last().is_some_and(|name| targets.is_called(name));
+        let is_field = |name: &String| if is_called { targets.takes(name) } else { targets.has(name) };
+        let may_wrap_list = self.lists == 1 && self.generated_ids == 0 && (self.members == 1 || self.ids == 0);
         match path {
             _ if mutant("import-takes-keyed-objects-for-one") => return None,
             [.., last] if last == COLLECTIONS => return None,
             [.., outer, _] if outer == COLLECTIONS => self.levels = 1,
+            _ if may_wrap_list && !self.inner_names.iter().any(is_field) => return None,
             _ if self.ids * 2 >= self.members || (is_called && (self.are_alike || fewest > 0)) => {
                 self.levels = fewest + 1;
             }
