@@ -126,6 +126,31 @@ fn the_files_of_a_snapshot_of_fauna_arrive_with_their_expiry_and_their_ids() {
 }
 
 #[test]
+fn the_links_of_fauna_arrive_whatever_their_members_are_called() {
+    let moved = Move::converting(
+        r#"type User @collection(name: "people") { drives: [Car!] @relation name: String }
+           type Car { drivers: [User!] @relation plate: String }"#,
+    );
+    let older = |id: &str, collection: &str| json!({ "@ref": { "id": id, "collection": { "@ref": { "id": collection } } } });
+    let plain = |id: &str, collection: &str| json!({ "id": id, "coll": collection });
+    let tagged = |id: &str, collection: &str| json!({ "@ref": { "id": id, "coll": { "@mod": collection } } });
+    let link = |user: Value, car: Value| json!({ "id": "9", "coll": "car_drivers", "ts": "2025-03-01T10:00:00Z", "left": car, "right": user });
+    let wrapped = json!({ "ref": older("8", "user_drives"), "ts": 1,
+        "data": { "userID": older("1", "people"), "carID": older("2", "Car") } });
+    let links = [link(plain("1", "people"), plain("3", "Car")), link(tagged("1", "people"), tagged("4", "Car"))];
+    moved.import(&[
+        &moved.lines("user_drives.jsonl", &[wrapped]),
+        &moved.lines("car_drivers_00_000000.jsonl", &links),
+        &moved.lines("people.jsonl", &[json!({ "id": "1" })]),
+        &moved.lines("Car.jsonl", &["2", "3", "4", "5"].map(|id| json!({ "id": id }))),
+    ]);
+    assert_eq!(
+        moved.read("{ users { nodes { drives(orderBy: { faunaId: ASC }) { nodes { faunaId } } } } }"),
+        "{users:{nodes:[{drives:{nodes:[{faunaId:2},{faunaId:3},{faunaId:4}]}}]}}"
+    );
+}
+
+#[test]
 fn objects_under_their_ids_are_records() {
     let test_dir = TestDir::new();
     let tagged = |kind: &str, value: Value| json!({ "__datatype__": kind, "value": value });

@@ -55,6 +55,8 @@ pub struct Targets {
     expiry: Option<String>,
     /// The titles that are left out unless `--columns` maps them.
     omitted: Vec<String>,
+    /// In a table of links between two collections: the name of each end, with the spellings of its collection.
+    ends: Vec<(String, Vec<String>)>,
 }
 
 /// What a title matches.
@@ -95,12 +97,10 @@ impl Targets {
             [title] => Some((title.clone(), field.name.clone())),
             _ => None,
         };
-        let table = collection.table.as_ref().and_then(|table| table.name.as_ref());
-        let spellings = [&collection.name, &collection.plural].into_iter().chain(table);
         let required = collection.fields.iter().filter(|field| field.required);
         let expiry = collection.ttl.filter(|ttl| ttl.after_micros == 0).and_then(|ttl| collection.field(ttl.field));
         Targets {
-            spellings: spellings.map(|name| normalize_name(name)).collect(),
+            spellings: spellings_of(collection),
             aliases: written.filter_map(alias).collect(),
             required: required.map(|field| normalize_name(&field.name)).collect(),
             expiry: expiry.map(|field| field.name.clone()),
@@ -123,6 +123,10 @@ impl Targets {
             _ => Vec::new(),
         };
         let mut targets = Targets { foreign, aliases, ..Targets::new(&table.name(), all, options) };
+        let ends = table.ends();
+        if ends[0].1.id != ends[1].1.id {
+            targets.ends = ends.map(|(name, collection)| (name.to_owned(), spellings_of(collection))).into();
+        }
         targets.omitted = LINK_BOOKKEEPING.into_iter().filter(|title| !targets.has(title)).map(Into::into).collect();
         targets
     }
@@ -168,6 +172,17 @@ impl Targets {
     /// Whether a file may call the collection so.
     pub fn is_called(&self, name: &str) -> bool {
         self.spellings.contains(&normalize_name(name))
+    }
+
+    /// Whether these are the ends of a link that its collections tell apart.
+    pub fn has_ends(&self) -> bool {
+        !self.ends.is_empty()
+    }
+
+    /// The end of a link that is in the collection of this name.
+    pub fn end_in(&self, collection: &str) -> Option<&str> {
+        let normalized = normalize_name(collection);
+        self.ends.iter().find(|(_, spellings)| spellings.contains(&normalized)).map(|(end, _)| end.as_str())
     }
 
     /// Whether records expire at the time in this target.
@@ -325,6 +340,12 @@ impl Targets {
         let plain = self.all.iter().filter(|target| target.path.len() == 1 && target.path[0] != "id");
         plain.map(|target| target.path[0].as_str())
     }
+}
+
+/// The normalized names by which a file may call a collection.
+fn spellings_of(collection: &Collection) -> Vec<String> {
+    let table = collection.table.as_ref().and_then(|table| table.name.as_ref());
+    [&collection.name, &collection.plural].into_iter().chain(table).map(|name| normalize_name(name)).collect()
 }
 
 fn below(catalog: &Catalog, fields: &[Field], path: &mut Vec<String>, all: &mut Vec<Target>) {

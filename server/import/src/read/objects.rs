@@ -219,7 +219,7 @@ impl Objects {
         let line = raw.line;
         let shallow = serde_json::from_slice::<Shallow<'_>>(&raw.text).ok().filter(|Shallow(members)| {
             let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
-            let is_record = !is_wrapped && !self.wrapper.has_features && raw.keys.is_empty();
+            let is_record = !is_wrapped && !self.wrapper.has_features && raw.keys.is_empty() && !self.targets.has_ends();
             is_record && !self.members.is_empty() && self.origin == Some(Origin::Plain)
         });
         if let Some(Shallow(members)) = shallow {
@@ -361,6 +361,9 @@ impl Objects {
     fn record(&mut self, members: Map<String, Value>) -> (Map<String, Value>, Content) {
         let id = tagged::document_id(&members);
         let mut members = tagged::record(members);
+        if self.targets.has_ends() {
+            fauna::name_ends(&mut members, &self.targets);
+        }
         if self.members.is_empty() {
             self.targets.note(members.keys().map(String::as_str));
         }
