@@ -22,7 +22,14 @@ pub(super) struct Tally {
 
 impl Tally {
     pub(super) fn new() -> Tally {
-        Tally { count: 0, sum: Sum::Whole(0), least: Value::Null, greatest: Value::Null, texts: Vec::new(), failure: None }
+        Tally {
+            count: 0,
+            sum: Sum::Whole(0),
+            least: Value::Null,
+            greatest: Value::Null,
+            texts: Vec::new(),
+            failure: None,
+        }
     }
 
     /// Adds a value, and returns the bytes that it keeps of texts and for a sum.

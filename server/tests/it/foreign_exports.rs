@@ -131,7 +131,8 @@ fn the_links_of_fauna_arrive_whatever_their_members_are_called() {
         r#"type User @collection(name: "people") { drives: [Car!] @relation name: String }
            type Car { drivers: [User!] @relation plate: String }"#,
     );
-    let older = |id: &str, collection: &str| json!({ "@ref": { "id": id, "collection": { "@ref": { "id": collection } } } });
+    let older =
+        |id: &str, collection: &str| json!({ "@ref": { "id": id, "collection": { "@ref": { "id": collection } } } });
     let plain = |id: &str, collection: &str| json!({ "id": id, "coll": collection });
     let tagged = |id: &str, collection: &str| json!({ "@ref": { "id": id, "coll": { "@mod": collection } } });
     let link = |user: Value, car: Value| json!({ "id": "9", "coll": "car_drivers", "ts": "2025-03-01T10:00:00Z", "left": car, "right": user });
@@ -211,7 +212,10 @@ fn inference_finds_the_records_in_each_wrapper_or_asks() {
         assert!(sdl.contains(words), "{content}: {sdl}");
     }
     for (content, words) in [
-        (json!({ "ann": { "n": 1, "list": [{ "a": 1 }] }, "bob": { "list": [{ "a": 2 }] } }), "--records '*', or --records ."),
+        (
+            json!({ "ann": { "n": 1, "list": [{ "a": 1 }] }, "bob": { "list": [{ "a": 2 }] } }),
+            "--records '*', or --records .",
+        ),
         (json!({ "version": 3, "users": keyed }), "--records 'users.*', or"),
         (json!({ "users": keyed, "posts": keyed }), "--records 'users.*' or --records 'posts.*'"),
     ] {
@@ -288,6 +292,19 @@ fn the_tables_of_prisma_arrive_with_their_links() {
     assert_eq!(moved.read(query), "{dishes:{nodes:[{cook:{prismaId:1},tags:{nodes:[{slug:hot},{slug:red}]}}]}}");
     let valued = write("dish_tags.csv", "dish_id,tag_id,weight\n2,1,5\n");
     assert!(moved.refusal(&[&valued]).contains("\"weight\" is not a field of Dish.tags"));
+}
+
+#[test]
+fn the_links_of_a_model_of_prisma_to_itself_keep_their_direction() {
+    let moved = Move::converting(
+        "model User {\n id Int @id\n following User[] @relation(\"Follows\")\n followedBy User[] @relation(\"Follows\")\n}",
+    );
+    let write = |name: &str, text: &str| moved.test_dir.write(name, text);
+    moved.import(&[&write("User.csv", "id\n1\n2\n"), &write("_Follows.csv", "A,B\n1,2\n")]);
+    assert_eq!(
+        moved.read("{ user(by: { prismaId: 1 }) { followedBy { nodes { prismaId } } following { totalCount } } }"),
+        "{user:{followedBy:{nodes:[{prismaId:2}]},following:{totalCount:0}}}"
+    );
 }
 
 #[test]

@@ -129,16 +129,13 @@ fn name_column(draft: &mut Draft<'_>, at: FieldAt, key: &str) {
     }
 }
 
-/// Names the table of an implicit many-to-many relation, whose column `A` is the model that sorts first.
+/// Names the table of an implicit many-to-many relation. Its column `A` has the record of the side that sorts first, by
+/// its model and then by its field.
 fn link_table(draft: &mut Draft<'_>, (at, other): (FieldAt, FieldAt), name: Option<&str>) {
-    let (own, far) = (&draft.types[at.0].head.name, &draft.types[other.0].head.name);
-    let table = format!("_{}", name.map_or_else(|| format!("{own}To{far}"), str::to_owned));
-    let (is_first, is_one_model) = (own < far, own == far);
-    let head = &mut draft.field_mut(at).head;
-    if is_first {
-        head.ours.extend([format!("@table(name: {})", quoted(&table)), "@column(name: [\"A\", \"B\"])".to_owned()]);
-    } else if is_one_model && at < other {
-        head.ours.push(format!("@table(name: {})", quoted(&table)));
-        head.notes.task(&format!("to import {table}, say with --columns which end each of A and B is."));
+    let [own, far] = [at, other].map(|side| (&draft.types[side.0].head.name, &draft.field(side).head.name));
+    if own < far {
+        let table = format!("_{}", name.map_or_else(|| format!("{}To{}", own.0, far.0), str::to_owned));
+        let directives = [format!("@table(name: {})", quoted(&table)), "@column(name: [\"A\", \"B\"])".to_owned()];
+        draft.field_mut(at).head.ours.extend(directives);
     }
 }

@@ -338,9 +338,7 @@ impl Reader<'_> {
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
             let found = self.records(access_path.collection, ids).await?;
-            for record in
-                self.aggregate_inputs(pass, access_path.remaining_filter(complete), found).await?
-            {
+            for record in self.aggregate_inputs(pass, access_path.remaining_filter(complete), found).await? {
                 add(aggregates, 0, &record, budget)?;
             }
             self.rank_nodes(aggregates).await?;

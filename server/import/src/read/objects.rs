@@ -219,7 +219,8 @@ impl Objects {
         let line = raw.line;
         let shallow = serde_json::from_slice::<Shallow<'_>>(&raw.text).ok().filter(|Shallow(members)| {
             let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
-            let is_record = !is_wrapped && !self.wrapper.has_features && raw.keys.is_empty() && !self.targets.has_ends();
+            let is_record =
+                !is_wrapped && !self.wrapper.has_features && raw.keys.is_empty() && !self.targets.has_ends();
             is_record && !self.members.is_empty() && self.origin == Some(Origin::Plain)
         });
         if let Some(Shallow(members)) = shallow {

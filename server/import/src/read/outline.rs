@@ -217,7 +217,8 @@ impl Outline {
 
     /// Whether the places are as likely to be values of one record: two addresses, or figures by year.
     fn may_be_values(&self, places: &[&Place]) -> bool {
-        let is_value = |place: &&Place| place.kind == Kind::Alike || !(self.has_only_objects || place.has_generated_ids);
+        let is_value =
+            |place: &&Place| place.kind == Kind::Alike || !(self.has_only_objects || place.has_generated_ids);
         self.places.iter().all(|place| place.kind != Kind::List) && places.iter().all(is_value)
     }
 
