@@ -156,6 +156,11 @@ impl Route {
         }
     }
 
+    /// Whether it is one `reach`, so that its records have a depth.
+    pub fn has_depths(&self) -> bool {
+        matches!(self.split_filter().0, [Leg::Reach(_)])
+    }
+
     /// The route from its targets to the records of `from` that lead to them. Where a leg chooses among records, it
     /// leads to more.
     pub fn inverse(&self, from: CollectionId) -> Route {

@@ -5,7 +5,7 @@ use super::page::Pages;
 use super::selection::Page;
 use super::top_k::TopK;
 use crate::TransactionError;
-use crate::filter::{Leg, Route};
+use crate::filter::Route;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::Access;
 use crate::query::select::Outputs;
@@ -54,7 +54,7 @@ impl Reader<'_> {
         let mut depths = Vec::with_capacity(pages.records.len());
         for (page, found) in pages.pages.iter().zip(&reached) {
             let records = pages.records.get(page.start..page.start + page.count).unwrap_or_default();
-            depths.extend(records.iter().map(|record| found[found.partition_point(|(id, _)| *id < record.id)].1));
+            depths.extend(records.iter().map(|record| depth_of(found, record)));
         }
         if outputs.cursors && list.order.needs_no_record() {
             pages.keys =
@@ -62,7 +62,7 @@ impl Reader<'_> {
         } else if outputs.cursors {
             pages.keys = self.sort_keys(&list.order, &pages.records).await?;
         }
-        if !matches!(route.split_filter().0, [Leg::Reach(_)]) {
+        if !route.has_depths() {
             depths.clear();
         }
         let place = |parent: &DocumentId| pages.pages[distinct.partition_point(|other| other < parent)];
@@ -99,4 +99,9 @@ impl Reader<'_> {
         }
         Ok(Pages { records: self.with_documents(list.access_path.collection, records).await?, keys: Vec::new(), pages })
     }
+}
+
+/// The depth of one of the records that a walk has found.
+pub(super) fn depth_of(found: &[(DocumentId, u32)], record: &Record) -> u32 {
+    found[found.partition_point(|(id, _)| *id < record.id)].1
 }

@@ -3,6 +3,7 @@
 //! Invariant: scores and corrections follow from the candidates alone: the records that the caller may read, that match
 //! the predicate, and that have any of the words. They are the same with and without an index.
 
+use super::followed::depth_of;
 use super::page::Pages;
 use super::selection::{Page, Selection};
 use super::top_k::TopK;
@@ -32,6 +33,8 @@ enum Source {
     Indexes(Option<DocumentId>),
     /// In these records, which ascend.
     Records(Vec<DocumentId>),
+    /// In the records of a `reach`, which ascend, each with its depth.
+    Reached(Vec<(DocumentId, u32)>),
 }
 
 /// The candidates of one list.
@@ -53,6 +56,7 @@ impl Reader<'_> {
         let began = self.start_step();
         let distinct = parents.map(|parents| Vec::from_iter(BTreeSet::from_iter(parents.iter().copied())));
         let (mut pages, mut ranks, mut all_hits) = (Pages::default(), Vec::new(), Vec::new());
+        let mut depths = Vec::new();
         let uncorrected = Arc::new(plan.search.vocabulary());
         let mut nearest = match list.nearest() {
             Some(nearest) => Box::pin(self.nearest_ids(nearest, distinct.as_deref())).await?.into_iter(),
@@ -78,6 +82,9 @@ impl Reader<'_> {
             };
             self.memory.keep(&records, &keys)?;
             ranks.extend(records.iter().map(|record| Rank { score: score(record), vocabulary: vocabulary.clone() }));
+            if let Source::Reached(found) = &source {
+                depths.extend(records.iter().map(|record| depth_of(found, record)));
+            }
             pages.pages.push(Page { start: pages.records.len(), ..page });
             pages.records.extend(records);
             pages.keys.extend(keys);
@@ -92,7 +99,7 @@ impl Reader<'_> {
             pages.pages = parents.iter().map(place).collect();
         }
         let aggregates = self.aggregates(&list.aggregates, parents, Some(&all_hits)).await?;
-        Ok(Selection { pages, ranks, depths: Vec::new(), aggregates })
+        Ok(Selection { pages, ranks, depths, aggregates })
     }
 
     /// All records of a search without `near` and parents, with their scores: the best first, and then by id.
@@ -112,6 +119,11 @@ impl Reader<'_> {
         plan: &SearchPlan,
         parents: Option<&[DocumentId]>,
     ) -> Result<Vec<Source>, TransactionError> {
+        if let (Access::Route(route), Some(parents)) = (&access_path.access, parents)
+            && route.has_depths()
+        {
+            return Ok(self.view.follow_with_depths(route, parents).await?.into_iter().map(Source::Reached).collect());
+        }
         if plan.search.terms() == 0 {
             return Ok((0..parents.map_or(1, <[_]>::len)).map(|_| Source::Records(Vec::new())).collect());
         }
@@ -170,6 +182,8 @@ impl Reader<'_> {
     ) -> Result<(), TransactionError> {
         let (mut postings, ids) = match source {
             Source::Records(ids) => (Vec::new(), ids.clone()),
+            Source::Reached(_) if search.terms() == 0 => return Ok(()),
+            Source::Reached(found) => (Vec::new(), found.iter().map(|(id, _)| *id).collect()),
             Source::Indexes(parent) => {
                 let mut postings = self.indexed_postings(access_path, *parent, vocabulary).await?;
                 // The indexes prove the predicate and the rules, if there are any.
@@ -188,7 +202,7 @@ impl Reader<'_> {
             let records = self.matching(access_path.residual.as_ref(), found).await?;
             let add = |at: usize| {
                 let record = &records[at];
-                if let Source::Records(_) = source {
+                if let Source::Records(_) | Source::Reached(_) = source {
                     let before = postings.len();
                     search.analyse(vocabulary, record.id, record.document(), &mut postings);
                     if postings.len() == before {

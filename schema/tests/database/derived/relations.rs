@@ -37,6 +37,17 @@ fn computed_relations_filter_choose_chain_and_recur() {
 }
 
 #[test]
+fn the_hits_of_a_search_have_their_depths() {
+    let app = folders();
+    app.apply(&FOLDERS.replace("rank: Int", "rank: Int title: String @search"));
+    let admin = app.admin();
+    admin.write(r#"updateFolders(where: { name: { in: ["b", "c"] } }, data: { title: "red fern" })"#);
+    let hits = r#"subtree(search: { text: "fern" }, orderBy: { name: DESC }) { edges { node { name } depth } }"#;
+    let query = format!("{{ folders(orderBy: {{ name: ASC }}) {{ nodes {{ {hits} }} }} }}");
+    assert_eq!(admin.values(&query), "c 2 b 1 c 1 b 0 c 0");
+}
+
+#[test]
 fn a_relation_may_have_the_type_of_a_union_or_an_interface() {
     let app = App::open(
         r#"union Subject = Post | Photo
