@@ -11,6 +11,9 @@ use apollo_compiler::{Name, Node, Schema};
 use std::borrow::Cow;
 use vivarium_storage::meter;
 
+/// The members of the filter of a list whose records its `where` narrows.
+const LIST_CONDITIONS: [&str; 5] = ["some", "every", "none", "count", "having"];
+
 /// An input value that may contain variables.
 #[derive(Clone, Debug)]
 pub(crate) enum Template {
@@ -86,7 +89,12 @@ impl Template {
             Template::Object(fields) => {
                 let bind =
                     |(name, field): &(String, Template)| Some((name.clone(), field.condition(variables)?.into_owned()));
-                let bound: Vec<(String, Input)> = fields.iter().filter_map(bind).collect();
+                let mut bound: Vec<(String, Input)> = fields.iter().filter_map(bind).collect();
+                // The `where` of a list is refused alone, so the condition beside it stays, as an empty one.
+                if matches!(&bound[..], [(only, _)] if only == "where") {
+                    let dropped = fields.iter().find(|(name, _)| LIST_CONDITIONS.contains(&name.as_str()));
+                    bound.extend(dropped.map(|(name, _)| (name.clone(), Input::Null)));
+                }
                 (!bound.is_empty()).then_some(Cow::Owned(Input::Object(bound)))
             }
             other => other.value(variables),
