@@ -24,12 +24,15 @@ const LATE_STEPS_MAX: usize = 1 << 19;
 const POSTS: usize = 3;
 const MIB: usize = 1 << 20;
 const SCHEMA: &str = r#"
-type Author @collection { id: ID! number: Int! @unique posts: [Post!]! @relation(inverse: "author") }
+type Author @collection {
+  id: ID! number: Int! @unique posts: [Post!]! @relation(inverse: "author") ticks: [Tick!]! @relation(inverse: "author")
+  letters: Int! @computed(expr: "length(join(posts.body, ''))") }
 type Part { text: String }
 type Post @collection {
   id: ID! number: Int! @unique title: String body: String @search(language: "en") tags: [String!] data: JSON
   parts: [Part!] author: Author @relation(inverse: "posts") }
-type Tick @collection { id: ID! number: Int place: GeoPoint @index(kind: GEO) }"#;
+type Tick @collection { id: ID! number: Int place: GeoPoint @index(kind: GEO)
+  author: Author @relation(inverse: "ticks") peers: [Tick!]! @computed(expr: "reach(author.ticks)") }"#;
 
 /// Conditions that read a long value, and that no post satisfies.
 fn condition(rng: &mut Rng) -> Value {
@@ -137,7 +140,7 @@ async fn filled() -> Server {
             "author": { "connect": { "number": 0 } },
         })
     };
-    let ticks = Value::from_iter((0..500).map(|number| json!({ "number": number })));
+    let ticks = Value::from_iter((0..500).map(|number| json!({ "number": number, "author": { "connect": { "number": 0 } } })));
     let create = "mutation($posts: [PostCreate!]!, $ticks: [TickCreate!]!) {
         createPosts(data: $posts) { affectedCount } createTicks(data: $ticks) { affectedCount } }";
     server.data(create, json!({ "posts": Value::from_iter((0..POSTS).map(post)), "ticks": ticks })).await;
@@ -178,6 +181,25 @@ fn work_ends_at_the_deadline() {
         }
         let unchanged = full.data("{ posts(where: { title: { eq: \"post\" } }) { totalCount } }", json!({})).await;
         assert_eq!(unchanged["posts"]["totalCount"], POSTS);
+    });
+}
+
+#[test]
+fn work_on_relatives_ends_at_the_deadline() {
+    run(async {
+        let server = filled().await;
+        let absent = format!("{{ or: [{}] }}", r#"{ body: { contains: "absent" } }"#.repeat(250));
+        for selection in [
+            format!("authors(where: {{ posts: {{ where: {absent}, count: {{ gt: 0 }} }} }}) {{ totalCount }}"),
+            format!("authors(orderBy: {{ postsAggregate: {{ where: {absent}, numberSum: ASC }} }}) {{ nodes {{ id }} }}"),
+            format!("authors(where: {{ or: [{}] }}) {{ totalCount }}", "{ letters: { eq: 1 } }".repeat(100)),
+            "ticks(where: { peers: { count: { eq: 1 } } }) { totalCount }".to_owned(),
+        ] {
+            let meter = WorkMeter::with_steps_max(STEPS_MAX);
+            let (code, response) = outcome(&server, &meter, &(format!("{{ {selection} }}"), json!({}))).await;
+            assert_eq!(code, "DEADLINE_EXCEEDED", "{selection:.100}\n{:.300}", response.to_string());
+            assert!(meter.steps() <= STEPS_MAX + LATE_STEPS_MAX, "{} steps, {selection:.100}", meter.steps());
+        }
     });
 }
 
