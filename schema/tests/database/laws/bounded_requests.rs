@@ -140,7 +140,8 @@ async fn filled() -> Server {
             "author": { "connect": { "number": 0 } },
         })
     };
-    let ticks = Value::from_iter((0..500).map(|number| json!({ "number": number, "author": { "connect": { "number": 0 } } })));
+    let ticks =
+        Value::from_iter((0..500).map(|number| json!({ "number": number, "author": { "connect": { "number": 0 } } })));
     let create = "mutation($posts: [PostCreate!]!, $ticks: [TickCreate!]!) {
         createPosts(data: $posts) { affectedCount } createTicks(data: $ticks) { affectedCount } }";
     server.data(create, json!({ "posts": Value::from_iter((0..POSTS).map(post)), "ticks": ticks })).await;
@@ -191,7 +192,9 @@ fn work_on_relatives_ends_at_the_deadline() {
         let absent = format!("{{ or: [{}] }}", r#"{ body: { contains: "absent" } }"#.repeat(250));
         for selection in [
             format!("authors(where: {{ posts: {{ where: {absent}, count: {{ gt: 0 }} }} }}) {{ totalCount }}"),
-            format!("authors(orderBy: {{ postsAggregate: {{ where: {absent}, numberSum: ASC }} }}) {{ nodes {{ id }} }}"),
+            format!(
+                "authors(orderBy: {{ postsAggregate: {{ where: {absent}, numberSum: ASC }} }}) {{ nodes {{ id }} }}"
+            ),
             format!("authors(where: {{ or: [{}] }}) {{ totalCount }}", "{ letters: { eq: 1 } }".repeat(100)),
             "ticks(where: { peers: { count: { eq: 1 } } }) { totalCount }".to_owned(),
         ] {
