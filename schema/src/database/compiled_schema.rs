@@ -34,8 +34,8 @@ pub(crate) struct CompiledSchema {
 }
 
 impl CompiledSchema {
-    pub(super) fn new(version: Version, catalog: Catalog, limits: &Limits) -> CompiledSchema {
-        let catalog = Arc::new(catalog);
+    pub(super) fn new(version: Version, catalog: impl Into<Arc<Catalog>>, limits: &Limits) -> CompiledSchema {
+        let catalog: Arc<Catalog> = catalog.into();
         CompiledSchema {
             version,
             is_locked: blind_keys::is_locked(&catalog),

@@ -35,6 +35,7 @@ mod verify;
 mod witness;
 
 use crate::auth::Authenticator;
+use crate::catalog::EncodedCatalog;
 use crate::memory::MemoryBudget;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
@@ -49,7 +50,7 @@ use request::{operation, response};
 use schema_change::ActiveChanges;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
@@ -107,6 +108,8 @@ struct Inner {
     limits: Limits,
     sequences: Sequences,
     compiled_schema: ArcSwap<CompiledSchema>,
+    /// The last catalog that a transaction of this node has tried to commit, while its session keeps that.
+    expected_catalog: Mutex<Weak<EncodedCatalog>>,
     active_changes: ActiveChanges,
     uses: IndexUsage,
     counters: Counters,
@@ -313,6 +316,7 @@ impl Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
+            expected_catalog: Mutex::default(),
             active_changes: ActiveChanges::default(),
             uses: IndexUsage::default(),
             counters: Counters::default(),
@@ -384,8 +388,8 @@ impl Database {
         }
         let cells = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?;
         let (version, catalog) = match cells.into_iter().next().flatten() {
-            None => (version, Catalog::default()),
-            Some(cell) => (cell.version, read_catalog(&cell.value)?),
+            None => (version, Arc::default()),
+            Some(cell) => (cell.version, self.decode_catalog(&cell.value)?),
         };
         blind_keys::unlock_available(transaction, self.id(), &catalog)?;
         let mut compiled_schema = CompiledSchema::new(version, catalog, &self.inner.limits);
@@ -399,6 +403,16 @@ impl Database {
         }
         self.inner.compiled_schema.store(compiled_schema.clone());
         Ok(compiled_schema)
+    }
+
+    /// Notes a catalog that is about to be committed, so that this node need not decode it.
+    fn expect_catalog(&self, encoded: &Arc<EncodedCatalog>) {
+        *self.inner.expected_catalog.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(encoded);
+    }
+
+    fn decode_catalog(&self, bytes: &[u8]) -> vivarium_consensus::Result<Arc<Catalog>> {
+        let expected = self.inner.expected_catalog.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+        expected.and_then(|expected| expected.decoded(bytes)).map_or_else(|| read_catalog(bytes).map(Arc::new), Ok)
     }
 }
 

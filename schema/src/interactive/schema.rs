@@ -6,12 +6,9 @@ use crate::TransactionError;
 use crate::database::Error;
 use crate::database::functions::Reported;
 use crate::database::schema_change::BufferedChange;
-use crate::sdl::Compiler;
+use crate::sdl::{BYTES_PER_SDL_BYTE, Compiler};
 use std::sync::Arc;
 use vivarium_storage::runtime::BoxFuture;
-
-/// The estimated memory of a catalog, and of what a caller derives from it, for each byte of its SDL.
-const BYTES_PER_SDL_BYTE: usize = 30;
 
 impl Interactive {
     /// Fires the triggers of the writes so far, changes the schema, and migrates the records that the transaction sees.
@@ -48,7 +45,12 @@ impl Interactive {
             let target = compiler.declare(edit.sdl, previous).map_err(Error::Schema)?;
             let mut change = match &self.change {
                 Some(change) => BufferedChange::clone(change),
-                None => BufferedChange::begin(&self.database, &self.transaction, self.caller.schema.clone())?,
+                None => BufferedChange::begin(
+                    &self.database,
+                    &self.transaction,
+                    self.caller.schema.clone(),
+                    compiler.encoder().clone(),
+                )?,
             };
             // Afterwards the migration could not be told from the earlier writes.
             let triggers = triggers(&self.database, &self.caller, Some(&change), self.now_micros, self.deadline);

@@ -30,7 +30,7 @@ impl SystemCatalog {
         let relations = &self.objects().relations;
         let Kind::Sequence { table, column, .. } = &relations.get(&oid)?.kind else { return None };
         let Kind::Table { at, .. } = relations[table].kind else { return None };
-        Some((&self.tables.tables[at], usize::from(column.unsigned_abs()) - 1))
+        Some((&*self.tables.tables[at], usize::from(column.unsigned_abs()) - 1))
     }
 
     /// The text form of an OID of a `reg*` type.

@@ -125,8 +125,7 @@ impl Schema {
                 new.clone_into(name);
             }
         };
-        for key in self.tables.values_mut().flat_map(|entry| &mut entry.foreign_keys).filter(|key| key.target == table)
-        {
+        for key in self.references_to_mut(table) {
             key.target_columns.iter_mut().for_each(rename);
         }
         let entry = self.entry(table);

@@ -3,7 +3,7 @@
 use super::column::FIELDS_MAX;
 use super::constraint::{deferral, deferral_argument};
 use super::naming::camel_case;
-use super::schema::{Entry, ReferenceEntry, Schema, is_required, named_type, one_or_list, texts};
+use super::schema::{ReferenceEntry, Schema, is_required, named_type, one_or_list, texts};
 use crate::tables::{IndexKind, can_refer, names};
 use sqlparser::ast::{ConstraintReferenceMatchKind, DataType, ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
@@ -313,7 +313,7 @@ impl Schema {
     /// terminates.
     pub(super) fn leads_to(&self, (table, columns): (&str, &[String]), to: (&str, &[String])) -> bool {
         let overlaps = |others: &[String]| others.iter().any(|other| columns.contains(other));
-        let keys = self.tables.get(table).into_iter().flat_map(Entry::references);
+        let keys = self.tables.get(table).into_iter().flat_map(|entry| entry.references());
         table == to.0 && overlaps(to.1)
             || keys
                 .filter(|key| overlaps(&key.columns))

@@ -53,15 +53,16 @@ impl Schema {
         }
         self.definition_mut(&near_type).push(member);
         self.definition_mut(&far_type).push(side(&inverse, &near_type, &field, &far));
-        self.tables.insert(table.to_owned(), entry(table, near_type, field, [near, far]));
+        self.tables.insert(table.to_owned(), entry(table, near_type, field, [near, far]).into());
         Ok(true)
     }
 
     /// Drops a link table that is known to exist.
     pub(super) fn drop_links(&mut self, table: &str) {
-        let Some(Entry { type_name, links: Some(field), .. }) = self.tables.remove(table) else { return };
-        self.remove_other_side(&type_name, &field);
-        self.remove_member(&type_name, &field);
+        let removed = self.tables.remove(table);
+        let Some(Entry { type_name, links: Some(field), .. }) = removed.as_deref() else { return };
+        self.remove_other_side(type_name, field);
+        self.remove_member(type_name, field);
     }
 
     fn ends(&self, create: &CreateTable) -> Option<[End; 2]> {

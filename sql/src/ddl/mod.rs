@@ -4,6 +4,7 @@
 //! No edit loses values that PostgreSQL would keep: one that cannot carry them over requires an empty table.
 
 mod by_value;
+mod cache;
 mod check;
 mod column;
 mod column_type;
@@ -31,6 +32,7 @@ mod spatial;
 mod steps;
 mod table;
 
+pub use cache::DraftCache;
 pub use print::print;
 pub use protection::Protections;
 pub use retype::TextCast;
@@ -40,7 +42,7 @@ use crate::tables::{SearchPath, Tables, names};
 use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
-use vivarium_schema::sdl::{self, Compiler, SchemaError};
+use vivarium_schema::sdl::{self, SchemaError};
 use vivarium_sql_engine::{Command, Error, Result, SqlState, TimeZone, hint};
 use vivarium_storage::CollectionId;
 
@@ -89,15 +91,15 @@ impl Draft {
     /// # Errors
     /// XX000 if its SDL cannot be read.
     pub fn new(catalog: &Catalog) -> Result<Draft> {
-        Draft::with(catalog, &Tables::of(catalog), &mut Compiler::default())
+        Draft::with(catalog, &Tables::of(catalog), &mut DraftCache::default())
     }
 
     /// As [`Draft::new`], for a caller that has the catalog's tables, and edits it again and again.
     ///
     /// # Errors
     /// As [`Draft::new`].
-    pub fn with(catalog: &Catalog, tables: &Tables, compiler: &mut Compiler) -> Result<Draft> {
-        Schema::of(catalog, tables, compiler).map(|schema| Draft { schema })
+    pub fn with(catalog: &Catalog, tables: &Tables, cache: &mut DraftCache) -> Result<Draft> {
+        Schema::of(catalog, tables, cache).map(|schema| Draft { schema })
     }
 
     /// Begins with nothing, for the statements of a dump. A table that is created with two foreign keys, a primary key

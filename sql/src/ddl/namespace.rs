@@ -163,7 +163,7 @@ impl Schema {
             let [name, schema] = ["name", "schema"].map(|argument| texts(item.argument("sequence", argument)).pop());
             Some(names::key(schema.as_deref().unwrap_or(SCHEMA), &name?))
         };
-        self.outline.definitions.iter().filter_map(key).collect()
+        self.outline.items().filter_map(key).collect()
     }
 
     fn remove_namespace(&mut self, name: &str) {

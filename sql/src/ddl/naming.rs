@@ -4,6 +4,7 @@
 use super::schema::{Schema, collection, named_type, texts};
 use crate::tables::names::split;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use vivarium_schema::Input;
 use vivarium_schema::catalog::capitalize;
 use vivarium_schema::sdl::outline::{Item, Outline};
@@ -93,8 +94,7 @@ impl Schema {
             overlap(&item.name, &other.name)
                 || [one, many].iter().any(|it| overlap(it, &singular) || overlap(it, &plural))
         };
-        let named =
-            self.outline.definitions.iter().filter(|other| !["", "Query", "Mutation"].contains(&other.name.as_str()));
+        let named = self.outline.items().filter(|other| !["", "Query", "Mutation"].contains(&other.name.as_str()));
         named.filter(is_near).filter(move |other| clashes(&[item, other]))
     }
 
@@ -116,17 +116,15 @@ impl Schema {
     fn rename_collection(&mut self, old: &str) -> Result<()> {
         let new = self.new_definition(&format!("{old}Record"), "", named_collection)?.name;
         for (table, entry) in self.tables.iter_mut().filter(|(_, entry)| entry.type_name == old) {
-            entry.type_name.clone_from(&new);
+            Arc::make_mut(entry).type_name.clone_from(&new);
             let item = self.outline.definitions.iter_mut().find(|item| item.name == old);
             if let Some(item) = item.filter(|_| entry.links.is_none()) {
                 item.set_argument("table", "name", Some(Input::String(split(table).1.to_owned())));
             }
         }
         self.definition_mut(old).rename(&new);
-        for member in self.outline.definitions.iter_mut().flat_map(|item| &mut item.members) {
-            if named_type(member) == old {
-                member.field_type = member.field_type.replace(old, &new);
-            }
+        for member in self.members_of_type_mut(old) {
+            member.field_type = member.field_type.replace(old, &new);
         }
         Ok(())
     }

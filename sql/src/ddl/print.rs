@@ -18,7 +18,7 @@ pub fn print(catalog: &Catalog) -> String {
         let create = format!("CREATE TYPE {name} AS ENUM ({});\n", labels.join(", "));
         blocks.push(create + &comment(&format!("TYPE {name}"), each.description.as_ref()));
     }
-    let (links, records): (Vec<&Table>, Vec<&Table>) = tables.tables.iter().partition(|table| table.links.is_some());
+    let (links, records): (Vec<&Table>, Vec<&Table>) = tables.all().partition(|table| table.links.is_some());
     blocks.extend(records.iter().map(|table| create_table(&tables, table)));
     // Foreign keys can form cycles, so they come after all tables.
     let keys = records.iter().flat_map(|table| {

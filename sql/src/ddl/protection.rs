@@ -4,7 +4,7 @@
 
 use super::Draft;
 use super::schema::{Entry, Schema};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::sdl::outline::Item;
 use vivarium_sql_engine::{Error, Result, SqlState};
@@ -28,7 +28,10 @@ impl Draft {
     /// The protections that its tables have now.
     pub fn protections(&self) -> Protections {
         let tables = self.schema.tables.iter().filter(|(_, entry)| entry.links.is_none());
-        Protections(tables.flat_map(|(table, entry)| self.schema.protections_of(table, entry)).collect())
+        let items = BTreeMap::from_iter(self.schema.outline.items().map(|item| (&item.name, item)));
+        let found =
+            tables.filter_map(|(table, entry)| Some(protections_of(table, entry, items.get(&entry.type_name)?)));
+        Protections(found.flatten().collect())
     }
 
     /// Refuses the statements that replace what has one of these protections.
@@ -94,26 +97,26 @@ impl Schema {
         });
         item.is_some_and(|item| item.directive(directive).is_some())
     }
+}
 
-    fn protections_of(&self, table: &str, entry: &Entry) -> Vec<Protection> {
-        let Some(item) = self.definition(&entry.type_name) else { return Vec::new() };
-        let protection = |directive: &'static str, member: Option<&Item>, column: Option<&String>| Protection {
-            directive,
-            table: table.to_owned(),
-            column: column.cloned(),
-            type_name: item.name.clone(),
-            field: member.map(|member| member.name.clone()),
-        };
-        let mut found = Vec::from_iter(item.directive("history").map(|_| protection("history", None, None)));
-        // SQL keeps its own formulas in hidden computed fields.
-        for member in item.members.iter().filter(|member| member.directive("computed").is_none()) {
-            if member.directive("hidden").is_some() && member.directive("relation").is_none() {
-                found.push(protection("hidden", Some(member), None));
-            } else if member.directive("readOnly").is_some() {
-                let slots = entry.columns.iter().filter(|slot| slot.path.first() == Some(&member.name));
-                found.extend(slots.map(|slot| protection("readOnly", Some(member), Some(&slot.sql.name))));
-            }
+/// Those of a table, whose type is `item`.
+fn protections_of(table: &str, entry: &Entry, item: &Item) -> Vec<Protection> {
+    let protection = |directive: &'static str, member: Option<&Item>, column: Option<&String>| Protection {
+        directive,
+        table: table.to_owned(),
+        column: column.cloned(),
+        type_name: item.name.clone(),
+        field: member.map(|member| member.name.clone()),
+    };
+    let mut found = Vec::from_iter(item.directive("history").map(|_| protection("history", None, None)));
+    // SQL keeps its own formulas in hidden computed fields.
+    for member in item.members.iter().filter(|member| member.directive("computed").is_none()) {
+        if member.directive("hidden").is_some() && member.directive("relation").is_none() {
+            found.push(protection("hidden", Some(member), None));
+        } else if member.directive("readOnly").is_some() {
+            let slots = entry.columns.iter().filter(|slot| slot.path.first() == Some(&member.name));
+            found.extend(slots.map(|slot| protection("readOnly", Some(member), Some(&slot.sql.name))));
         }
-        found
     }
+    found
 }

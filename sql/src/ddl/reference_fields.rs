@@ -139,8 +139,7 @@ impl Schema {
             search.set("per", new.first().cloned().map(Input::String));
         }
         let type_name = self.tables[table].type_name.clone();
-        let members = self.outline.definitions.iter_mut().flat_map(|item| &mut item.members);
-        let directives = members.filter(|it| named_type(it) == type_name).flat_map(|member| &mut member.directives);
+        let directives = self.members_of_type_mut(&type_name).flat_map(|member| &mut member.directives);
         directives.for_each(|directive| replace(directive, "references"));
     }
 }

@@ -3,12 +3,11 @@
 //! Invariant: the names start as those of [`Tables`], and every edit keeps them in sync with the text.
 
 use super::steps::Fill;
-use super::{Emptiness, Protections, invalid_schema};
+use super::{DraftCache, Emptiness, Protections, invalid_schema};
 use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::catalog::{Module, RootFunction};
-use vivarium_schema::sdl::Compiler;
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState};
@@ -17,8 +16,8 @@ use vivarium_storage::CollectionId;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Schema {
     pub(super) outline: Outline,
-    /// By [`names::key`], which is how all of `ddl` names a table or an enum.
-    pub(super) tables: BTreeMap<String, Entry>,
+    /// By [`names::key`], which is how all of `ddl` names a table or an enum. Copies share the unchanged ones.
+    pub(super) tables: BTreeMap<String, Arc<Entry>>,
     /// The SDL's name of each enum, by its name in SQL.
     pub(super) enums: BTreeMap<String, String>,
     /// The fields of `Query` and `Mutation`, which no statement changes.
@@ -118,20 +117,21 @@ pub(super) struct CheckEntry {
 
 impl Schema {
     /// `shown` are the tables of `catalog`.
-    pub(super) fn of(catalog: &Catalog, shown: &Tables, compiler: &mut Compiler) -> Result<Schema> {
-        let outline = compiler
+    pub(super) fn of(catalog: &Catalog, shown: &Tables, cache: &mut DraftCache) -> Result<Schema> {
+        let outline = cache
+            .compiler
             .outline(catalog)
             .map_err(|errors| Error { code: SqlState::INTERNAL_ERROR, ..invalid_schema(&errors) })?;
         let all = with_unlisted(catalog);
-        let Tables { tables, enums, .. } = all.as_ref().unwrap_or(shown);
+        let tables = all.as_ref().unwrap_or(shown);
         let enum_name = |each: &tables::Enum| {
             Some((names::key(&each.schema, &each.name), catalog.enum_type(each.id)?.name.clone()))
         };
         Ok(Schema {
             first_text: outline.to_string().into(),
             outline,
-            tables: tables.iter().map(|it| (names::key(&it.schema, &it.name), Entry::of(catalog, it))).collect(),
-            enums: enums.iter().filter_map(enum_name).collect(),
+            tables: cache.entries(catalog, tables),
+            enums: tables.enums.iter().filter_map(enum_name).collect(),
             functions: catalog.logic.functions.as_slice().into(),
             module: catalog.logic.module.clone(),
             ..Schema::default()
@@ -142,6 +142,7 @@ impl Schema {
     pub(super) fn table(&self, name: &str) -> Result<&Entry> {
         self.tables
             .get(name)
+            .map(|entry| &**entry)
             .ok_or_else(|| Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist")))
     }
 
@@ -157,7 +158,13 @@ impl Schema {
 
     /// A table that is known to exist.
     pub(super) fn entry(&mut self, name: &str) -> &mut Entry {
-        self.tables.get_mut(name).expect("the table was looked up")
+        Arc::make_mut(self.tables.get_mut(name).expect("the table was looked up"))
+    }
+
+    /// The references to a table, to be changed.
+    pub(super) fn references_to_mut(&mut self, table: &str) -> impl Iterator<Item = &mut ReferenceEntry> {
+        let holders = self.tables.values_mut().filter(move |it| it.foreign_keys.iter().any(|key| key.target == table));
+        holders.flat_map(|entry| &mut Arc::make_mut(entry).foreign_keys).filter(move |key| key.target == table)
     }
 
     pub(super) fn column(&self, table: &str, name: &str) -> Result<&Slot> {
@@ -185,7 +192,7 @@ impl Schema {
     }
 
     pub(super) fn definition(&self, name: &str) -> Option<&Item> {
-        self.outline.definitions.iter().find(|item| item.name == name)
+        self.outline.items().find(|item| item.name == name)
     }
 
     pub(super) fn definition_mut(&mut self, name: &str) -> &mut Item {
@@ -201,6 +208,13 @@ impl Schema {
     /// A field that is known to exist.
     pub(super) fn member(&mut self, table: &str, field: &str) -> &mut Item {
         self.item(table).members.iter_mut().find(|member| member.name == field).expect("names are in sync with the SDL")
+    }
+
+    /// The fields that have a type or a list of it, to be changed.
+    pub(super) fn members_of_type_mut(&mut self, type_name: &str) -> impl Iterator<Item = &mut Item> {
+        let has_type = move |member: &Item| named_type(member) == type_name;
+        let owners = self.outline.definitions.iter_mut().filter(move |item| item.members.iter().any(has_type));
+        owners.flat_map(|item| &mut item.members).filter(move |member| has_type(member))
     }
 
     pub(super) fn remove_definition(&mut self, name: &str) {
@@ -272,7 +286,7 @@ impl Schema {
 }
 
 impl Entry {
-    fn of(catalog: &Catalog, table: &Table) -> Entry {
+    pub(super) fn of(catalog: &Catalog, table: &Table) -> Entry {
         let collection = catalog.collection(table.collection).expect("a table is made of a collection");
         let names = |columns: &[usize]| Vec::from_iter(columns.iter().map(|at| table.columns[*at].sql.name.clone()));
         let slot = |column: &tables::Column| {

@@ -13,6 +13,7 @@ use crate::tables::{SCHEMA, SequenceKind, names};
 use sqlparser::ast::{DataType, Expr, Ident, ObjectName, SequenceOptions};
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::parser::Parser;
+use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result, SequenceChange, SqlState, Type, identifier, object_name};
 
@@ -220,9 +221,9 @@ impl Schema {
     /// A sequence that a statement names. Its name is set.
     fn sequence(&self, key: &str) -> Result<(Holder, Numbering)> {
         let (schema, name) = names::split(key);
-        let is_named = |item: &Item| texts(item.argument("sequence", "name")) == [name];
+        let is_named = |item: &Item| matches!(item.argument("sequence", "name"), Some(Input::String(it)) if it == name);
         let may_be_derived = |item: &Item| name.ends_with("_seq") && item.argument("sequence", "name").is_none();
-        for (at, item) in self.outline.definitions.iter().enumerate() {
+        for (at, item) in self.outline.items().enumerate() {
             let own_schema = texts(item.argument("sequence", "schema")).pop();
             if let Some(numbering) =
                 Numbering::of(item).filter(|_| is_named(item) && own_schema.as_deref().unwrap_or(SCHEMA) == schema)

@@ -9,7 +9,8 @@
 
 use super::Draft;
 use super::default::is_sql_only;
-use super::schema::{Schema, is_required, named_type};
+use super::schema::{Entry, Schema, is_required, named_type};
+use std::sync::Arc;
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::CollectionId;
@@ -30,9 +31,13 @@ impl Draft {
     #[must_use]
     pub fn atomic(mut self, earlier: Option<&Draft>) -> Draft {
         self.schema.is_atomic = true;
+        let has_empty = |entry: &Entry| entry.columns.iter().any(|slot| slot.is_empty);
         for (name, entry) in &mut self.schema.tables {
             let Some(known) = earlier.and_then(|earlier| earlier.schema.tables.get(name)) else { continue };
-            for slot in &mut entry.columns {
+            if !has_empty(known) && !has_empty(entry) {
+                continue;
+            }
+            for slot in &mut Arc::make_mut(entry).columns {
                 slot.is_empty = known.columns.iter().any(|each| each.is_empty && each.sql.name == slot.sql.name);
             }
         }

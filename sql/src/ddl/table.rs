@@ -38,8 +38,8 @@ impl Schema {
             path: Vec::new(),
             is_empty: true,
         };
-        self.tables
-            .insert(table.clone(), Entry { type_name: item.name.clone(), columns: vec![id], ..Entry::default() });
+        let entry = Entry { type_name: item.name.clone(), columns: vec![id], ..Entry::default() };
+        self.tables.insert(table.clone(), entry.into());
         self.outline.push(item);
         self.name_table(&table);
         let numbering = self.table_options(&table, create)?;
@@ -245,7 +245,7 @@ impl Schema {
         self.pin_constraint_names(old, None);
         let entry = self.tables.remove(old).expect("the table was looked up");
         self.tables.insert(new.clone(), entry);
-        for key in self.tables.values_mut().flat_map(|entry| &mut entry.foreign_keys).filter(|key| key.target == old) {
+        for key in self.references_to_mut(old) {
             key.target.clone_from(&new);
         }
         self.name_table(&new);

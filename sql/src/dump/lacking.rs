@@ -9,7 +9,7 @@ const OUTCOME: &str = "the schema here lacks it. Declare it as in the schema tha
 /// A remark for each that `translated`, the source's own schema, has on a table that is also `here`.
 pub fn lacking(translated: &Catalog, here: &Catalog) -> Vec<Remark> {
     let (translated, here) = (Tables::of(translated), Tables::of(here));
-    let pairs = translated.tables.iter().filter_map(|table| Some((table, here.table(&table.name)?)));
+    let pairs = translated.all().filter_map(|table| Some((table, here.table(&table.name)?)));
     pairs.flat_map(|(table, own)| of_table(table, own)).collect()
 }
 

@@ -59,7 +59,9 @@ impl SchemaCache {
     }
 
     /// The schema of a transaction's caller. Plans stay valid as long as it is the same `Arc`.
-    pub fn of(&self, transaction: &Interactive, search_path: SearchPath) -> Arc<Schema> {
+    ///
+    /// A new one takes its unchanged tables from `last`, or else from the one that was used most recently.
+    fn of(&self, transaction: &Interactive, search_path: SearchPath, last: Option<Arc<Schema>>) -> Arc<Schema> {
         let catalog = transaction.catalog();
         let search_path = search_path.existing(&transaction.whole_catalog().sql_schemas);
         let mut cached = lock(&self.0);
@@ -67,8 +69,12 @@ impl SchemaCache {
         let schema = match found.and_then(|at| cached.remove(at)) {
             Some(schema) => schema,
             None => {
+                let earlier = last.iter().chain(cached.iter()).find(|each| !each.catalog.is_restricted).cloned();
                 drop(cached);
-                let tables = Arc::new(Tables::new(transaction.whole_catalog(), catalog));
+                let tables = Arc::new(match earlier.filter(|_| Arc::ptr_eq(catalog, transaction.whole_catalog())) {
+                    Some(earlier) => earlier.tables.updated(&earlier.catalog, catalog),
+                    None => Tables::new(transaction.whole_catalog(), catalog),
+                });
                 cached = lock(&self.0);
                 Arc::new(Schema { catalog: catalog.clone(), tables, search_path, sizes: Mutex::default() })
             }
@@ -91,7 +97,10 @@ impl LastSchema {
         let schema = match last.filter(|(_, schema)| is_current(schema)) {
             Some((path, schema)) if Arc::ptr_eq(path, &setting) => return schema,
             Some((path, schema)) if *path == setting => schema,
-            _ => cache.of(transaction, SearchPath::clone(&setting)),
+            _ => {
+                let last = self.0.as_ref().and_then(|(_, schema)| schema.upgrade());
+                cache.of(transaction, SearchPath::clone(&setting), last)
+            }
         };
         self.0 = Some((setting, Arc::downgrade(&schema)));
         schema

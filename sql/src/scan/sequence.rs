@@ -144,7 +144,7 @@ impl TableSource {
 
     /// The sequence of this name in a schema.
     pub(super) fn sequence_in(&self, schema: &str, name: &str) -> Option<Owned<'_>> {
-        let tables = self.schema.tables.tables.iter().filter(|table| table.schema == schema);
+        let tables = self.schema.tables.all().filter(|table| table.schema == schema);
         tables.flat_map(Owned::all).find(|owned| owned.sequence.name == name)
     }
 

@@ -37,7 +37,9 @@ impl Session<'_> {
         let can_hold = has_used_records && has_migrated && online.is_some();
         let writes = if can_hold { self.hold_writes(&mut open).ok().flatten() } else { None };
         let earlier_conflicts = std::mem::take(&mut self.schema_conflicts);
-        let Err(error) = self.commit_writes(open) else { return Ok(()) };
+        let committed = self.commit_writes(open);
+        self.compiler.count();
+        let Err(error) = committed else { return Ok(()) };
         match (online.filter(|_| HELPED.contains(&error.code)), writes) {
             (Some(online), _) if !has_used_records => return self.apply_online(online, change.version, None),
             (Some(online), writes @ Some(_)) => match self.apply_online(online, change.version, writes) {

@@ -8,7 +8,9 @@ use super::online_change::too_large;
 use super::sqlstate::{of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
 use super::{Context, Session, SessionStep};
-use crate::ddl::{DdlResult, Draft, Emptiness, Protections, Restart, SchemaChangeStep, TextCast, invalid_schema};
+use crate::ddl::{
+    DdlResult, Draft, DraftCache, Emptiness, Protections, Restart, SchemaChangeStep, TextCast, invalid_schema,
+};
 use crate::port::message::Severity;
 use crate::scan::{TableScan, TableSource};
 use crate::write::{of_new_constraint, refuse_pending_references};
@@ -17,7 +19,6 @@ use std::rc::Rc;
 use vivarium_schema::ApiError;
 use vivarium_schema::database::Error as SchemaError;
 use vivarium_schema::interactive::{Interactive, Mode, SchemaEdit, SchemaRefusal, Violation};
-use vivarium_schema::sdl::Compiler;
 use vivarium_sql_engine::{Error, Result, Scan, SqlState};
 
 /// The most rows of a table that a statement validates, rewrites or indexes in a transaction: about a second of work.
@@ -43,7 +44,7 @@ pub(super) struct SchemaChange {
 
 /// The compiler of a session's DDL, with the memory of what it keeps for the next statement.
 pub(super) struct SessionCompiler {
-    compiler: Compiler,
+    cache: DraftCache,
     memory: Held,
 }
 
@@ -63,14 +64,14 @@ impl SchemaChange {
 
 impl SessionCompiler {
     pub fn new(memory: Held) -> SessionCompiler {
-        SessionCompiler { compiler: Compiler::default(), memory }
+        SessionCompiler { cache: DraftCache::default(), memory }
     }
 
     /// Counts what it keeps, or forgets it if the node has no memory for that.
-    fn count(&mut self) {
-        let bytes = self.compiler.memory_bytes();
+    pub fn count(&mut self) {
+        let bytes = self.cache.memory_bytes();
         if self.memory.resize(bytes - bytes % COUNTED_BYTES).is_err() {
-            self.compiler = Compiler::default();
+            self.cache = DraftCache::default();
             self.memory.set(0);
         }
     }
@@ -120,7 +121,7 @@ impl Session<'_> {
         let mut edits = match change.gathered.take() {
             Some(gathered) => Rc::unwrap_or_clone(gathered),
             None => {
-                let draft = Draft::with(&catalog, &source.schema.tables, &mut self.compiler.compiler)?;
+                let draft = Draft::with(&catalog, &source.schema.tables, &mut self.compiler.cache)?;
                 if is_first {
                     change.protections = draft.protections();
                 }
@@ -165,7 +166,7 @@ impl Session<'_> {
         source.with(|open| check_empty(&self.context, open, steps.first().map_or(&[], |step| &step.must_be_empty)))?;
         for step in &steps {
             let edit = SchemaEdit { sdl: &step.sdl, records_max };
-            let compiler = &mut self.compiler.compiler;
+            let compiler = &mut self.compiler.cache.compiler;
             let changed = source.wait(async |open| Ok(open.change_schema_with(edit, compiler).await))?;
             changed.map_err(|refusal| self.explain_refusal(source, step, refusal))?;
         }

@@ -6,6 +6,7 @@ use super::{
     Tables, condition, indexes, value,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, Field, FieldKind, ForeignKeyMapping, OnDelete, Operations, snake_case};
 use vivarium_sql_engine as engine;
@@ -30,11 +31,8 @@ struct Sketch {
     columns: Vec<WantedName>,
 }
 
-pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
-    let mut sketches: Vec<Sketch> = whole.collections.iter().map(|collection| records(whole, collection)).collect();
-    for collection in &whole.collections {
-        sketches.extend(collection.fields.iter().filter_map(|field| links(whole, collection, field)));
-    }
+pub(super) fn tables(whole: &Catalog, visible: &Catalog, is_wanted: &dyn Fn(CollectionId) -> bool) -> Tables {
+    let sketches = sketches(whole, is_wanted);
     let mut relations = Scope::default();
     let table_names = relations.assign(&Vec::from_iter(sketches.iter().map(|it| it.name.within(&it.table.schema))));
     let mut tables = Vec::new();
@@ -50,13 +48,47 @@ pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
     for table in &mut tables {
         table.checks = condition::checks(whole, table);
     }
+    let named = relation_count(&tables);
     let mut tables: Vec<Table> = tables.into_iter().filter_map(|table| restricted(visible, table)).collect();
+    let has_independent_names =
+        std::ptr::eq(whole, visible) && relation_count(&tables) == named && !relations.has_clash();
     tables.sort_by(|one, other| (&one.name, &one.schema).cmp(&(&other.name, &other.schema)));
     let enums = enums(whole, visible, &tables);
     let used: BTreeSet<&String> = tables.iter().map(|it| &it.schema).chain(enums.iter().map(|it| &it.schema)).collect();
     let schemas =
         whole.sql_schemas.iter().filter(|name| !visible.is_restricted || used.contains(name)).cloned().collect();
-    Tables { schemas, tables, enums }
+    Tables { schemas, tables: tables.into_iter().map(Arc::new).collect(), enums, has_independent_names }
+}
+
+/// The tables of the wanted collections, their link tables, and the tables that all these refer to.
+fn sketches(catalog: &Catalog, is_wanted: &dyn Fn(CollectionId) -> bool) -> Vec<Sketch> {
+    let wanted = catalog.collections.iter().filter(|collection| is_wanted(collection.id));
+    let mut sketches = Vec::from_iter(wanted.map(|collection| records(catalog, collection)));
+    for collection in &catalog.collections {
+        let has_wanted_end =
+            |field: &&Field| field.relation().is_some_and(|(target, _)| is_wanted(target) || is_wanted(collection.id));
+        let fields = collection.fields.iter().filter(has_wanted_end);
+        sketches.extend(fields.filter_map(|field| links(catalog, collection, field)));
+    }
+    let targets = |sketch: &Sketch| {
+        let fields = catalog.collection(sketch.table.collection).into_iter().flat_map(|each| &each.fields);
+        let by_value = fields.filter(|field| field.is_by_value()).filter_map(|field| Some(field.relation()?.0));
+        Vec::from_iter(sketch.table.foreign_keys.iter().map(|key| key.target).chain(by_value))
+    };
+    let mut ahead = Vec::from_iter(sketches.iter().flat_map(targets));
+    let mut added = BTreeSet::new();
+    while let Some(id) = ahead.pop() {
+        if !is_wanted(id) && added.insert(id) {
+            let sketch = records(catalog, catalog.collection(id).expect("a relation leads to a collection"));
+            ahead.extend(targets(&sketch));
+            sketches.push(sketch);
+        }
+    }
+    sketches
+}
+
+fn relation_count(tables: &[Table]) -> usize {
+    tables.iter().map(|table| 1 + table.indexes.len()).sum()
 }
 
 fn sketch(name: WantedName, collection: &Collection, description: Option<&String>) -> Sketch {

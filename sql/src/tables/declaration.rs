@@ -3,6 +3,7 @@
 use super::names::{self, Scope, literal, quote};
 use super::{Column, Content, Enum, Filled, Start, Tables, deparse, value};
 use sqlparser::ast::{self, Expr};
+use std::sync::Arc;
 use vivarium_schema::Catalog;
 pub use vivarium_schema::catalog::SequenceKind;
 use vivarium_schema::catalog::{Default, Field, SequenceMapping, TypeId};
@@ -108,7 +109,7 @@ pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
         taken.for_each(|name| drop(relations.take(&names::key(&table.schema, name))));
     }
     let mut tables = std::mem::take(&mut all.tables);
-    for table in &mut tables {
+    for table in tables.iter_mut().map(Arc::make_mut) {
         let collection = catalog.collection(table.collection).expect("a table is made of a collection");
         for column in &mut table.columns {
             let Start::Field(path) = &column.start else { continue };
@@ -130,6 +131,7 @@ pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
         }
     }
     all.tables = tables;
+    all.has_independent_names &= !relations.has_clash();
 }
 
 /// How a default is shown unless `@default(sql:)` says otherwise.

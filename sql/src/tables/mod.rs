@@ -13,6 +13,7 @@ pub(crate) mod names;
 mod search_path;
 pub(crate) mod spelling;
 mod stored_index;
+mod update;
 pub(crate) mod value;
 
 pub(crate) use build::can_refer;
@@ -25,6 +26,7 @@ pub use stored_index::StoredIndex;
 pub use value::input_json;
 pub use vivarium_schema::catalog::{Deferral, ReferentialAction};
 
+use std::sync::Arc;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{ConstraintComment, Field, Operations, TypeId};
 use vivarium_sql_engine as engine;
@@ -38,10 +40,12 @@ pub const SCHEMA: &str = "public";
 pub struct Tables {
     /// The schemas that are not built in; for a role, those of its tables and enums.
     pub schemas: Vec<String>,
-    /// Ascending by name and schema.
-    pub tables: Vec<Table>,
+    /// Ascending by name and schema. The versions of a schema share those that have not changed.
+    pub tables: Vec<Arc<Table>>,
     /// Ascending by name.
     pub enums: Vec<Enum>,
+    /// It shows all tables, indexes and sequences of the complete catalog, and no two of them wanted the same name.
+    has_independent_names: bool,
 }
 
 /// The records of a collection, or the links of a many-to-many relation.
@@ -186,17 +190,17 @@ pub struct Enum {
 impl Tables {
     /// The tables of `visible`, which is `whole` or the catalog of a set of roles that was derived from it.
     pub fn new(whole: &Catalog, visible: &Catalog) -> Tables {
-        let mut tables = build::tables(whole, visible);
-        declaration::complete(whole, &mut tables);
-        for table in &mut tables.tables {
-            table.stored_indexes = StoredIndex::all(visible, table);
-        }
-        tables
+        Tables::of_some(whole, visible, &|_| true)
     }
 
     /// All tables of a catalog.
     pub fn of(catalog: &Catalog) -> Tables {
         Tables::new(catalog, catalog)
+    }
+
+    /// Its tables, ascending by name and schema.
+    pub fn all(&self) -> impl Iterator<Item = &Table> + Clone {
+        self.tables.iter().map(|table| &**table)
     }
 
     /// A table of `public` by its name.
@@ -207,17 +211,27 @@ impl Tables {
     /// A table by its schema and its name.
     pub fn table_in(&self, schema: &str, name: &str) -> Option<&Table> {
         let found = self.tables.binary_search_by(|it| (it.name.as_str(), it.schema.as_str()).cmp(&(name, schema)));
-        found.ok().map(|at| &self.tables[at])
+        found.ok().map(|at| &*self.tables[at])
     }
 
     /// The table of a collection's records.
     pub fn of_collection(&self, collection: CollectionId) -> Option<&Table> {
-        self.tables.iter().find(|table| table.collection == collection && table.links.is_none())
+        self.all().find(|table| table.collection == collection && table.links.is_none())
     }
 
     /// An enum by its schema and the name of its type.
     pub fn enum_named(&self, schema: &str, name: &str) -> Option<&Enum> {
         self.enums.iter().find(|each| each.name == name && each.schema == schema)
+    }
+
+    /// The tables of some collections, their link tables, and the tables that all these refer to.
+    fn of_some(whole: &Catalog, visible: &Catalog, is_wanted: &dyn Fn(CollectionId) -> bool) -> Tables {
+        let mut tables = build::tables(whole, visible, is_wanted);
+        declaration::complete(whole, &mut tables);
+        for table in tables.tables.iter_mut().map(Arc::make_mut) {
+            table.stored_indexes = StoredIndex::all(visible, table);
+        }
+        tables
     }
 }
 

@@ -87,7 +87,10 @@ pub(crate) fn check(table: &str, columns: &[&str]) -> String {
 
 /// The names of one scope.
 #[derive(Default)]
-pub(crate) struct Scope(BTreeSet<String>);
+pub(crate) struct Scope {
+    taken: BTreeSet<String>,
+    has_clash: bool,
+}
 
 /// A name before it is made unique.
 #[derive(Clone, Debug)]
@@ -125,14 +128,26 @@ impl Scope {
         let mut names = vec![None; wanted.len()];
         for is_given in [true, false] {
             for (name, each) in names.iter_mut().zip(wanted).filter(|(_, each)| each.is_given == is_given) {
-                *name = self.0.insert(each.name.clone()).then(|| each.name.clone());
+                *name = self.reserve(&each.name).then(|| each.name.clone());
             }
         }
         names.into_iter().zip(wanted).map(|(name, each)| name.unwrap_or_else(|| self.take(&each.name))).collect()
     }
 
+    /// Whether a name was wanted twice.
+    pub(super) fn has_clash(&self) -> bool {
+        self.has_clash
+    }
+
     fn take_numbered(&mut self, name: &str, others: impl Iterator<Item = String>) -> String {
         let mut candidates = [name.to_owned()].into_iter().chain(others);
-        candidates.find(|candidate| self.0.insert(candidate.clone())).expect("the candidates are infinite")
+        candidates.find(|candidate| self.reserve(candidate)).expect("the candidates are infinite")
+    }
+
+    /// Whether the name was free.
+    fn reserve(&mut self, name: &str) -> bool {
+        let was_free = self.taken.insert(name.to_owned());
+        self.has_clash |= !was_free;
+        was_free
     }
 }

@@ -213,8 +213,8 @@ impl<'a> Target<'a> {
     }
 
     fn referrers(&self) -> impl Iterator<Item = Referrer<'a>> {
-        let (target, tables) = (self.table, &self.source.schema.tables.tables);
-        let keys = tables.iter().flat_map(|table| table.foreign_keys.iter().map(move |key| (table, key)));
+        let (target, tables) = (self.table, &self.source.schema.tables);
+        let keys = tables.all().flat_map(|table| table.foreign_keys.iter().map(move |key| (table, key)));
         keys.filter(move |(_, key)| key.target == target.collection).filter_map(move |(table, key)| {
             let shown = key.target_columns.iter().map(|name| target.position(name)).collect::<Option<_>>()?;
             Some(Referrer { table, key, field: (table.collection, field_of(table, key)?), shown })

@@ -16,7 +16,7 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
     let is_outside = |table: &&Table, tables: &[&Table]| {
         tables.iter().all(|each| each.path() != table.path()) && tables.iter().any(|each| keys(table, each).count() > 0)
     };
-    while let Some(other) = source.schema.tables.tables.iter().find(|table| is_outside(table, &tables)) {
+    while let Some(other) = source.schema.tables.all().find(|table| is_outside(table, &tables)) {
         if statement.cascade != Some(CascadeOption::Cascade) {
             let error = Error::new(
                 SqlState::FEATURE_NOT_SUPPORTED,

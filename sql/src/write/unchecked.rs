@@ -105,7 +105,7 @@ impl Target<'_> {
 
 /// The foreign keys of a table and those to it, each with the table that has it.
 fn keys_of<'s>(source: &'s TableSource, table: &'s Table) -> impl Iterator<Item = (&'s Table, &'s ForeignKey)> {
-    let all = source.schema.tables.tables.iter().flat_map(|from| from.all_foreign_keys().map(move |key| (from, key)));
+    let all = source.schema.tables.all().flat_map(|from| from.all_foreign_keys().map(move |key| (from, key)));
     let is_target = move |key: &ForeignKey| table.links.is_none() && key.target == table.collection;
     all.filter(move |(from, key)| (&from.schema, &from.name) == (&table.schema, &table.name) || is_target(key))
 }

@@ -207,8 +207,7 @@ fn restricting<'s>(source: &'s TableSource, failure: &ApiError) -> Option<(&'s T
         }
         _ => false,
     };
-    let mut keys =
-        source.schema.tables.tables.iter().flat_map(|table| table.foreign_keys.iter().map(move |key| (table, key)));
+    let mut keys = source.schema.tables.all().flat_map(|table| table.foreign_keys.iter().map(move |key| (table, key)));
     keys.find(|&(table, key)| key.target == target && is_it(table, key))
 }
 

@@ -3,6 +3,7 @@
 mod catalog;
 mod ddl;
 mod directives;
+mod laws;
 mod mapping;
 mod migrations;
 

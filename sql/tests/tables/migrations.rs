@@ -6,7 +6,7 @@ use vivarium_sql::ddl::Draft;
 use vivarium_sql_engine::parse;
 
 /// `$t` and `$u` stand for tables, `$a` and `$b` for columns.
-const STATEMENTS: [&str; 26] = [
+pub(crate) const STATEMENTS: [&str; 26] = [
     "CREATE TABLE $t (id serial PRIMARY KEY, x int, y varchar(5) DEFAULT 'y')",
     "CREATE TABLE $t (x int, y int, PRIMARY KEY (x, y))",
     "CREATE TABLE $t (id int PRIMARY KEY REFERENCES $u, user_id int UNIQUE)",
@@ -35,7 +35,7 @@ const STATEMENTS: [&str; 26] = [
     "DROP INDEX $t_$a_idx",
 ];
 const TABLES: [&str; 3] = ["users", "user_groups", "posts"];
-const COLUMNS: [&str; 4] = ["id", "x", "y", "user_id"];
+pub(crate) const COLUMNS: [&str; 4] = ["id", "x", "y", "user_id"];
 
 #[test]
 fn whatever_a_draft_accepts_can_be_applied() {

@@ -10,6 +10,7 @@ mod constraint;
 mod conversion;
 mod cron;
 mod derived;
+mod encoder;
 mod encryption;
 mod expression;
 pub(crate) mod feature_level;
@@ -36,6 +37,7 @@ pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, Pend
 pub(crate) use cron::Cron;
 pub use derived::{Branch, ComputedRelation, Path, Related};
 pub(crate) use derived::{owner_below, visit_names};
+pub use encoder::{CatalogEncoder, EncodedCatalog};
 pub use encryption::{BlindKey, ElementEncoder};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use feature_level::RequiredLevel;

@@ -20,7 +20,7 @@ pub(super) const SDL_BYTES_MAX: usize = 1 << 20;
 /// Deeper nesting than any default value needs, and far below the stack limit.
 const RECURSION_MAX: usize = 64;
 /// Keeps the generated API within what clients can load.
-const TYPES_MAX: usize = 1_000;
+pub(super) const TYPES_MAX: usize = 1_000;
 /// Keeps documents and input types readable; ids would allow 65,535.
 const FIELDS_MAX: usize = 500;
 /// As [`FIELDS_MAX`], for an enum.

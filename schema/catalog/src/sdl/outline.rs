@@ -2,6 +2,8 @@
 //!
 //! Invariant: printing reproduces the parsed text, including comments and spacing, except for the changed parts.
 
+pub use super::shared_item::SharedItem;
+
 use super::{SchemaError, default, document};
 use crate::{Input, scalar};
 use apollo_compiler::ast;
@@ -12,7 +14,7 @@ use std::fmt::{self, Display, Write};
 #[derive(Clone, Debug, Default)]
 pub struct Outline {
     /// In source order.
-    pub definitions: Vec<Item>,
+    pub definitions: Vec<SharedItem>,
     end: String,
 }
 
@@ -64,7 +66,7 @@ impl Outline {
         let is_ignored = |kind| matches!(kind, TokenKind::Whitespace | TokenKind::Comment | TokenKind::Comma);
         let tokens = Lexer::new(sdl).flatten().filter(|token| !is_ignored(token.kind()));
         let mut reader = Reader { sdl, tokens: tokens.collect(), at: 0, taken: 0 };
-        let definitions = parsed.definitions.iter().map(|definition| reader.definition(definition)).collect();
+        let definitions = parsed.definitions.iter().map(|definition| reader.definition(definition).into()).collect();
         Outline { definitions, end: sdl[reader.taken..].to_owned() }
     }
 
@@ -73,7 +75,14 @@ impl Outline {
         let first = self.definitions.len();
         self.definitions.extend_from_slice(&next.definitions);
         let between = std::mem::replace(&mut self.end, next.end.clone());
-        self.definitions.get_mut(first).map_or(&mut self.end, |item| &mut item.leading).insert_str(0, &between);
+        if !between.is_empty() {
+            self.definitions.get_mut(first).map_or(&mut self.end, |item| &mut item.leading).insert_str(0, &between);
+        }
+    }
+
+    /// Its definitions, in source order.
+    pub fn items(&self) -> impl Iterator<Item = &Item> {
+        self.definitions.iter().map(|item| &**item)
     }
 
     /// Appends a definition.
@@ -81,12 +90,13 @@ impl Outline {
         let comments = std::mem::replace(&mut self.end, "\n".to_owned());
         let is_first = self.definitions.is_empty() && comments.trim().is_empty();
         definition.leading = if is_first { String::new() } else { format!("{}\n\n", comments.trim_end()) };
-        self.definitions.push(definition);
+        self.definitions.push(definition.into());
     }
 
     /// Removes a definition. The comments in front of it stay.
     pub fn remove(&mut self, at: usize) {
-        remove(&mut self.definitions, at, &mut self.end);
+        let removed = self.definitions.remove(at);
+        keep_comments(&removed, self.definitions.get_mut(at).map_or(&mut self.end, |next| &mut next.leading));
         if let Some(first) = self.definitions.first_mut() {
             first.leading = first.leading.trim_start().to_owned();
         }
@@ -140,7 +150,8 @@ impl Item {
 
     /// Removes a member. The comments in front of it stay.
     pub fn remove(&mut self, at: usize) {
-        remove(&mut self.members, at, &mut self.close);
+        let removed = self.members.remove(at);
+        keep_comments(&removed, self.members.get_mut(at).map_or(&mut self.close, |next| &mut next.leading));
     }
 
     /// Sets or removes the description.
@@ -267,9 +278,8 @@ fn quoted(text: &str) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
-fn remove(items: &mut Vec<Item>, at: usize, end: &mut String) {
-    let leading = items.remove(at).leading;
-    let following = items.get_mut(at).map_or(end, |next| &mut next.leading);
+/// Moves the comments in front of a removed item to the text that follows it.
+fn keep_comments(Item { leading, .. }: &Item, following: &mut String) {
     if leading.contains('#') {
         let line_break = if following.starts_with(['\n', '\r']) { "" } else { "\n" };
         following.insert_str(0, &format!("{}{line_break}", leading.trim_end()));

@@ -298,6 +298,20 @@ fn check_columns(catalog: &Catalog, (shapes, ids): (&Shapes<'_>, &Ids), at: Fiel
     report.add(written.name.location(), "column", message);
 }
 
+/// The numbers of columns of a collection's key and of each of its fields. They depend on other collections' keys.
+pub(super) fn column_counts(catalog: &Catalog, collection: &Collection) -> impl Iterator<Item = Option<usize>> {
+    let fields = collection.fields.iter().map(move |field| column_count(catalog, field, KEY_DEPTH_MAX));
+    fields.chain([key_columns(catalog, collection.id, &[], KEY_DEPTH_MAX)])
+}
+
+/// The names that a collection takes among the tables of its schema.
+pub(super) fn given_names(collection: &Collection) -> impl Iterator<Item = &String> {
+    let columns = collection.fields.iter().filter_map(|field| field.column.as_deref());
+    let sequences = columns.clone().filter_map(|column| column.sequence.as_ref()?.name.as_ref());
+    let links = columns.filter_map(|column| column.link_table.as_ref());
+    collection.table.iter().filter_map(|table| table.name.as_ref()).chain(links).chain(sequences)
+}
+
 /// `None` if the references go deeper than `depth`.
 fn column_count(catalog: &Catalog, field: &Field, depth: usize) -> Option<usize> {
     let FieldKind::ToOne { target, .. } = field.kind else { return Some(1) };

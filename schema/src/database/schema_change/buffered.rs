@@ -10,7 +10,7 @@ use super::catalog_store::{self, PendingChange};
 use super::migrated::Migrated;
 use super::record_migrator::{InvalidDocument, RecordMigrator};
 use super::{Error, access, gate, transition};
-use crate::catalog::{Collection, Conversion, Logic};
+use crate::catalog::{CatalogEncoder, Collection, Conversion, Logic};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::functions::Reported;
@@ -94,6 +94,7 @@ pub(crate) struct BufferedChange {
     has_read_records: bool,
     drop_collections: Vec<CollectionId>,
     drop_indexes: Vec<IndexId>,
+    encoder: CatalogEncoder,
 }
 
 impl BufferedChange {
@@ -105,6 +106,7 @@ impl BufferedChange {
         database: &Database,
         transaction: &Transaction,
         base: Arc<CompiledSchema>,
+        encoder: CatalogEncoder,
     ) -> Result<BufferedChange, NodeError> {
         if peek_pending(transaction, database.id())?.is_some_and(|pending| pending.build.is_some()) {
             return Err(NodeError::Conflict);
@@ -120,6 +122,7 @@ impl BufferedChange {
             has_read_records: false,
             drop_collections: Vec::new(),
             drop_indexes: Vec::new(),
+            encoder,
         })
     }
 
@@ -202,7 +205,9 @@ impl BufferedChange {
         let (node, id, base, catalog) = (database.node(), database.id(), &*self.base.catalog, &*self.schema.catalog);
         sometimes("a transaction commits a schema change");
         self.sequences.store_uncommitted(transaction).await;
-        catalog_store::put_catalog(transaction, id, catalog).await?;
+        let encoded = self.encoder.encode(&self.schema.catalog);
+        database.expect_catalog(&encoded);
+        catalog_store::put_encoded_catalog(transaction, id, catalog, encoded.json().to_vec()).await?;
         if !self.migrations.is_empty() && !mutant("transaction-forgets-its-migrations") {
             let migrations = self.migrations.iter().map(|migration| &**migration).collect();
             catalog_history::add_migrations(transaction, id, (self.base.version, base), migrations);

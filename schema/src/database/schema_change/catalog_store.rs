@@ -199,6 +199,16 @@ pub(super) fn put_resume_point(transaction: &mut Transaction, database: Database
 
 /// Activates a catalog with its retention and sealing, and archives the one that it replaces.
 pub(super) async fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) -> Result<()> {
+    put_encoded_catalog(transaction, database, catalog, json(catalog)).await
+}
+
+/// As [`put_catalog`], for a caller that has the catalog's JSON.
+pub(super) async fn put_encoded_catalog(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    catalog: &Catalog,
+    encoded: Vec<u8>,
+) -> Result<()> {
     catalog_history::archive(transaction, database).await?;
     let sides = link_sides(catalog);
     for collection in &catalog.collections {
@@ -210,7 +220,7 @@ pub(super) async fn put_catalog(transaction: &mut Transaction, database: Databas
         transaction.set_retention(database, collection.id, retention)?;
     }
     transaction.seal_collections(database, sealing::sealed_collections(catalog))?;
-    transaction.put(Space::Meta, engine::catalog_key(database), json(catalog));
+    transaction.put(Space::Meta, engine::catalog_key(database), encoded);
     Ok(())
 }
 

@@ -14,24 +14,33 @@ fn chain(count: usize) -> String {
     (100..100 + count).map(|at| table(&format!("T{at}"), &reference(at))).collect()
 }
 
-fn work_of_edits(tables: usize) -> (usize, usize) {
+/// A compiler that has declared a text, and the catalog of that.
+fn after_declaring(text: &str) -> (Compiler, Catalog) {
     let mut compiler = Compiler::default();
-    let mut catalog = sdl::declare(&chain(tables), None).unwrap();
-    compiler.outline(&catalog).unwrap();
+    let catalog = compiler.declare(text, Some(&Catalog::default()));
+    (compiler, catalog.unwrap_or_else(|errors| panic!("{errors:#?}\n{text}")))
+}
+
+fn work_of_edits(tables: usize) -> (usize, usize, usize) {
+    let (mut compiler, mut catalog) = after_declaring(&chain(tables));
     let before = compiler.work();
     let indexed = chain(tables).replace("type T110 @collection", "type T110 @collection @index(fields: [\"a\"])");
     for text in [indexed.clone(), indexed + &table("Late", "  up: T105 @relation\n")] {
         catalog = compiler.declare(&text, Some(&catalog)).unwrap();
         assert_eq!(compiler.outline(&catalog).unwrap().to_string(), text);
     }
-    let CompilerWork { parsed_bytes, generated_collections } = compiler.work();
-    (parsed_bytes - before.parsed_bytes, generated_collections - before.generated_collections)
+    let CompilerWork { parsed_bytes, compiled_definitions, generated_collections } = compiler.work();
+    (
+        parsed_bytes - before.parsed_bytes,
+        generated_collections - before.generated_collections,
+        compiled_definitions - before.compiled_definitions,
+    )
 }
 
 #[test]
-fn an_edit_parses_and_generates_as_much_with_300_tables_as_with_20() {
+fn an_edit_parses_compiles_and_generates_as_much_with_300_tables_as_with_20() {
     let work = work_of_edits(20);
-    assert!(work.0 < 300 && work.1 == 4, "{work:?}");
+    assert!(work.0 < 300 && work.1 == 4 && work.2 == 19, "{work:?}");
     assert_eq!(work_of_edits(300), work);
 }
 
@@ -79,7 +88,72 @@ fn edits_have_the_catalogs_and_the_errors_of_whole_texts() {
     assert!(api::is_valid(&catalog));
 }
 
+/// Its definitions end at `}}`.
+const DISTANT: &str = r#"
+    type A @collection @table(key: "x") @unique(fields: ["x", "y"]) {
+      id: ID! x: Int! @unique y: Int! bs: [B!]! @relation(inverse: "a") }}
+    type B @collection @table(key: "a") { id: ID! a: A! @unique @relation(inverse: "bs") }}
+    type C @collection @table(name: "c") { id: ID! b: B @column(name: "b") n: Int! @autoIncrement @sequence(name: "n") }}
+    type D @collection { id: ID! code: Int @unique mood: Mood @unique gs: [G!]! @table(name: "links") }}
+    type E @collection { id: ID! d: D @column(references: "code") sad: D @default(key: { mood: SAD }) }}
+    type V @collection { id: ID! x: Int c: B @hidden @readOnly @foreignKey(fields: "x") }}
+    type F @collection { id: ID! e: E free: Int }}
+    type G @collection @table(schema: "s") { id: ID! }}
+    enum Mood { GOOD SAD }}
+    extend schema @sqlSchema(name: "s")"#;
+
+#[test]
+fn an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are() {
+    let valid = [
+        (r#"(inverse: "a")"#, r#"(inverse: "a", onDelete: CASCADE)"#),
+        ("code: Int", "code: String"),
+        ("free: Int", "free: Int picture: File"),
+        ("free: Int", r#"free: Int code: Int @computed(expr: "e.d.code")"#),
+        ("free: Int", r#"free: Int @access(to: [READ], role: "a")"#),
+        ("free: Int", "free: Int gs: [G!]!"),
+        ("GOOD SAD", "SAD GOOD BAD"),
+    ];
+    let invalid = [
+        (r#"key: "x""#, r#"key: ["x", "y"]"#),
+        ("x: Int! @unique", "x: String! @unique"),
+        ("code: Int @unique", "code: Int"),
+        ("type F @collection", r#"type F @collection @table(name: "c")"#),
+        ("type F @collection", r#"type F @collection @table(name: "n")"#),
+        ("type F @collection", r#"type F @collection @table(name: "links")"#),
+        ("type F", "type C"),
+        ("type G", "type H"),
+        ("GOOD SAD", "GOOD"),
+        (r#"@sqlSchema(name: "s")"#, r#"@sqlSchema(name: "t")"#),
+        ("extend schema", r#"extend schema @sequence(name: "c")"#),
+    ];
+    let text = DISTANT.replace("}}", "\n}");
+    let (mut compiler, catalog) = after_declaring(&text);
+    for (old, new) in invalid.into_iter().chain(valid) {
+        let edited = text.replace(old, new);
+        let whole = sdl::declare(&edited, Some(&catalog));
+        assert_eq!(whole.is_ok(), valid.contains(&(old, new)), "{new}: {whole:?}");
+        assert_eq!(compiler.declare(&edited, Some(&catalog)), whole, "{new}");
+        if let Ok(next) = whole {
+            assert_eq!(compiler.declare(&text, Some(&next)), sdl::declare(&text, Some(&next)), "back from {new}");
+        }
+    }
+}
+
+#[test]
+fn a_catalog_that_another_release_may_have_made_is_compiled_whole() {
+    let mut stored = sdl::declare(&chain(3), None).unwrap();
+    stored.collections[0].description = Some("Not in its text.".to_owned());
+    let mut compiler = Compiler::default();
+    compiler.outline(&stored).unwrap();
+    let text = chain(3) + &table("Late", "");
+    assert_eq!(compiler.declare(&text, Some(&stored)), sdl::declare(&text, Some(&stored)));
+}
+
 killed_by! {
     in "api::compiler::";
+    edit_forgets_its_referrers: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
+    edit_keeps_old_neighbours: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
+    edit_misses_a_distant_key: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
+    edit_takes_a_name_twice: "an_edit_has_its_effects_on_the_types_that_it_leaves_as_they_are",
     unchanged_types_escape_the_name_check: "edits_have_the_catalogs_and_the_errors_of_whole_texts",
 }

@@ -161,6 +161,6 @@ fn describe(service: &HttpService, catalog: &Catalog) -> Value {
             "columns": columns,
         })
     };
-    let tables = Vec::from_iter(all.tables.iter().map(table));
+    let tables = Vec::from_iter(all.all().map(table));
     json!({ "address": service.sql_console().address.get().map(SocketAddr::to_string), "tables": tables })
 }

@@ -1,0 +1,74 @@
+//! The tables of a catalog, from those of an earlier one: only the changed ones and those that show their keys are built.
+//!
+//! Invariant: the result equals [`Tables::of`], which is called wherever the name of one table could depend on another.
+
+use super::{Content, Table, Tables};
+use std::collections::BTreeSet;
+use vivarium_schema::Catalog;
+use vivarium_storage::CollectionId;
+use vivarium_storage::runtime::mutant;
+
+impl Tables {
+    /// All tables of `catalog`. These must be the tables of `earlier`, which can be any catalog.
+    #[must_use]
+    pub fn updated(&self, earlier: &Catalog, catalog: &Catalog) -> Tables {
+        self.try_update(earlier, catalog).unwrap_or_else(|| Tables::of(catalog))
+    }
+
+    fn try_update(&self, earlier: &Catalog, catalog: &Catalog) -> Option<Tables> {
+        let has_same_types = earlier.embedded == catalog.embedded
+            && earlier.enums.iter().all(|each| catalog.enum_type(each.id) == Some(each));
+        if !self.has_independent_names || !has_same_types {
+            return None;
+        }
+        let outdated = self.outdated(earlier, catalog);
+        let is_outdated = |table: &Table| {
+            outdated.contains(&table.collection) || table.links.is_some_and(|links| outdated.contains(&links.target))
+        };
+        let mut next = Tables::of_some(catalog, catalog, &|id| outdated.contains(&id));
+        next.tables.retain(|table| is_outdated(table));
+        let kept = Vec::from_iter(self.tables.iter().filter(|table| !is_outdated(table)));
+        let taken = BTreeSet::from_iter(next.all().flat_map(relation_names));
+        let has_clash = kept.iter().flat_map(|table| relation_names(table)).any(|name| taken.contains(&name))
+            && !mutant("updated-tables-share-a-name");
+        // A new enum may take the name of an old one, which defaults show.
+        if has_clash || !next.has_independent_names || self.enums.iter().any(|each| !next.enums.contains(each)) {
+            return None;
+        }
+        next.tables.extend(kept.into_iter().cloned());
+        next.tables.sort_by(|one, other| (&one.name, &one.schema).cmp(&(&other.name, &other.schema)));
+        Some(next)
+    }
+
+    /// The collections that were added, changed or removed, and those with a table that shows a key of one of them.
+    fn outdated(&self, earlier: &Catalog, catalog: &Catalog) -> BTreeSet<CollectionId> {
+        let edited = catalog.collections.iter().filter(|each| earlier.collection(each.id) != Some(*each));
+        let removed = earlier.collections.iter().filter(|each| catalog.collection(each.id).is_none());
+        let changed = BTreeSet::from_iter(edited.chain(removed).map(|each| each.id));
+        let shows_changed = |table: &&Table| {
+            shown_collections(table).any(|id| changed.contains(&id)) && !mutant("tables-keep-an-old-key")
+        };
+        let shown = BTreeSet::from_iter(self.all().filter(shows_changed).map(|table| table.collection));
+        let mut outdated = &changed | &shown;
+        // A foreign key by value has the names of its target's columns.
+        let names_outdated = |table: &&Table| table.keys_by_value.iter().any(|(_, key)| outdated.contains(&key.target));
+        let naming = Vec::from_iter(self.all().filter(names_outdated).map(|table| table.collection));
+        outdated.extend(naming);
+        outdated
+    }
+}
+
+/// The collections that the columns of a table lead through.
+fn shown_collections(table: &Table) -> impl Iterator<Item = CollectionId> {
+    table.columns.iter().flat_map(|column| {
+        let end = if let Content::Id(collection) = &column.content { Some(*collection) } else { None };
+        column.steps.iter().map(|step| step.collection).chain(end)
+    })
+}
+
+/// The names of a table, its indexes and its sequences, each with its schema.
+fn relation_names(table: &Table) -> impl Iterator<Item = (&String, &String)> {
+    let sequences = table.columns.iter().filter_map(|column| Some(&column.sequence.as_ref()?.name));
+    let names = table.indexes.iter().map(|index| &index.name).chain(sequences).chain([&table.name]);
+    names.map(move |name| (name, &table.schema))
+}
