@@ -109,15 +109,20 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
-    /// The column at position `part` of a field with this value. It is null while a deferred reference lacks its record.
+    /// The column at position `part` of a field with this value. It is null while the field lacks its record:
+    /// repointing it settles its holder again. Nothing would if a reference further on lacks one, so that is refused.
     async fn shown_value(
         &mut self,
         source: &Field,
         mut value: Value,
         mut part: usize,
     ) -> Result<Value, TransactionError> {
-        let (catalog, mut field) = (self.catalog, source);
+        let (catalog, mut field, mut is_own) = (self.catalog, source, true);
         while let Some((target, _)) = field.relation() {
+            if !is_own && matches!(value, Value::Uuid(id) if self.deferred.is_placeholder(target, id)) {
+                return Err(violation::key_awaited(self.collection(target)).into());
+            }
+            is_own = false;
             let Some(cell) = self.target_of(field, value).await? else { return Ok(Value::Null) };
             for id in field.referenced_key(catalog) {
                 let width = key_values(catalog, target, &[*id]).len();

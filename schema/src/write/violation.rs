@@ -183,6 +183,12 @@ pub(super) fn key_looked_up(target: &Collection) -> ApiError {
     ApiError::new(Code::ReferenceViolation, message).with("reason", "KEY_BY_VALUE")
 }
 
+/// A reference by value would read its values from a record that a deferred reference still waits for.
+pub(super) fn key_awaited(target: &Collection) -> ApiError {
+    let message = format!("A foreign key by value needs the key of {} that does not exist yet.", a(&target.name));
+    ApiError::new(Code::ReferenceViolation, message).with("reason", "KEY_AWAITED")
+}
+
 /// No record has the values of a reference by value.
 pub(super) fn absent_key(owner: &Collection, field: &Field, target: &Collection) -> ApiError {
     let sources = field.key_sources().into_iter().filter_map(|(id, _)| owner.field(id));

@@ -32,6 +32,10 @@ pub(super) fn of_write(source: &TableSource, table: &Table, failure: ApiError) -
             Error::unsupported("ON UPDATE CASCADE into the columns of a foreign key by value")
                 .with_hint("Insert a row with the new key, update the rows that refer to it, and delete the old one.")
         }
+        Code::ReferenceViolation if text(&failure, "reason") == Some("KEY_AWAITED") => {
+            Error::unsupported("a foreign key by value over a deferred key that leads to no row")
+                .with_hint("Insert the missing row first.")
+        }
         Code::ReferenceViolation if text(&failure, "reason") == Some("ABSENT_KEY") => {
             absent_key(source, about, &failure, found()).unwrap_or_else(|| {
                 let message = format!("insert or update on table \"{}\" violates a foreign key constraint", about.name);

@@ -112,6 +112,21 @@ fn overlapping_foreign_keys_are_added_and_dropped_over_rows_in_any_order() {
 }
 
 #[test]
+fn a_key_by_value_is_not_skipped_while_a_deferred_key_further_on_lacks_its_row() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE orgs (id int PRIMARY KEY);
+         CREATE TABLE members (org int REFERENCES orgs DEFERRABLE INITIALLY DEFERRED, no int, PRIMARY KEY (org, no));
+         CREATE TABLE projects (org int, no int, PRIMARY KEY (org, no));
+         CREATE TABLE docs (org int, owner int, project int,
+             FOREIGN KEY (org, owner) REFERENCES members, FOREIGN KEY (org, project) REFERENCES projects)",
+    );
+    session.run("BEGIN; INSERT INTO members VALUES (1, 1)");
+    session.fails("INSERT INTO docs VALUES (1, 1, 9)", "0A000");
+    session.run("ROLLBACK");
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
