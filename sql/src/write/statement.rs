@@ -169,7 +169,7 @@ impl WriteStatement {
         let Some((table, deletes)) = writes.next().filter(|_| error.code == SqlState::FOREIGN_KEY_VIOLATION) else {
             return error;
         };
-        let refers = |from: &Table, to: &Table| from.foreign_keys.iter().any(|key| key.target == to.collection);
+        let refers = |from: &Table, to: &Table| from.all_foreign_keys().any(|key| key.target == to.collection);
         if !writes.any(|(later, _)| if deletes { refers(later, table) } else { refers(table, later) }) {
             return error;
         }

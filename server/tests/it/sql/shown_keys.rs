@@ -127,6 +127,15 @@ fn a_key_by_value_is_not_skipped_while_a_deferred_key_further_on_lacks_its_row()
 }
 
 #[test]
+fn a_key_by_value_that_a_later_part_of_the_statement_satisfies_is_no_violation() {
+    let server = SqlServer::start();
+    let mut session = server.session(TENANTS);
+    session.run("CREATE TABLE docs (org int NOT NULL, owner int, FOREIGN KEY (org, owner) REFERENCES members)");
+    let both = "WITH d AS (INSERT INTO docs VALUES (1, 7) RETURNING *) INSERT INTO members SELECT org, owner FROM d";
+    session.fails(both, "0A000");
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
