@@ -246,6 +246,9 @@ impl<'a> Restorer<'_, 'a> {
         path: &InputPath<'_>,
     ) -> Result<Values, TransactionError> {
         let (catalog, collection) = (self.working_set.catalog, self.collection);
+        // The writer looks these up again: another record may have the key today.
+        let by_value = Vec::from_iter(collection.fields.iter().filter(|it| it.is_by_value()).map(|it| it.id));
+        let closed = &[closed, &by_value[..]].concat();
         let is_restored = |field: &&Field| field.is_stored() && field.computed.is_none() && !field.updated_at;
         let restored = collection.fields.iter().filter(is_restored).filter(|field| !closed.contains(&field.id));
         let mut values: Values = restored.map(|field| (field.id, old.field(field.id).to_value())).collect();

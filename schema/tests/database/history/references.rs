@@ -31,3 +31,23 @@ async fn the_id_of_a_reference_and_unchanged_references_need_no_past_of_the_targ
     assert_error(&ask(db, &role("guest"), &authors).await, "INVALID_CURSOR", "Member is kept since");
     assert_error(&ask(db, admin, &history("note { author { id name } }")).await, "INVALID_CURSOR", "Member is kept");
 }
+
+#[tokio::test]
+async fn a_restore_looks_a_reference_by_value_up_again() {
+    let schema = r#"
+        type Member @collection @table(key: "name") { id: ID! name: String! @unique }
+        type Note @collection @history(retain: "P1D") { id: ID! name: String! @unique author: String
+          member: Member @hidden @readOnly @relation @foreignKey(fields: "author") }"#;
+    let (Host { main: db, .. }, admin) = (&Host::open(schema).await, &Session::admin());
+    create(db, "Member", "ann", "").await;
+    let then = create(db, "Note", "a", r#"author: "ann""#).await;
+    let id = values(&ask(db, admin, "{ notes { nodes { id } } }").await);
+    delete(db, "Note", "a").await;
+    delete(db, "Member", "ann").await;
+    let restore = format!(r#"restoreNotes(ids: ["{id}"], version: "{then}")"#);
+    let refused = ask(db, admin, &format!("mutation {{ {restore} {{ affectedCount }} }}")).await;
+    assert_error(&refused, "REFERENCE_VIOLATION", "No Member has the key");
+    create(db, "Member", "ann", "").await;
+    write(db, &restore).await;
+    assert_eq!(values(&ask(db, admin, "{ notes { nodes { author } } }").await), "ann");
+}
