@@ -102,6 +102,14 @@ fn conversion(
         let (values, key, direction) = (Vec::new(), key.to_vec(), KeyDirection::ToReference);
         return Ok(Some(KeyConversion { holder, reference: field.id, values, target, key, direction }));
     };
+    let is_filled = |(old, new): (&(FieldId, usize), &(FieldId, usize))| {
+        let has_default = |new: &Field| new.required && new.default.is_some();
+        known.field(old.0).is_some_and(|old| !old.required)
+            && collection(catalog, holder).field(new.0).is_some_and(has_default)
+    };
+    if old.key_sources().iter().zip(&sources).any(is_filled) {
+        return Err("a default would fill one of its fields unchecked: make that required first, without the default");
+    }
     let is_converted = |owner: CollectionId, id: &FieldId| {
         let mut conversions = catalog.conversions.iter().filter_map(Conversion::of_keys);
         conversions.any(|each| each.holder == owner && each.new_fields().contains(id))

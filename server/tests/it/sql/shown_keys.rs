@@ -136,6 +136,17 @@ fn a_key_by_value_that_a_later_part_of_the_statement_satisfies_is_no_violation()
 }
 
 #[test]
+fn no_default_fills_the_fields_of_a_key_by_value() {
+    use vivarium_schema::sdl::declare;
+    let schema = r#"type T @collection @table(key: "a") {
+        id: ID! a: Int! @unique b: Int up: T @hidden @readOnly @foreignKey(fields: "b") }"#;
+    let (old, filling) = (declare(schema, None).unwrap(), schema.replace("b: Int", "b: Int! @default(value: 5)"));
+    assert!(declare(&filling, Some(&old)).is_err_and(|errors| errors[0].message.contains("would fill")));
+    let required = declare(&schema.replace("b: Int", "b: Int!"), Some(&old)).unwrap();
+    declare(&filling, Some(&required)).unwrap();
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
