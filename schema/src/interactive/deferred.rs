@@ -178,19 +178,19 @@ impl Interactive {
         })
     }
 
-    /// Points the reference of each record to another that has the same key, or to its placeholder.
+    /// Points a field of each record to another record that has the same key, or to its placeholder. References by
+    /// value are looked up after the last, since the key of their target may need one of the others.
     ///
     /// # Errors
     /// `UNIQUE_VIOLATION`; transaction errors.
     pub fn repoint<'f>(
         &'f mut self,
-        (holder, field): (CollectionId, FieldId),
-        records: &'f [(DocumentId, DocumentId)],
+        moves: &'f [((CollectionId, FieldId), DocumentId, DocumentId)],
     ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             let mut deferred = self.references.for_writer();
             let mut writer = self.writer(&mut deferred)?;
-            writer.repoint((holder, field), records).await?;
+            writer.repoint(moves).await?;
             writer.check_deferred().await?;
             Ok(self.check_bounds()?)
         })

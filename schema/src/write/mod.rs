@@ -218,14 +218,13 @@ impl Writer<'_> {
     /// Points a reference of each record to another record with the same key. Nothing else of it changes.
     pub(crate) async fn repoint(
         &mut self,
-        (holder, field): (CollectionId, FieldId),
-        records: &[(DocumentId, DocumentId)],
+        moves: &[((CollectionId, FieldId), DocumentId, DocumentId)],
     ) -> Result<(), TransactionError> {
         let mut working_set = self.working_set();
         (working_set.origin, working_set.keeps_keys) = (Origin::Copy, true);
-        let field = working_set.collection(holder).field(field).expect("a foreign key is a field of its collection");
-        for (id, to) in records {
-            working_set.set_reference(holder, *id, field, Some(*to), &InputPath::Root(&[])).await?;
+        for &((holder, field), id, to) in moves {
+            let field = working_set.collection(holder).field(field).expect("a foreign key is a field of its collection");
+            working_set.set_reference(holder, id, field, Some(to), &InputPath::Root(&[])).await?;
         }
         Ok(())
     }

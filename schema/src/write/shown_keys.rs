@@ -17,13 +17,13 @@ use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Val
 const ROOT: InputPath<'static> = InputPath::Root(&[]);
 
 impl<'a> WorkingSet<'a> {
-    /// Clears a reference by value if its values change. Otherwise only the writer itself may change it.
+    /// Clears a reference by value if the values that it is looked up by change. Otherwise only the writer itself may change it.
     pub(super) fn unlink(&self, field: &Field, before: Option<Document<'_>>, fields: &mut DocumentBuilder) {
         let is_kept = |before: &Document<'_>| {
             let is_same = |id: FieldId| before.field(id).to_value() == fields.get(id).cloned().unwrap_or(Value::Null);
             field.key_sources().into_iter().all(|(id, _)| is_same(id))
         };
-        match before.filter(is_kept) {
+        match before.filter(|before| self.keeps_keys || is_kept(before)) {
             None => fields.set(field.id, Value::Null),
             Some(before) if !self.keeps_keys => fields.set(field.id, before.field(field.id).to_value()),
             Some(_) => {}

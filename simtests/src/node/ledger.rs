@@ -185,7 +185,7 @@ impl Block<'_> {
     async fn repoint(&mut self, from: DocumentId, to: DocumentId) -> Result<(), TransactionError> {
         let field = self.field("Invoice", "payer");
         let invoices = self.open.referrers(field, &[from]).await?.concat();
-        self.open.repoint(field, &Vec::from_iter(invoices.into_iter().map(|invoice| (invoice, to)))).await
+        self.open.repoint(&Vec::from_iter(invoices.into_iter().map(|invoice| (field, invoice, to)))).await
     }
 
     /// The number of restarts so far.

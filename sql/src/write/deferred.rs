@@ -159,6 +159,7 @@ impl<'a> Target<'a> {
             return Ok(());
         }
         let (rows, mut settled) = (self.read(ids)?, Vec::new());
+        let mut moves = Vec::new();
         for referrer in self.referrers() {
             let (mut placeholders, mut records) = (Vec::new(), Vec::new());
             for (row, id) in rows.iter().zip(ids).filter(|(row, _)| !referrer.key_of(row).iter().any(Value::is_null)) {
@@ -169,11 +170,12 @@ impl<'a> Target<'a> {
                 }
             }
             let found = self.source.wait(async |open| open.referrers(referrer.field, &placeholders).await)?;
-            let moves =
-                found.into_iter().zip(records).flat_map(|(holders, to)| holders.into_iter().map(move |it| (it, to)));
-            self.repoint(&referrer, &Vec::from_iter(moves))?;
+            for (holders, to) in found.into_iter().zip(records) {
+                moves.extend(holders.into_iter().map(|holder| (referrer.field, holder, to)));
+            }
             settled.extend(placeholders);
         }
+        self.repoint(&moves)?;
         self.source.with(|open| {
             settled.into_iter().for_each(|placeholder| open.references().close(collection, placeholder));
             Ok(())
@@ -190,18 +192,17 @@ impl<'a> Target<'a> {
             if !holders.is_empty() && !values.iter().any(Value::is_null) {
                 let key = absent_key(referrer.table, referrer.key, &values)?;
                 let placeholder = self.placeholder(self.table.collection, key, true)?;
-                moves.extend(holders.into_iter().map(|holder| (holder, placeholder)));
+                moves.extend(holders.into_iter().map(|holder| (referrer.field, holder, placeholder)));
             }
         }
-        self.repoint(referrer, &moves)
+        self.repoint(&moves)
     }
 
-    fn repoint(&self, referrer: &Referrer<'_>, moves: &[(DocumentId, DocumentId)]) -> Result<()> {
+    fn repoint(&self, moves: &[((CollectionId, FieldId), DocumentId, DocumentId)]) -> Result<()> {
         if moves.is_empty() {
             return Ok(());
         }
-        Target { source: self.source, table: referrer.table }
-            .write(async |open| open.repoint(referrer.field, moves).await)
+        self.write(async |open| open.repoint(moves).await)
     }
 
     fn placeholder(&self, collection: CollectionId, key: AbsentKey, was_removed: bool) -> Result<DocumentId> {

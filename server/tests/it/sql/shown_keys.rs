@@ -136,6 +136,22 @@ fn a_key_by_value_that_a_later_part_of_the_statement_satisfies_is_no_violation()
 }
 
 #[test]
+fn a_key_by_value_holds_while_its_deferred_column_loses_and_gets_its_row() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE orgs (id int PRIMARY KEY);
+         CREATE TABLE docs (org int NOT NULL REFERENCES orgs INITIALLY DEFERRED, owner int);
+         CREATE TABLE members (org int REFERENCES orgs INITIALLY DEFERRED, no int, PRIMARY KEY (org, no));
+         ALTER TABLE docs ADD FOREIGN KEY (org, owner) REFERENCES members ON DELETE CASCADE",
+    );
+    session.run("BEGIN; INSERT INTO members VALUES (1, 1), (1, 2); INSERT INTO docs VALUES (1, 1), (1, 2)");
+    session.run("INSERT INTO orgs VALUES (1); COMMIT");
+    session.run("BEGIN; DELETE FROM orgs; DELETE FROM members WHERE no = 2; INSERT INTO orgs VALUES (1); COMMIT");
+    assert_eq!(session.rows("SELECT * FROM docs"), "1|1");
+    assert_consistent(&server);
+}
+
+#[test]
 fn no_default_fills_the_fields_of_a_key_by_value() {
     use vivarium_schema::sdl::declare;
     let schema = r#"type T @collection @table(key: "a") {
