@@ -200,7 +200,22 @@ impl<'a> BatchImport<'a> {
     }
 }
 
-/// Whether a field is a relation that can be written after its record.
+/// Whether a field can be written after its record: a relation, or a value that a reference is looked up by.
 pub(super) fn can_wait(catalog: &Catalog, collection: &Collection, field: &Field) -> bool {
-    field.relation().is_some() && (field.is_to_many() || !is_needed(catalog, collection, field))
+    if field.relation().is_some() {
+        return field.is_to_many() || !is_needed(catalog, collection, field);
+    }
+    let references = collection.fields.iter().filter(|reference| reference.is_by_value());
+    references.flat_map(|reference| collection.optional_sources(catalog, reference)).any(|it| it.id == field.id)
+}
+
+/// As [`can_wait`], for one row. A key that it is matched by later cannot wait.
+pub(super) fn waits(catalog: &Catalog, collection: &Collection, field: &Field, input: &Input) -> bool {
+    let is_given = |name: &str| input.field(name).is_some_and(|value| *value != Input::Null);
+    let is_in_key = || row::identities(collection).flatten().any(|each| each.id == field.id);
+    let has_other_key = || {
+        let is_written = |each: &&Field| is_given(&each.name) && !can_wait(catalog, collection, each);
+        is_given("id") || row::identities(collection).any(|key| key.iter().all(is_written))
+    };
+    can_wait(catalog, collection, field) && (!is_in_key() || has_other_key())
 }

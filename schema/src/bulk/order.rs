@@ -26,6 +26,9 @@ pub fn in_import_order(catalog: &Catalog) -> Vec<&Collection> {
 
 /// Whether a record may be refused without this field.
 pub(super) fn is_needed(catalog: &Catalog, collection: &Collection, field: &Field) -> bool {
+    if field.is_by_value() {
+        return collection.optional_sources(catalog, field).is_empty();
+    }
     field.required || collection.is_checked_at(catalog, &[field.id])
 }
 

@@ -66,6 +66,8 @@ pub(super) fn members(
             },
             None if name == spelling::MEMBER => continue,
             None => return Err(unknown(&collection.name, &collection.fields, name, &path)),
+            // The writer looks it up. The record that has its values here may have another id.
+            Some(field) if field.is_by_value() => continue,
             Some(field) if field.computed.is_some() => {
                 return Err(path.fail(Code::BadUserInput, "The server computes this field. Leave it out."));
             }

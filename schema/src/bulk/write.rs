@@ -4,7 +4,7 @@
 
 use super::batch::{BulkBatch, BulkRefusal, BulkWritten, OnConflict, Stage};
 use super::compare::Comparison;
-use super::matching::{Found, Row, can_wait};
+use super::matching::{Found, Row, can_wait, waits};
 use super::run::{Place, Places};
 use super::{Bulk, read, references, row, source};
 use crate::catalog::foreign_keys;
@@ -16,7 +16,7 @@ use crate::input_path::InputPath;
 use crate::view::View;
 use crate::view::relation_prefix;
 use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
-use crate::{ApiError, Code, Input, TransactionError};
+use crate::{ApiError, Code, Input, TransactionError, spelling};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{Node, Transaction};
@@ -438,14 +438,21 @@ impl<'a> BatchImport<'a> {
         Ok(false)
     }
 
-    /// Splits an input into its optional relations, which can be written later, and the rest.
+    /// Splits an input into its optional relations and their values, which can be written later, and the rest.
     fn part(&self, input: &Input, part: Part) -> Input {
         let Input::Object(fields) = input else { return input.clone() };
-        let is_part = |(name, _): &&(String, Input)| {
-            let field = self.collection.field_named(name);
-            field.is_some_and(|field| can_wait(self.catalog, self.collection, field)) == (part == Part::Relations)
+        let late =
+            |name: &str| self.collection.field_named(name).filter(|it| waits(self.catalog, self.collection, it, input));
+        let has_late_values = fields.iter().filter_map(|(name, _)| late(name)).any(|it| it.relation().is_none());
+        let member = |(name, value): &(String, Input)| match (late(name), part) {
+            (Some(_), Part::Relations) | (None, Part::Rest) => Some((name.clone(), value.clone())),
+            // Its default would be looked up too.
+            (Some(field), Part::Rest) => field.relation().is_none().then(|| (name.clone(), Input::Null)),
+            (None, Part::Relations) => {
+                (has_late_values && name == spelling::MEMBER).then(|| (name.clone(), value.clone()))
+            }
         };
-        Input::Object(fields.iter().filter(is_part).cloned().collect())
+        Input::Object(fields.iter().filter_map(member).collect())
     }
 
     /// Converts a create input to an update input that replaces lists of related records with the row's.
@@ -496,9 +503,9 @@ impl<'a> BatchImport<'a> {
             names.skip_while(|name| name == "data" && self.collection.field_named(name).is_none()).collect();
         let fields = || extra("fields").and_then(|fields| fields.as_array()).into_iter().flatten().map(text);
         let field = if names.is_empty() { fields().collect::<Vec<_>>().join(", ") } else { names.join(".") };
-        let waits = missing.is_some() && self.batch.stage != Stage::Last;
+        let is_waiting = missing.is_some() && self.batch.stage != Stage::Last;
         let refusal = BulkRefusal { row, field, code: failure.code, message: failure.message.clone(), missing, begun };
-        if waits { self.written.waiting.push(refusal) } else { self.written.refused.push(refusal) }
+        if is_waiting { self.written.waiting.push(refusal) } else { self.written.refused.push(refusal) }
     }
 }
 
@@ -528,7 +535,7 @@ fn missing(failure: &ApiError) -> Option<String> {
     let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
     match failure.code {
         Code::NotFound => extra("type")?.as_str().map(str::to_owned),
-        // A reference inside an embedded value: the error does not name its target.
+        // A reference by value, or inside an embedded value: the error does not name its target.
         Code::ReferenceViolation => Some(String::new()),
         _ => None,
     }

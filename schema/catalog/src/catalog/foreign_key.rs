@@ -86,6 +86,18 @@ impl Collection {
         field.is_by_value() || self.fields.iter().any(reads)
     }
 
+    /// The plain values of a reference by value that no constraint keeps from being null. While one is, the record
+    /// needs no target.
+    pub fn optional_sources(&self, catalog: &Catalog, reference: &Field) -> Vec<&Field> {
+        let is_constrained = |field: &Field| field.required || self.is_checked_at(catalog, &[field.id]);
+        let is_needed = |source: &Field| {
+            let reads_it = |field: &&Field| self.sources(field).iter().any(|each| each.id == source.id);
+            self.fields.iter().filter(reads_it).any(is_constrained)
+        };
+        let sources = reference.key_sources().into_iter().filter_map(|(id, _)| self.field(id));
+        sources.filter(|source| source.relation().is_none() && !is_needed(source)).collect()
+    }
+
     /// When a record expires by the collection's `@ttl`, in microseconds since 1970.
     pub fn expiry(&self, document: Document<'_>) -> Option<i64> {
         let ttl = self.ttl.as_ref()?;

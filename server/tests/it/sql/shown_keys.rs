@@ -2,12 +2,23 @@
 
 use super::fixture::SqlServer;
 use super::schema_transactions::assert_consistent;
-use crate::app::query;
+use crate::app::{data, query};
+use crate::instance::cli;
 
 const TENANTS: &str = "
     CREATE TABLE orgs (id int PRIMARY KEY, name text);
     CREATE TABLE members (org int NOT NULL REFERENCES orgs ON DELETE CASCADE, no int, PRIMARY KEY (org, no));
     INSERT INTO orgs VALUES (1), (2); INSERT INTO members VALUES (1, 1), (1, 2), (2, 1)";
+/// Each of the two tables needs the other, and the members are a tree.
+const CYCLE: &str = "
+    CREATE TABLE orgs (id int PRIMARY KEY, owner int DEFAULT 9);
+    CREATE TABLE members (org int NOT NULL REFERENCES orgs, no int, boss int, PRIMARY KEY (org, no));
+    ALTER TABLE members ADD FOREIGN KEY (org, boss) REFERENCES members;
+    ALTER TABLE orgs ADD FOREIGN KEY (id, owner) REFERENCES members";
+const CYCLE_ROWS: &str = "
+    INSERT INTO orgs VALUES (1, NULL), (2, NULL); INSERT INTO members VALUES (1, 1), (1, 2), (1, 3), (2, 1);
+    UPDATE orgs SET owner = 1; UPDATE members SET boss = 3 - no WHERE org = 1 AND no < 3;
+    UPDATE members SET boss = 1 WHERE org = 2";
 const DEFINITIONS: &str =
     "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'docs'::regclass ORDER BY conname";
 
@@ -15,6 +26,14 @@ const DEFINITIONS: &str =
 fn refusal(server: &SqlServer, operation: &str) -> String {
     let answer = server.post("/graphql", None, &query(operation)).json();
     answer["errors"][0]["extensions"]["code"].as_str().unwrap_or("none").to_owned()
+}
+
+fn assert_has_cycle(server: &SqlServer) {
+    let mut session = server.sign_in("someone", "main", "").unwrap();
+    assert_eq!(session.rows("SELECT * FROM orgs ORDER BY id"), "1|1 2|1");
+    assert_eq!(session.rows("SELECT * FROM members ORDER BY org, no"), "1|1|2 1|2|1 1|3|NULL 2|1|1");
+    session.fails("DELETE FROM members WHERE org = 2", "23503");
+    assert_consistent(server);
 }
 
 #[test]
@@ -149,6 +168,26 @@ fn a_key_by_value_holds_while_its_deferred_column_loses_and_gets_its_row() {
     session.run("BEGIN; DELETE FROM orgs; DELETE FROM members WHERE no = 2; INSERT INTO orgs VALUES (1); COMMIT");
     assert_eq!(session.rows("SELECT * FROM docs"), "1|1");
     assert_consistent(&server);
+}
+
+#[test]
+fn an_import_closes_cycles_of_keys_by_value() {
+    let server = SqlServer::start();
+    let mut session = server.session(CYCLE);
+    session.run(CYCLE_ROWS);
+    let run = |line: &str| cli(&server.dir, line).env("VIVARIUM_URL", &server.server.url).exit(0).1;
+    run("export --all --out files");
+    session.run("UPDATE orgs SET owner = NULL; UPDATE members SET boss = NULL; DELETE FROM members; DELETE FROM orgs");
+    for _ in 0..2 {
+        run("import files/Member.jsonl files/Org.jsonl");
+        assert_has_cycle(&server);
+    }
+
+    // The owner has another id now, and the file names the old one.
+    session.run("UPDATE orgs SET owner = NULL; UPDATE members SET boss = NULL WHERE org = 2");
+    session.run("DELETE FROM members WHERE org = 2; INSERT INTO members VALUES (2, 1, 1)");
+    run("import --on-conflict update files/Org.jsonl");
+    assert_has_cycle(&server);
 }
 
 #[test]
