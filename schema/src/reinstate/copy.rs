@@ -315,6 +315,7 @@ impl From<Rejection> for Cause {
                 Cause::new(format!("another record has its {key}")).with_detail(holder.map(|id| format!("It is {id}.")))
             }
             Rejection::Unfit(message) => Cause::unfit(&message),
+            Rejection::Dangling { target, .. } => Cause::new(format!("no {target} has the key that it refers to")),
         }
     }
 }

@@ -246,10 +246,11 @@ impl Change<'_> {
             && (has_data || object.counterpart(field, today).is_none())
     }
 
-    /// Whether the field, or the other side of its relation, is among the [`converted_keys`].
+    /// Whether the field, or the other side of its relation, is among the [`converted_keys`]. A reference by value
+    /// leaves its values too.
     fn converts_key(&self, object: Object<'_>, field: &Field) -> bool {
         let inverse = field.relation().and_then(|(target, inverse)| Some((Owner::Collection(target), inverse?)));
-        self.converted.iter().any(|key| *key == (object.owner, field.id) || Some(*key) == inverse)
+        field.is_by_value() || self.converted.iter().any(|key| *key == (object.owner, field.id) || Some(*key) == inverse)
     }
 
     /// The fields of remaining types that referred to a collection, and were lost with it.

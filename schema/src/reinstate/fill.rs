@@ -24,6 +24,8 @@ struct Root<'c> {
     chosen: Vec<Vec<FieldId>>,
     /// The references in it.
     keys: Vec<ForeignKey<'c>>,
+    /// A reference by value in a cycle is looked up by it, so restored records may lack it.
+    is_late: bool,
 }
 
 /// A field's earlier value, without the references that do not come back.
@@ -49,16 +51,22 @@ impl<'a> Copier<'a> {
     ) -> Result<(), TransactionError> {
         let (transfer, (before, after)) = (self.transfer, self.objects(new.id));
         let paths = self.plan.selection.paths(new.id, transfer.then, transfer.today);
-        for field in old.fields.iter().filter(|field| field.is_stored()) {
+        for field in old.fields.iter().filter(|field| field.is_stored() && !field.is_by_value()) {
             let Some(own) = before.counterpart(field, after) else { continue };
             let chosen = Vec::from_iter(paths.iter().filter(|path| path[0] == own.id).cloned());
             let mut keys = foreign_keys(transfer.today);
             keys.retain(|key| key.collection.id == new.id && key.path[0] == own.id);
-            if chosen.is_empty() && !keys.iter().any(|key| self.plan.selection.collections.contains(&key.target)) {
+            let is_wanted =
+                !chosen.is_empty() || keys.iter().any(|key| self.plan.selection.collections.contains(&key.target));
+            let is_late = self.is_late(new, own);
+            if !is_wanted && !is_late {
                 continue;
             }
-            let root = Root { collection: new, old: field, new: own, chosen, keys };
+            let root = Root { collection: new, old: field, new: own, chosen, keys, is_late };
             for row in rows {
+                if !is_wanted && !self.is_restored((new.id, row.id)) {
+                    continue;
+                }
                 let mut causes = self.fill(&root, row).await?;
                 if causes.is_empty() && !mutant("restore-hides-a-lost-reference") {
                     causes.extend(self.lost_reference(&root, row).await?);
@@ -69,6 +77,13 @@ impl<'a> Copier<'a> {
             }
         }
         Ok(())
+    }
+
+    fn is_late(&self, collection: &Collection, field: &Field) -> bool {
+        collection.fields.iter().any(|reference| {
+            reference.relation().is_some_and(|(target, _)| self.plan.is_in_cycle(collection.id, target))
+                && collection.optional_sources(self.transfer.today, reference).iter().any(|it| it.id == field.id)
+        })
     }
 
     /// Fills one field of one record. Returns why values stay away.
@@ -144,6 +159,9 @@ impl<'a> Copier<'a> {
         let (is_restored, value) = (self.is_restored(record), Document::trusted(only).field(root.new.id).to_value());
         let chosen = root.chosen.iter().filter(|_| !is_restored).map(|path| &path[1..]);
         let mut filling = Filling { value, paths: chosen.collect(), causes: Vec::new() };
+        if is_restored && root.is_late {
+            filling.paths.push(&[]);
+        }
         for key in &root.keys {
             let is_due = if is_restored { self.plan.is_in_cycle(record.0, key.target) } else { root.is_chosen(key) };
             let mut is_filled = false;

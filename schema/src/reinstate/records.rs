@@ -1,7 +1,7 @@
 //! Creates the missing records of a page, with their ids, their creation and their values.
 //!
 //! A reference whose target is gone becomes null under `SET_NULL`, unless an access rule tests for that null.
-//! Otherwise its record stays away.
+//! Otherwise its record stays away. A reference by value needs any record with its values.
 
 use super::copy::{Copier, Holder, global};
 use super::job::{Mark, Patience, RecordId};
@@ -11,11 +11,12 @@ use crate::auth::account::Revival;
 use crate::catalog::{Collection, ForeignKey, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
 use crate::spelling;
+use crate::write::Rejection;
 use crate::write::delete::clear_below;
 use crate::{GlobalId, TransactionError, compute};
 use vivarium_catalog::reinstate::{Reach, absence_tests};
 use vivarium_storage::runtime::{self, mutant};
-use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, Value};
+use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value};
 
 /// What becomes of a record in one round.
 enum Outcome {
@@ -34,7 +35,7 @@ impl Copier<'_> {
         rows: &[&Row],
     ) -> Result<(), TransactionError> {
         let mut keys = foreign_keys(self.transfer.today);
-        keys.retain(|key| key.collection.id == new.id);
+        keys.retain(|key| key.collection.id == new.id && new.field(key.path[0]).is_some_and(|it| !it.is_by_value()));
         // Closed declarations have no rules yet. Their records come back, and they stay closed after such a loss.
         let mut tests = absence_tests(self.transfer.today);
         tests.retain(|test| test.place.holder.id == new.id && test.place.reach != Reach::Denying);
@@ -154,10 +155,9 @@ impl Copier<'_> {
         if waits {
             return Ok(Outcome::Waits);
         }
-        let created = Document::trusted(&row.document).created().unwrap_or(row.written).min(self.version);
-        let cell = match self.reviver.create((collection, row.id), fields, created).await? {
+        let cell = match self.create(collection, row, fields).await? {
             Ok(cell) => cell,
-            Err(rejection) => return Ok(Outcome::Lost(rejection.into())),
+            Err(outcome) => return Ok(outcome),
         };
         for (name, cause) in cleared {
             self.report.lose(&name, cause, global(own));
@@ -170,6 +170,45 @@ impl Copier<'_> {
             self.report.note(format!("The users that came back are signed out, and have {passwords}."));
         }
         Ok(Outcome::Restored)
+    }
+
+    /// Writes a record, if its references by value allow it. To close a cycle, it leaves one of their values to the
+    /// task for values.
+    async fn create(
+        &mut self,
+        collection: &Collection,
+        row: &Row,
+        mut fields: DocumentBuilder,
+    ) -> Result<Result<Cell, Outcome>, TransactionError> {
+        let created = Document::trusted(&row.document).created().unwrap_or(row.written).min(self.version);
+        // Each turn makes another reference null.
+        loop {
+            let rejection = match self.reviver.create((collection, row.id), fields.clone(), created).await? {
+                Ok(cell) => return Ok(Ok(cell)),
+                Err(rejection) => rejection,
+            };
+            let Rejection::Dangling { reference, .. } = rejection else {
+                return Ok(Err(Outcome::Lost(rejection.into())));
+            };
+            let reference = collection.field(reference).expect("it is one of its fields");
+            let (target, _) = reference.relation().expect("it is a reference");
+            // It has none if the key was added later. Then nothing tells a cycle from a target that never was.
+            let earlier = fields.get(reference.id).and_then(|value| match value {
+                Value::Uuid(id) => Some((target, *id)),
+                _ => None,
+            });
+            let mut may_come = self.plan.is_in_cycle(collection.id, target);
+            if let Some(earlier) = earlier.filter(|_| may_come) {
+                may_come = self.marks.get(&earlier) != Some(&Mark::Lost)
+                    && (self.is_restored(earlier) || self.absence(earlier).await?.is_some());
+            }
+            let late = collection.optional_sources(self.transfer.today, reference).pop().filter(|_| earlier.is_some());
+            match (self.position.round.patience, late) {
+                (Patience::Required | Patience::None, Some(source)) if may_come => fields.set(source.id, Value::Null),
+                (Patience::All | Patience::Required, _) if may_come => return Ok(Err(Outcome::Waits)),
+                _ => return Ok(Err(Outcome::Lost(rejection.into()))),
+            }
+        }
     }
 
     fn mark(&mut self, record: RecordId, mark: Mark) {

@@ -31,7 +31,7 @@ pub(super) struct Revision<'c> {
     /// The references that it sets and that cannot show every key, with their targets.
     pub(super) connected: Vec<(&'c Field, CollectionId, DocumentId)>,
     /// It has a reference by value, or a check of a key.
-    reads_keys: bool,
+    pub(super) reads_keys: bool,
     /// The files whose bytes it changes.
     pub(super) files: Vec<FileChange>,
     /// The checks that it violates.

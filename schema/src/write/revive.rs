@@ -3,6 +3,7 @@
 //! Invariant: a record is checked before anything of it is written, so a rejection leaves the transaction as it was.
 
 use super::revision::Revision;
+use super::shown_keys::KeyHolder;
 use super::working_set::WorkingSet;
 use super::{Writer, entries, links};
 use crate::catalog::Collection;
@@ -26,6 +27,8 @@ pub(crate) enum Rejection {
     Taken { key: String, holder: Option<GlobalId> },
     /// It breaks a check or a limit.
     Unfit(String),
+    /// No record of the type `target` has the values of one of its references by value.
+    Dangling { reference: FieldId, target: String },
 }
 
 type Written = Result<Result<Cell, Rejection>, TransactionError>;
@@ -168,6 +171,26 @@ impl Reviver<'_> {
             }
         }
         let login = Box::pin(working_set.taken_login(revision)).await?;
-        Ok(login.map(|index| Rejection::Taken { key: index.name.clone(), holder: None }))
+        if let Some(index) = login {
+            return Ok(Some(Rejection::Taken { key: index.name.clone(), holder: None }));
+        }
+        if revision.reads_keys { Box::pin(self.unmet_key(revision)).await } else { Ok(None) }
+    }
+
+    /// What [`Reviver::finish`] would refuse the whole page for.
+    async fn unmet_key(&mut self, revision: &Revision<'_>) -> Result<Option<Rejection>, TransactionError> {
+        let cell = revision.cell();
+        let holder = KeyHolder { collection: revision.collection, id: revision.id, cell: &cell };
+        if let Some(broken) = self.working_set.broken_checks(holder, None).await? {
+            return Ok(Some(Rejection::Unfit(broken.message)));
+        }
+        for field in holder.unlinked() {
+            if self.working_set.would_dangle(holder, field).await? {
+                let (target, _) = field.relation().expect("it is a reference");
+                let target = self.working_set.collection(target).name.clone();
+                return Ok(Some(Rejection::Dangling { reference: field.id, target }));
+            }
+        }
+        Ok(None)
     }
 }

@@ -58,7 +58,12 @@ impl Selection {
                 if is_dropped {
                     selector.require_type(object, field)?;
                 } else if exists && field.relation().is_some_and(|(target, _)| dropped.contains(&target)) {
-                    selector.add_field(object, field)?;
+                    // Its values have stayed, and writes have not checked them since.
+                    if field.is_by_value() {
+                        selector.selection.converted.push((object.owner, field.id));
+                    } else {
+                        selector.add_field(object, field)?;
+                    }
                 }
             }
         }
@@ -206,6 +211,10 @@ impl<'c> Selector<'c> {
     fn add_field(&mut self, object: Object<'c>, field: &'c Field) -> Result<(), String> {
         let key = (object.owner, field.id);
         let Some(today) = Object::of(self.today, object.owner) else { return Ok(()) };
+        if field.is_by_value() {
+            let coordinate = object.coordinate(field);
+            return Err(format!("{coordinate} is a foreign key by value, and has no data: add the foreign key again."));
+        }
         if self.selection.fields.contains(&key) {
             return Ok(());
         }

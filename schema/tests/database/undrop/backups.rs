@@ -30,6 +30,38 @@ async fn missing_records_return_and_existing_ones_stay() {
 }
 
 #[tokio::test]
+async fn keys_by_value_are_looked_up_again_and_a_violation_loses_one_record() {
+    const NOTES: &str = r#"
+        type Member @collection @table(key: "name") { id: ID! name: String! @unique }
+        type Note @collection {
+          id: ID! name: String! @unique author: String editor: String reader: Member @relation
+          byAuthor: Member @hidden @readOnly @relation @foreignKey(fields: "author")
+          byEditor: Member @hidden @readOnly @relation @foreignKey(fields: "editor")
+        }"#;
+    let host = Host::open(&without(NOTES, &["byEditor"])).await;
+    let db = &host.main;
+    for name in ["ann", "bob", "eve"] {
+        create(db, "Member", name, "").await;
+    }
+    create(db, "Note", "kept", r#"author: "ann" editor: "eve""#).await;
+    create(db, "Note", "orphan", r#"author: "bob""#).await;
+    create(db, "Note", "unchecked", r#"editor: "nobody""#).await;
+    create(db, "Note", "unfit", r#"reader: { connect: { name: "eve" } }"#).await;
+    let mut backup = Backup::of(&host).await;
+    mutate(db, r#"deleteNotes(where: { name: { in: ["kept", "orphan", "unchecked", "unfit"] } })"#).await;
+    mutate(db, r#"deleteMembers(where: { name: { in: ["ann", "bob"] } })"#).await;
+    create(db, "Member", "ann", "").await;
+    let check = r#"Note @collection @check(expr: { reader: { name: { eq: "ann" } } })"#;
+    apply(db, &NOTES.replace("Note @collection", check)).await;
+
+    let report = backup.restore(db, &["Note"]).await;
+    assert_eq!(read(db, "{ notes { nodes { name author editor } } }").await, "kept ann eve");
+    let mut lost = losses(&report);
+    lost.sort();
+    assert_eq!(lost, ["1 Note: it does not fit today's schema", "2 Note: no Member has the key that it refers to"]);
+}
+
+#[tokio::test]
 async fn references_to_a_restored_record_that_stay_away_are_reported() {
     const DESKS: &str = r#"
         type Desk @collection { id: ID! name: String! @unique user: User @relation(inverse: "desk", onDelete: RULE) }

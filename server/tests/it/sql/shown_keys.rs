@@ -28,6 +28,12 @@ fn refusal(server: &SqlServer, operation: &str) -> String {
     answer["errors"][0]["extensions"]["code"].as_str().unwrap_or("none").to_owned()
 }
 
+/// Brings names back, and returns the notes of the report.
+fn undrop(server: &SqlServer, names: &[&str]) -> String {
+    let mutation = format!("mutation {{ undrop(names: {names:?}) {{ notes }} }}");
+    data(&server.post("/admin/graphql", None, &query(&mutation)))["undrop"]["notes"].to_string()
+}
+
 fn assert_has_cycle(server: &SqlServer) {
     let mut session = server.sign_in("someone", "main", "").unwrap();
     assert_eq!(session.rows("SELECT * FROM orgs ORDER BY id"), "1|1 2|1");
@@ -188,6 +194,23 @@ fn an_import_closes_cycles_of_keys_by_value() {
     session.run("DELETE FROM members WHERE org = 2; INSERT INTO members VALUES (2, 1, 1)");
     run("import --on-conflict update files/Org.jsonl");
     assert_has_cycle(&server);
+}
+
+#[test]
+fn an_undrop_closes_cycles_of_keys_by_value_and_names_a_key_that_went_with_its_target() {
+    let server = SqlServer::start();
+    let mut session = server.session(CYCLE);
+    session.run(CYCLE_ROWS);
+    session.run("DROP TABLE orgs, members");
+    undrop(&server, &["Org", "Member"]);
+    assert_has_cycle(&server);
+
+    session.run("CREATE TABLE teams (a int, b int, PRIMARY KEY (a, b)); INSERT INTO teams VALUES (1, 1)");
+    session.run("CREATE TABLE docs (a int NOT NULL, b int, FOREIGN KEY (a, b) REFERENCES teams)");
+    session.run("INSERT INTO docs VALUES (1, 1)");
+    session.run("DROP TABLE teams CASCADE");
+    assert!(undrop(&server, &["Team"]).contains("add the foreign key again"));
+    session.run("ALTER TABLE docs ADD FOREIGN KEY (a, b) REFERENCES teams");
 }
 
 #[test]
