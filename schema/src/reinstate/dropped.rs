@@ -250,7 +250,8 @@ impl Change<'_> {
     /// leaves its values too.
     fn converts_key(&self, object: Object<'_>, field: &Field) -> bool {
         let inverse = field.relation().and_then(|(target, inverse)| Some((Owner::Collection(target), inverse?)));
-        field.is_by_value() || self.converted.iter().any(|key| *key == (object.owner, field.id) || Some(*key) == inverse)
+        field.is_by_value()
+            || self.converted.iter().any(|key| *key == (object.owner, field.id) || Some(*key) == inverse)
     }
 
     /// The fields of remaining types that referred to a collection, and were lost with it.

@@ -223,7 +223,8 @@ impl Writer<'_> {
         let mut working_set = self.working_set();
         (working_set.origin, working_set.keeps_keys) = (Origin::Copy, true);
         for &((holder, field), id, to) in moves {
-            let field = working_set.collection(holder).field(field).expect("a foreign key is a field of its collection");
+            let field =
+                working_set.collection(holder).field(field).expect("a foreign key is a field of its collection");
             working_set.set_reference(holder, id, field, Some(to), &InputPath::Root(&[])).await?;
         }
         Ok(())

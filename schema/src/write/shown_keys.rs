@@ -113,7 +113,11 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Whether a reference by value would lack its target once its record is written.
-    pub(super) async fn would_dangle(&mut self, holder: KeyHolder<'_>, field: &Field) -> Result<bool, TransactionError> {
+    pub(super) async fn would_dangle(
+        &mut self,
+        holder: KeyHolder<'_>,
+        field: &Field,
+    ) -> Result<bool, TransactionError> {
         let Some(columns) = self.shown_columns(holder, field.key_sources()).await? else { return Ok(false) };
         let (catalog, (target, _)) = (self.catalog, field.relation().expect("it is a reference"));
         if target == holder.collection.id {
@@ -183,7 +187,12 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// The record that a reference with this value leads to. The transaction depends only on its key.
-    async fn target_of(&mut self, holder: KeyHolder<'_>, reference: &Field, value: Value) -> Result<Option<Cell>, TransactionError> {
+    async fn target_of(
+        &mut self,
+        holder: KeyHolder<'_>,
+        reference: &Field,
+        value: Value,
+    ) -> Result<Option<Cell>, TransactionError> {
         let (Value::Uuid(id), Some((target, _))) = (value, reference.relation()) else { return Ok(None) };
         if (target, id) == (holder.collection.id, holder.id) {
             return Ok(Some(holder.cell.clone()));

@@ -17,6 +17,9 @@ fn run(before: &str, statements: &[&str], links: bool) -> String {
     let mut catalog = declare(before);
     let draft = Draft::new(&catalog).expect("the SDL was declared");
     let (mut draft, mut out) = (if links { draft.linking() } else { draft }, String::new());
+    if !links {
+        draft.set_database("main");
+    }
     for statement in parse(&statements.join("\n")).expect("the case is SQL") {
         assert!(ddl::is_ddl(&statement), "{statement}");
         let text = draft.sdl();
@@ -46,6 +49,7 @@ fn run(before: &str, statements: &[&str], links: bool) -> String {
 /// The DDL of a catalog makes a catalog with the same DDL.
 fn assert_round_trip(catalog: &Catalog) {
     let (printed, mut draft) = (ddl::print(catalog), Draft::for_dump());
+    draft.set_database("main");
     for statement in parse(&printed).expect("printed DDL is SQL") {
         draft.apply(&statement).unwrap_or_else(|error| panic!("{statement}\n{}", sentences(&error)));
     }

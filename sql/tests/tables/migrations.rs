@@ -42,6 +42,7 @@ fn whatever_a_draft_accepts_can_be_applied() {
     // `SEEDS=5000` runs more.
     let seeds = std::env::var_os("SEEDS").and_then(|text| text.to_str()?.parse().ok()).unwrap_or(60_u64);
     let mut accepted_in_all = 0;
+    let mut by_value = 0;
     for seed in 0..seeds {
         let mut state = seed;
         let mut draw = |bound: usize| {
@@ -50,8 +51,13 @@ fn whatever_a_draft_accepts_can_be_applied() {
         };
         let (mut catalog, mut accepted) = (declare(""), Vec::new());
         for _ in 0..4 {
-            let draft = Draft::new(&catalog).unwrap();
-            let mut draft = if seed % 2 == 0 { draft.linking() } else { draft };
+            let mut draft = Draft::new(&catalog).unwrap();
+            // As for a dump, or as for a session.
+            if seed % 2 == 0 {
+                draft = draft.linking();
+            } else {
+                draft.set_database("main");
+            }
             for _ in 0..20 {
                 let text =
                     STATEMENTS[draw(STATEMENTS.len())].replace("$t", TABLES[draw(3)]).replace("$u", TABLES[draw(3)]);
@@ -63,13 +69,17 @@ fn whatever_a_draft_accepts_can_be_applied() {
             let steps =
                 draft.finish().unwrap_or_else(|error| panic!("seed {seed}: {error:?}\n{accepted:#?}\n{}", draft.sdl()));
             for step in steps {
-                catalog = sdl::declare(&step.sdl, Some(&catalog)).unwrap();
+                catalog = sdl::declare(&step.sdl, Some(&catalog))
+                    .unwrap_or_else(|errors| panic!("seed {seed}: {errors:?}\n{accepted:#?}"));
+                catalog.collections.iter_mut().flat_map(|each| &mut each.indexes).for_each(|index| index.ready = true);
             }
             accepted.push("COMMIT".to_owned());
+            by_value += catalog.collections.iter().flat_map(|each| &each.fields).filter(|it| it.is_by_value()).count();
         }
         accepted_in_all += accepted.len() as u64;
     }
     assert!(accepted_in_all > 12 * seeds, "only {accepted_in_all} statements were accepted");
+    assert!(by_value > 0, "no foreign key by value was drawn");
 }
 
 #[test]
