@@ -35,6 +35,11 @@ impl Tables {
         if has_clash || !next.has_independent_names || self.enums.iter().any(|each| !next.enums.contains(each)) {
             return None;
         }
+        // The key of a rebuilt table gets another name if one of its other columns takes or frees that.
+        let renamed = BTreeSet::from_iter(outdated.iter().filter(|id| !has_same_column_names(self, &next, **id)));
+        if kept.iter().flat_map(|table| &table.foreign_keys).any(|key| renamed.contains(&key.target)) {
+            return None;
+        }
         next.tables.extend(kept.into_iter().cloned());
         next.tables.sort_by(|one, other| (&one.name, &one.schema).cmp(&(&other.name, &other.schema)));
         Some(next)
@@ -56,6 +61,13 @@ impl Tables {
         outdated.extend(naming);
         outdated
     }
+}
+
+fn has_same_column_names(one: &Tables, other: &Tables, collection: CollectionId) -> bool {
+    let [one, other] = [one, other].map(|tables| {
+        tables.of_collection(collection).into_iter().flat_map(|table| &table.columns).map(|column| &column.sql.name)
+    });
+    one.eq(other)
 }
 
 /// The collections that the columns of a table lead through.

@@ -141,6 +141,19 @@ fn tables_follow_from_those_of_any_other_catalog() {
     }
 }
 
+#[test]
+fn a_foreign_key_follows_a_column_whose_name_a_third_table_takes_or_frees() {
+    let text = r#"
+        type A @collection @table(key: ["code", "y"]) @unique(fields: ["code", "y"]) { id: ID! code: Int! y: Int! }
+        type B @collection @table(key: "aCode") { id: ID! a: A aCode: Int! @unique }
+        type C @collection @table(name: "c") { id: ID! b: B }"#;
+    let catalogs = [declare(text), declare(&text.replace("code: Int!", r#"code: Int! @column(name: "x")"#))];
+    for (from, to, name) in [(0, 1, "a_code"), (1, 0, "a_code_2")] {
+        let updated = Tables::of(&catalogs[from]).updated(&catalogs[from], &catalogs[to]);
+        assert_eq!(updated.table("c").unwrap().foreign_keys[0].target_columns, [name]);
+    }
+}
+
 /// The definitions that three statements compile and the tables that they build, beside this many other tables.
 fn work_beside(others: usize) -> (usize, usize) {
     let mut session = Session::new();
