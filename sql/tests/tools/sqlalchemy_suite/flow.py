@@ -23,7 +23,7 @@ def main() -> None:
     command = [sys.executable, "-m", "pytest", *options, "test/dialect/test_suite.py"]
     done = subprocess.run(command, cwd=root, env=os.environ | {"OUTCOME": str(OUTCOME)}, capture_output=True, text=True)
     assert OUTCOME.exists(), done.stdout + done.stderr
-    judge(passed_min=1000)
+    judge(passed_min=1500)
 
 
 main()
