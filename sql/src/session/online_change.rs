@@ -18,6 +18,8 @@ const CONFLICTS_MAX: u32 = 10;
 const HELPED: [SqlState; 3] = [SqlState::SERIALIZATION_FAILURE, SqlState::PROGRAM_LIMIT_EXCEEDED, SqlState::DISK_FULL];
 const ONLINE_HINT: &str = "Run the DDL outside a transaction block, or in one that does not use the rows of the tables \
                            that it changes: it then runs online.";
+const SPLIT_HINT: &str = "The transaction has no effect: run it again. One with DDL does not take turns with other \
+                          writers, so on a busy table put its writes into a transaction of their own.";
 
 impl Session<'_> {
     /// Commits a transaction that has changed the schema. `open` is its snapshot, if that has writes.
@@ -49,8 +51,11 @@ impl Session<'_> {
             },
             _ => {}
         }
-        if !has_migrated || error.code != SqlState::SERIALIZATION_FAILURE {
+        if error.code != SqlState::SERIALIZATION_FAILURE {
             return Err(error);
+        }
+        if !has_migrated {
+            return Err(if has_used_records { error.with_hint(SPLIT_HINT) } else { error });
         }
         self.schema_conflicts = (earlier_conflicts + 1) % CONFLICTS_MAX;
         let error = if self.schema_conflicts == 0 { too_busy() } else { error };

@@ -303,3 +303,26 @@ fn the_planted_bug_of_disabled_triggers_is_detected() {
         "sql::tool_statements::disabled_triggers_hold_for_all_sessions_once_they_are_committed",
     );
 }
+
+#[test]
+fn a_backfill_that_conflicts_is_told_to_leave_its_ddl() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)");
+    session.run("BEGIN; ALTER TABLE t ADD c int; UPDATE t SET c = 1");
+    server.session("UPDATE t SET n = 1");
+    let answer = session.query("COMMIT");
+    assert_eq!(answer.code(), "40001");
+    assert!(answer.report(b'E', b'H').contains("a transaction of their own"));
+}
+
+#[test]
+fn a_key_gets_a_new_type_and_its_foreign_key_a_check_in_one_migration() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE orgs (no bigint PRIMARY KEY); CREATE TABLE docs (org int REFERENCES orgs);
+         INSERT INTO orgs VALUES (0), (1); INSERT INTO docs VALUES (1)",
+    );
+    session.run("ALTER TABLE orgs ALTER no TYPE int; ALTER TABLE docs ADD CHECK (org > 0)");
+    session.fails("INSERT INTO docs VALUES (0)", "23514");
+    assert_consistent(&server);
+}
