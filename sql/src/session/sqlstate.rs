@@ -9,6 +9,10 @@ pub(crate) fn of_abort(abort: TransactionError) -> Error {
     match abort {
         TransactionError::Consensus(NodeError::Conflict | NodeError::Reopened) => {
             Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to a concurrent change")
+                .with_detail(
+                    "Another transaction has changed rows that this one has read without FOR UPDATE, or a table that \
+                     it has used. A condition without an index reads every row of its table.",
+                )
                 .with_hint("The transaction has no effect: run it again.")
         }
         TransactionError::Consensus(NodeError::Lock(failure)) => of_lock(failure),
