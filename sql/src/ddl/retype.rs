@@ -40,6 +40,10 @@ impl Schema {
         }
         self.refuse_type_of_read_key(table, column, data_type)?;
         if self.tables[table].foreign_key(column).is_some() {
+            let from = self.column(table, column)?.sql.ty;
+            let has_other_constants =
+                Type::from_ast(data_type).is_ok_and(|(to, _)| to != from && matches!(from.category(), 'N' | 'D'));
+            self.spell_out_types(table, column, |typed| has_other_constants || has_list(typed));
             return self.retype_reference(table, column, data_type);
         }
         let (new, old) = (self.field_type((table, column), data_type)?, self.column(table, column)?.clone());
@@ -72,7 +76,8 @@ impl Schema {
         let typed = checks.iter().map(|(name, expr)| (name.clone(), self.with_types(table, column, expr.clone())));
         let typed = Vec::from_iter(typed);
         if category.is_some() {
-            self.spell_out_lists(table, column);
+            // Of the checks that are left, only one with a list is shown differently afterwards.
+            self.spell_out_types(table, column, has_list);
         }
         let default = self.declared_default(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));
@@ -154,13 +159,13 @@ impl Schema {
         unnested(&condition).clone()
     }
 
-    /// The same for the checks whose filters stay. Of those, only one with a list is shown differently afterwards.
-    fn spell_out_lists(&mut self, table: &str, column: &str) {
+    /// The same for the checks whose filters stay, if the text with types is needed.
+    fn spell_out_types(&mut self, table: &str, column: &str, is_needed: impl Fn(&str) -> bool) {
         for check in self.tables[table].checks.clone() {
             if check.columns.iter().any(|each| each == column)
                 && let Some(written) = self.condition_of(table, &check)
                 && let typed = self.with_types(table, column, written).to_string()
-                && typed.contains("ARRAY[")
+                && is_needed(&typed)
             {
                 self.set_condition(table, &check.name, typed);
             }
@@ -209,6 +214,10 @@ impl Schema {
         let values = self.definition(type_name).filter(|item| item.keyword == "enum").map(|item| &item.members);
         values.into_iter().flatten().any(|value| label(value) != value.name)
     }
+}
+
+fn has_list(condition: &str) -> bool {
+    condition.contains("ARRAY[")
 }
 
 fn is_connective(expr: &Expr) -> bool {

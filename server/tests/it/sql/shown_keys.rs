@@ -43,6 +43,18 @@ fn assert_has_cycle(server: &SqlServer) {
 }
 
 #[test]
+fn the_constants_of_a_check_keep_their_type_when_its_foreign_key_gets_another() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE orgs (no int PRIMARY KEY); INSERT INTO orgs VALUES (0), (1);
+         CREATE TABLE docs (org int REFERENCES orgs, CONSTRAINT c CHECK (org >= '1')); INSERT INTO docs VALUES (1)",
+    );
+    session.run("ALTER TABLE docs ALTER org TYPE bigint");
+    assert_eq!(session.rows(DEFINITIONS), "CHECK ((org >= 1)) FOREIGN KEY (org) REFERENCES orgs(no)");
+    session.fails("INSERT INTO docs VALUES (0)", "23514");
+}
+
+#[test]
 fn a_check_compares_a_foreign_key_with_constants() {
     let server = SqlServer::start();
     let mut session = server.session(
