@@ -57,8 +57,8 @@ const PATIENTS: usize = 4;
 /// A column with a text of `PAD_BYTES` does not fit this cache, so it goes to a file with the columns beside it.
 const CACHE_BYTES: usize = 32 << 10;
 const PAD_BYTES: usize = 6 << 10;
-/// Those of the canaries in files and identities.
-const FILE_LETTERS: &[u8] = b"LMNPRSTYlmnprsty23456789";
+/// Those of the canaries in files and identities. No digits: compression would match a run of them with another number.
+const FILE_LETTERS: &[u8] = b"LMNPRSTYlmnprsty";
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
