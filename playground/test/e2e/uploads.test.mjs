@@ -59,7 +59,8 @@ describe('uploads', () => {
     const [chooser] = await Promise.all([page.waitForEvent('filechooser'), form.getByText('Choose…').click()]);
     await chooser.setFiles({ name: 'page.svg', mimeType: 'image/svg+xml', buffer: Buffer.from(PAGE) });
     await commit();
-    assert.equal(await page.locator('.file img').count(), 0);
+    // The pending change goes before the records are read again.
+    await page.locator('.file', { hasText: 'fern.png' }).first().waitFor({ state: 'detached' });
     for (const ask of [
       () => cell.getByText('page.svg').click(),
       async () => page.evaluate(url => location.assign(url), (await stored()).url),
@@ -67,6 +68,7 @@ describe('uploads', () => {
       const [download] = await Promise.all([page.waitForEvent('download'), ask()]);
       assert.deepEqual([download.suggestedFilename(), readFileSync(await download.path(), 'utf8')], ['page.svg', PAGE]);
     }
+    assert.equal(await page.locator('.file img').count(), 0);
     assert.equal(await page.evaluate(() => localStorage.ran), undefined);
     await watched.clean();
   });
