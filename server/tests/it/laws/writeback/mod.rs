@@ -3,6 +3,7 @@
 //! The judge is the admin's export, which has all that is stored. No write that a role has the right to may be refused.
 
 mod draw;
+mod users;
 
 use crate::app::{create_key, data, first_key};
 use crate::rest::client::{Client, answer, id_of};
@@ -19,7 +20,8 @@ fn a_write_changes_only_what_it_means_to() {
     for seed in law_seeds(3, CASES_PER_SEED) {
         let dice = Dice::new(seed);
         let schema = Schema::draw(&dice);
-        let server = SqlServer::with(&super::with_drawn_encryption(&schema.sdl, seed), super::WITH_KEY);
+        let sdl = super::with_drawn_encryption(&schema.sdl, seed) + users::SDL;
+        let server = SqlServer::with(&sdl, super::WITH_KEY);
         let admin = first_key(&server);
         let key = |role: &str| create_key(&server, "", Some(&admin), &format!("name: {role:?}, roles: [{role:?}]"));
         let mut callers =
@@ -57,6 +59,7 @@ fn a_write_changes_only_what_it_means_to() {
             }
             answer(&admin.delete(&case.path), 204);
         }
+        users::write_back(&dice, &admin, &mut callers[0].session, seed);
     }
 }
 
@@ -68,6 +71,7 @@ fn its_planted_bugs_are_detected() {
         "replacement-erases-hidden-members",
         "merge-reaches-hidden-value",
         "restore-takes-hidden-for-gone",
+        "export-omits-identities",
     ] {
         assert_killed(bug, LAW);
     }
