@@ -38,7 +38,7 @@ BUDGET_BYTES = 256 * MEBIBYTE
 SLOW_BYTES, SEGMENT_BYTES = 16 << 10, 1400
 LISTED, LISTED_BYTES = 100, MEBIBYTE
 LIST_WARM_UPS, LISTS = 3, 20
-ALONE, CONTROL, EMPTY = "alone", "plain appends", "empty files"
+ALONE, PACED, CONTROL, EMPTY = "alone", "paced uploads", "plain appends", "empty files"
 
 
 def measure(run: Run) -> None:
@@ -48,7 +48,7 @@ def measure(run: Run) -> None:
 
 
 def _writes_beside_uploads(run: Run) -> None:
-    """The p99 is a target and no limit: the control shows what the disk alone makes of it."""
+    """The limit is for a server as it is installed. The control shows what the disk alone makes of the p99."""
     nodes = start_cluster(run.cleanup, run.builds[NEW], run.folder(), SCHEMA, 3)
     seconds = SLICE_SECONDS / run.size.divisor
     forms = {size: _form("Photo", size) for size in UPLOAD_SIZES}
@@ -70,9 +70,11 @@ def _writes_beside_uploads(run: Run) -> None:
             print(f"  {case}: {summary(beside)}; alone: {summary(alone)}", flush=True)
             figures = {NEW: [_p99(beside)], ALONE: [_p99(alone)]}
             run.add(Row(f"p99 of {case}", Unit.LATENCY_MS, figures, ALONE, None if what == CONTROL else 0.5))
+            if what == PACED:
+                run.limit(f"p99 of {case}, against that alone", _p99(beside) / _p99(alone), 2)
         run.limit(f"elections beside {what}", max(node.metric("vivarium_raft_term") for node in nodes) - term, 0)
 
-    measure_sizes("paced uploads", upload, 1.5 * seconds)
+    measure_sizes(PACED, upload, 1.5 * seconds)
     measure_sizes(CONTROL, partial(_append, run.folder(), len(nodes), os.urandom(max(UPLOAD_SIZES))), seconds)
     lone = _offer(partial(upload, UPLOAD_SIZES[-1]), UPLOAD_SIZES[-1], seconds / 2)
     for node in nodes:
