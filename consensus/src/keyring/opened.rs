@@ -36,6 +36,11 @@ impl Keyring {
         }
     }
 
+    /// Whether it has the key of every generation.
+    pub fn is_complete(&self) -> bool {
+        self.keys.iter().all(std::result::Result::is_ok)
+    }
+
     /// Fails without the key of new writes, while any collection is sealed.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 //! and no digit is touched.
 
 import { parseJson } from '../json';
-import { received, requestOk } from './request';
+import { received, requestOk, type Warn } from './request';
 
 /** The server takes files up to this size; the command line takes any. */
 export const FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -183,8 +183,8 @@ export const exportPath = (collection: string, withIds: boolean): string =>
   `/admin/export?${new URLSearchParams({ collection, withIds: String(withIds) })}`;
 
 /** The same lines, one after the other. Fails when their end does not come. */
-export async function* exportLines(collection: string, withIds: boolean): AsyncGenerator<string> {
-  const { body } = await requestOk(exportPath(collection, withIds));
+export async function* exportLines(collection: string, withIds: boolean, warn?: Warn): AsyncGenerator<string> {
+  const { body } = await requestOk(exportPath(collection, withIds), { warn });
   if (!body) return;
   let rest = '';
   const reader = body.pipeThrough(new TextDecoderStream() as ReadableWritablePair<string, Uint8Array>).getReader();

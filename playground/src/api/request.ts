@@ -3,6 +3,8 @@
 import { headersFor, urlOf, type ViewAs } from './connection';
 import { type GraphQLFault, isCancelled, Refusal, StrangeAnswer, unanswered } from './errors';
 
+export type Warn = (text: string) => void;
+
 interface Options extends Omit<RequestInit, 'headers'> {
   /** With lowercase names. */
   headers?: Record<string, string>;
@@ -11,6 +13,8 @@ interface Options extends Omit<RequestInit, 'headers'> {
   database?: string;
   /** Sends no credential: the server would refuse a sign-in that carries an expired one. */
   anonymous?: boolean;
+  /** Gets what the server says that its answer leaves out. */
+  warn?: Warn;
 }
 
 let onUnauthenticated = () => {};
@@ -22,13 +26,15 @@ export function whenUnauthenticated(listener: () => void): void {
 
 /** Returns the response, whatever its status. */
 export async function request(route: string, options: Options = {}): Promise<Response> {
-  const { headers = {}, view, anonymous, database, ...init } = options;
+  const { headers = {}, view, anonymous, database, warn, ...init } = options;
   // Without it, the server takes the page for an app, which runs under the rules.
   const own = { ...headers, 'vivarium-playground': '1' };
   const response = await received(
     fetch(urlOf(route, database), { ...init, headers: anonymous ? own : headersFor(own, view) }),
   );
   if (response.status === 401 && !anonymous && !('authorization' in headers)) onUnauthenticated();
+  const warning = response.headers.get('vivarium-warning');
+  if (warning) warn?.(warning);
   return response;
 }
 

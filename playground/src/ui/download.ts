@@ -2,6 +2,7 @@
 
 import { credential, pathOf } from '../api/connection';
 import { received, requestOk } from '../api/request';
+import { toast } from './Toast';
 
 /** Saves what the page made. */
 export function saveFile(name: string, parts: BlobPart[], type?: string): void {
@@ -14,7 +15,7 @@ export function saveFile(name: string, parts: BlobPart[], type?: string): void {
 export async function saveRoute(route: string, name: string): Promise<void> {
   // A link streams to the file, but cannot carry a header. Browsers keep a large blob on disk.
   if (!credential()) return download(pathOf(route), name);
-  saveFile(name, [await received((await requestOk(route)).blob())]);
+  saveFile(name, [await received((await requestOk(route, { warn: toast })).blob())]);
 }
 
 function download(url: string, name: string): void {

@@ -6,6 +6,7 @@
 use super::write::BatchImport;
 use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};
+use crate::auth::cells::CellKind;
 use crate::auth::user::User;
 use crate::auth::{Digest, LinkedIdentity};
 use crate::catalog::{BLOCKED_MEMBER, Catalog, Collection, IDENTITIES_MEMBER, Scalar, SignInMethod};
@@ -14,8 +15,12 @@ use crate::{ApiError, Code, GlobalId, Input, TransactionError, scalar};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use vivarium_consensus::{Error, Transaction};
+use vivarium_storage::cipher::Fingerprint;
+use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{DocumentId, Value as Stored};
+use vivarium_storage::{DatabaseId, DocumentId, Space, Value as Stored, key};
+
+const ACCOUNTS_PER_READ: usize = 512;
 
 /// What a line says of its user's account.
 #[derive(Default)]
@@ -32,6 +37,29 @@ struct Identity {
     provider: String,
     email: Option<String>,
     created_at: String,
+}
+
+/// The master key that this node lacks to read some account of a database, if there is one.
+pub(super) async fn missing_key(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+) -> Result<Option<Fingerprint>, Error> {
+    if transaction.keyring(database)?.is_none_or(|keyring| keyring.is_complete()) {
+        return Ok(None);
+    }
+    let mut range = CellKind::Account.range(database);
+    loop {
+        let scan = Scan { range: range.clone(), reverse: false, limit: ACCOUNTS_PER_READ };
+        let rows = transaction.scan_many(Space::Meta, &[scan]).await?.pop().unwrap_or_default();
+        let Some((last, _)) = rows.last() else { return Ok(None) };
+        range.start = key::successor(last);
+        for (key, _) in &rows {
+            match transaction.peek(&key[..].into()) {
+                Err(Error::KeyMissing(master)) => return Ok(Some(master)),
+                opened => drop(opened?),
+            }
+        }
+    }
 }
 
 /// The members of a user's line.

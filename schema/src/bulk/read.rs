@@ -61,6 +61,7 @@ pub struct BulkRead {
     transaction: OpenTransaction,
     /// For users: where their accounts are read. Those have no history, so it is this node's newest version.
     present: Option<OpenTransaction>,
+    warning: Option<String>,
     with_ids: bool,
     links: Vec<Links>,
     /// The key range that remains to be read.
@@ -113,11 +114,21 @@ impl<'f> Bulk<'f> {
             let message = format!("There is no collection {collection}.");
             return Err(ApiError::new(Code::BadUserInput, message).into());
         };
-        let mut present = None;
+        let (mut present, mut warning) = (None, None);
         if catalog.has_users_in(found) {
             let deadline = runtime::now() + BEGIN_TIMEOUT;
             let newest = Consistency::AtLeast(transaction.version());
-            present.insert(commit::begin(self.database.node(), newest, deadline).await?).read_only();
+            let mut newest = commit::begin(self.database.node(), newest, deadline).await?;
+            newest.read_only();
+            match accounts::missing_key(&mut newest, self.database.id()).await? {
+                None => present = Some(newest),
+                Some(master) => {
+                    warning = Some(format!(
+                        "The export of {collection} does not say who is blocked, and has no identities: the node lacks \
+                         the master key {master} of the accounts."
+                    ));
+                }
+            }
         }
         Ok(BulkRead {
             node: self.database.node().clone(),
@@ -126,6 +137,7 @@ impl<'f> Bulk<'f> {
             collection: found.id,
             transaction,
             present,
+            warning,
             with_ids: options.with_ids || is_named_by_id(&catalog, found),
             links: links(&catalog, found, options),
             range: key::documents(self.database.id(), found.id),
@@ -142,6 +154,11 @@ impl BulkRead {
     /// The version at which all lines are read.
     pub fn version(&self) -> Version {
         self.transaction.version()
+    }
+
+    /// What the lines leave out, and why.
+    pub fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
     }
 
     /// Writes the next chunk to `out`, and returns whether there may be more. A chunk may end within a line.

@@ -345,7 +345,12 @@ impl Client {
         let request = request.timeout_global(None).timeout_per_read(Some(IDLE_TIMEOUT)).build();
         let mut response = request.call().map_err(|error| self.unreachable(&error))?;
         match response.status().as_u16() {
-            200 => Ok(response.into_body().into_reader()),
+            200 => {
+                if let Some(warning) = response.headers().get("vivarium-warning").and_then(|text| text.to_str().ok()) {
+                    output::print_info(&format!("Warning: {warning}"));
+                }
+                Ok(response.into_body().into_reader())
+            }
             status => {
                 let body = response.body_mut().read_to_vec().map_err(|error| self.unreachable(&error))?;
                 let refusal: AdminResponse<'_> =

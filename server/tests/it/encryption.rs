@@ -196,6 +196,28 @@ fn a_lost_key_can_be_abandoned_once_no_collection_needs_it() {
 }
 
 #[test]
+fn users_are_exported_without_the_key_of_their_accounts_and_with_a_warning() {
+    let dir = TestDir::new();
+    let users = r#"type User @collection @account(login: "email") { id: ID! email: Email! @unique }"#;
+    let (data, schema) = (dir.text("data"), dir.write("schema", &format!("{CLINIC} {users}")));
+    let serve = |digit| {
+        Server::start(&["--data", &data, "--schema", &schema, "--encryption-key-file", &save_keys(&dir, digit)])
+    };
+    let run = |server: &Server, line: &str| cli(&dir, line).env("VIVARIUM_URL", &server.url);
+    let export = |server: &Server| run(server, "export --collection User").exit(0);
+    let server = serve("a");
+    dir.write("User.jsonl", r#"{"email":"eve@example.org","$blocked":true}"#);
+    run(&server, "import User.jsonl").succeed();
+    let master = run(&server, "encryption status").json()["neededKeys"][0].take();
+    let (lines, remarks) = export(&server);
+    assert!(lines.contains("$blocked") && !remarks.contains("who is blocked"), "{lines}{remarks}");
+    server.kill();
+    let (lines, remarks) = export(&serve("b"));
+    assert_eq!(lines.trim(), r#"{"email":"eve@example.org"}"#);
+    assert!(remarks.contains("who is blocked") && remarks.contains(master.as_str().unwrap()), "{remarks}");
+}
+
+#[test]
 fn a_key_command_that_hangs_is_named_holds_up_no_status_and_ends_with_the_server() {
     let (dir, address) = (TestDir::new(), free_address());
     let (hangs, begun) = (dir.write("hangs", ""), dir.text("begun"));

@@ -9,6 +9,7 @@ import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
 import { Dialog } from '../../ui/Dialog';
 import { saveFile, saveRoute } from '../../ui/download';
+import { toast } from '../../ui/Toast';
 import { counted, recordsOf } from '../../words';
 import type { View } from './browse';
 import { type Table, toCsv } from './lines';
@@ -149,7 +150,7 @@ async function chosen(
   const isWithoutIds = ids !== undefined && !withIds && !(await needsIds(collection));
   const lines: string[] = [];
   let chars = 0;
-  for await (const line of exportLines(collection.name, withIds || ids !== undefined)) {
+  for await (const line of exportLines(collection.name, withIds || ids !== undefined, toast)) {
     if (stopped()) break;
     if (ids && !ids.has(ID.exec(line)?.[1] ?? '')) continue;
     lines.push(isWithoutIds ? line.replace(ID, '{') : line);

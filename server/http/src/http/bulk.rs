@@ -59,6 +59,7 @@ pub async fn export(
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
     let read = Bulk::of(database).read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
+    let warning = read.warning().and_then(|text| HeaderValue::from_str(text).ok());
     let mut parts = Box::pin(export::parts(read, database.clone(), session.clone()));
     // Once the response has begun, an error can only abort the connection. Most errors, such as a missing shard, occur
     // on the first page.
@@ -69,6 +70,7 @@ pub async fn export(
     if let Ok(version) = HeaderValue::from_str(&format!("{:016}", version.0)) {
         response.headers_mut().insert(response::VERSION, version);
     }
+    response.headers_mut().extend(warning.map(|text| (response::WARNING, text)));
     response.set_body(super::backup::fallible_body(parts));
     Ok(response)
 }

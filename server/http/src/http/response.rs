@@ -30,6 +30,8 @@ pub struct HttpError {
 
 /// The response's version, for `Prefer-Version` in a later request.
 pub const VERSION: HeaderName = HeaderName::from_static("vivarium-version");
+/// What an export leaves out, for the person who asked for it.
+pub const WARNING: HeaderName = HeaderName::from_static("vivarium-warning");
 /// W3C Server Timing, which browsers show in their developer tools.
 pub const TIMING: HeaderName = HeaderName::from_static("server-timing");
 /// The request id.
