@@ -66,7 +66,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['field'],
     given: '(dimensions: )',
     info: 'Lists can be sorted by the distance of this Vector.',
-    args: ['dimensions', 'metric'],
+    args: ['dimensions', 'metric', 'approximate'],
   },
   { name: 'autoIncrement', on: ['field'], info: 'Counts up with every record.', args: ['start'] },
   { name: 'updatedAt', on: ['field'], info: 'The time of the last change.', args: [] },

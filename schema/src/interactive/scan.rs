@@ -47,6 +47,9 @@ pub struct SortKey {
 }
 
 /// The records whose positions are nearest to an origin, and after those the ones with null.
+///
+/// A `Vector` needs no `@vector`: see [`Target::rank`](crate::search::vector::Target::rank). A bound on the distance is
+/// a criterion with [`Operator::Near`].
 #[derive(Clone, Debug)]
 pub struct Nearest {
     /// The path from the record through embedded values.

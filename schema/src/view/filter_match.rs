@@ -246,7 +246,7 @@ fn deciding_count(test: &Test) -> usize {
         | Operator::Greater(operand)
         | Operator::GreaterOrEqual(operand) => beyond(operand),
         Operator::In(operands) | Operator::NotIn(operands) => operands.iter().map(beyond).max().unwrap_or(1),
-        Operator::IsNull(_) | Operator::Text(_) | Operator::Within(_) => 1,
+        Operator::IsNull(_) | Operator::Text(_) | Operator::Within(_) | Operator::Near(_) => 1,
     };
     test.operators.iter().map(of_operator).max().unwrap_or(1)
 }

@@ -130,9 +130,8 @@ impl Predicate {
             Operator::Greater(operand) => Some((past(operand).max(start), end)),
             Operator::GreaterOrEqual(operand) => Some((at(operand).max(start), end)),
             Operator::IsNull(wanted) => Some((start, if *wanted { 0 } else { end })),
-            Operator::NotEqual(_) | Operator::In(_) | Operator::NotIn(_) | Operator::Text(_) | Operator::Within(_) => {
-                None
-            }
+            Operator::NotEqual(_) | Operator::In(_) | Operator::NotIn(_) | Operator::Text(_) => None,
+            Operator::Within(_) | Operator::Near(_) => None,
         })
     }
 

@@ -4,8 +4,10 @@ use super::case_fold::fold;
 use super::predicate::{CONDITION_STEPS, Truth};
 use crate::search::point::Point;
 use crate::search::region::Region;
+use crate::search::vector::Ball;
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::sync::Arc;
 use vivarium_pattern::Pattern;
 use vivarium_storage::meter;
 use vivarium_storage::{Value, ValueRef};
@@ -44,6 +46,8 @@ pub enum Operator {
     Text(TextOperator),
     /// A point is in a region.
     Within(Region),
+    /// A vector is within a distance of another.
+    Near(Arc<Ball>),
 }
 
 /// An operator on a string of characters or, for the length, of bytes.
@@ -112,6 +116,7 @@ impl Operator {
             Operator::GreaterOrEqual(operand) => operand.compare_ref(value) != Ordering::Greater,
             Operator::IsNull(_) => unreachable!("answered above"),
             Operator::Within(region) => Point::of(*value).is_some_and(|point| region.contains(point)),
+            Operator::Near(ball) => matches!(value, ValueRef::Bytes(vector) if ball.contains(vector)),
             Operator::Text(operator) => match (operator, value) {
                 (_, ValueRef::String(text)) => operator.holds(text),
                 (TextOperator::Length(test), ValueRef::Bytes(bytes)) => test.admits_length(bytes.len()),

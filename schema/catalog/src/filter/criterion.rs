@@ -155,7 +155,7 @@ impl<'a> Compiler<'a> {
                 | Operator::LessOrEqual(value)
                 | Operator::Greater(value)
                 | Operator::GreaterOrEqual(value) => value.is_null(),
-                Operator::IsNull(_) | Operator::Text(_) | Operator::Within(_) => false,
+                Operator::IsNull(_) | Operator::Text(_) | Operator::Within(_) | Operator::Near(_) => false,
             };
             if has_null {
                 return Err(ApiError::new(Code::BadUserInput, "A value cannot be compared with null."));

@@ -77,6 +77,7 @@ fn of_test(test: &Test) -> usize {
             TextOperator::Contains(text) | TextOperator::StartsWith(text) | TextOperator::EndsWith(text),
         ) => text.len(),
         Operator::Text(TextOperator::Length(test)) => of_test(test),
+        Operator::Near(ball) => ball.heap_bytes(),
         Operator::Text(TextOperator::Matches(_)) | Operator::IsNull(_) | Operator::Within(_) => 0,
     };
     size_of_val(test.operators.as_slice()) + test.operators.iter().map(of_operand).sum::<usize>()

@@ -341,7 +341,7 @@ const RULES: &[Rule] = &[
     now(
         "vector",
         &[Location::Field],
-        &[("dimensions", ArgumentType::Number, true), ("metric", ArgumentType::Name(METRICS), false)],
+        &[("dimensions", ArgumentType::Number, true), ("metric", ArgumentType::Name(METRICS), false), ("approximate", ArgumentType::Boolean, false)],
     ),
 ];
 

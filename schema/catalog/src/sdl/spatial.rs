@@ -36,7 +36,8 @@ pub(super) fn vector(field: &FieldShape<'_>) -> Option<VectorSpace> {
     let each = field.uses.one("vector")?;
     let dimensions = usize::try_from(each.number("dimensions")?).ok().filter(|it| (1..=DIMENSIONS_MAX).contains(it))?;
     let named = Metric::ALL.into_iter().find(|(_, name)| each.name("metric") == Some(*name));
-    Some(VectorSpace { dimensions, metric: named.map_or(Metric::Cosine, |(metric, _)| metric) })
+    let metric = named.map_or(Metric::Cosine, |(metric, _)| metric);
+    Some(VectorSpace { dimensions, metric, approximate: each.is_true("approximate") })
 }
 
 pub(super) fn is_geo(each: DirectiveUse<'_>) -> bool {

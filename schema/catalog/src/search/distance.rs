@@ -52,7 +52,7 @@ impl Origin {
     pub fn distance(&self, value: ValueRef<'_>) -> Option<f64> {
         match (self, value) {
             (Origin::Place(origin), _) => Some(origin.meters(Point::of(value)?)),
-            (Origin::Vector(target), ValueRef::Bytes(bytes)) => target.distance(bytes),
+            (Origin::Vector(target), ValueRef::Bytes(bytes)) => Some(target.rank(bytes)),
             (Origin::Vector(_), _) => None,
         }
     }

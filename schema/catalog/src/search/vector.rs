@@ -27,6 +27,9 @@ pub struct VectorSpace {
     pub dimensions: usize,
     /// The metric of its orders.
     pub metric: Metric,
+    /// Whether a search may skip the vectors that are almost certainly too far, and not only those that provably are.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub approximate: bool,
 }
 
 /// A vector that many others are compared with.
@@ -36,6 +39,15 @@ pub struct Target {
     pub(super) bytes: Vec<u8>,
     /// The square of its length.
     pub(super) square: f64,
+}
+
+/// The vectors within a distance of a target.
+#[derive(Clone, Debug)]
+pub struct Ball {
+    /// Its centre and metric.
+    pub target: Target,
+    /// Inclusive. [`f64::next_down`] makes a strict bound of it.
+    pub distance_max: f64,
 }
 
 impl Metric {
@@ -62,7 +74,8 @@ impl VectorSpace {
 
     /// Whether it refuses vectors that a field with `old` may hold.
     pub fn narrows(self, old: Option<VectorSpace>) -> bool {
-        old.is_none_or(|old| old.dimensions != self.dimensions || self.metric == Metric::Cosine && old != self)
+        let needs_direction = |space: VectorSpace| space.metric == Metric::Cosine;
+        old.is_none_or(|old| old.dimensions != self.dimensions || needs_direction(self) && !needs_direction(old))
     }
 }
 
@@ -82,6 +95,24 @@ impl Target {
             Metric::Euclidean => sum(&self.bytes, other, |one, other| (one - other) * (one - other)).sqrt(),
             Metric::Dot => 0.0 - dot(&self.bytes, other),
         })
+    }
+
+    /// What a stored vector is sorted and filtered by. One of another length, which only a field without `@vector` can
+    /// hold, is nearer than all others: SQL then meets it, and reports the error.
+    pub fn rank(&self, other: &[u8]) -> f64 {
+        self.distance(other).unwrap_or(f64::NEG_INFINITY)
+    }
+}
+
+impl Ball {
+    /// Whether the [`Target::rank`] of a stored vector is within the bound. NaN is not.
+    pub fn contains(&self, vector: &[u8]) -> bool {
+        self.target.rank(vector) <= self.distance_max
+    }
+
+    /// The memory that it points to.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.target.bytes.len()
     }
 }
 

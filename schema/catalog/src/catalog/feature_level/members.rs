@@ -165,7 +165,7 @@ structs! {
     Hook @ 7 { name, run, secret, methods @ 9 }
     Schedule @ 7 { run, times }
     Searchable @ 8 { language, weight }
-    VectorSpace @ 8 { dimensions, metric }
+    VectorSpace @ 8 { dimensions, metric, approximate @ 9 }
     Related @ 9 { path, value, aggregate }
     ComputedRelation @ 9 { branches, abstract_type, filter, order }
     Branch @ 9 { target, path }

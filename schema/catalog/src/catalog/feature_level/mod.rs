@@ -65,6 +65,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases cannot read a schema that has a GeoPoint or a Vector.",
     },
     Feature {
+        is_used: |catalog| fields(catalog).filter_map(|field| field.vector).any(|space| space.approximate),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand an approximate @vector.",
+    },
+    Feature {
         is_used: Catalog::has_text_index,
         level: FeatureLevel::SEARCH,
         reason: "Older releases would write wrong entries into an index of words or trigrams.",

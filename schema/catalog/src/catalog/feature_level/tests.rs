@@ -63,6 +63,7 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("`GeoPoint`", "{ a: GeoPoint @index(kind: GEO) }"),
     ("`GeoPoint`", r#"{ } type Query { a(b: GeoPoint): Int @function(role: "a") }"#),
     ("`Vector`", "{ a: Vector @vector(dimensions: 2) }"),
+    ("an `approximate` vector", "{ a: Vector @vector(dimensions: 2, approximate: true) }"),
     ("a cron line", r#"{ } extend schema @schedule(run: "a", cron: "@daily")"#),
     ("a query with a `clock`", r#"{ } type Query { a: Int @function(role: "a", clock: "PT1M") }"#),
     ("the SQL type `inet`", r#"{ a: String @column(type: "inet") }"#),

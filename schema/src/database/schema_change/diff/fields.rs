@@ -280,6 +280,9 @@ impl Differ<'_> {
                 Some(new) if new.narrows(old.vector) => {
                     (Safety::NeedsBackfill, "Changes @vector; refused if a value does not fit.")
                 }
+                Some(new) if old.vector.is_some_and(|old| old.metric == new.metric) => {
+                    (Safety::Safe, "Changes whether the search for the nearest vectors is approximate.")
+                }
                 Some(_) => (Safety::Safe, "Changes the metric of @vector, and with it distances and their order."),
                 None => (Safety::Breaking, "Removes @vector: clients can no longer sort by its distance."),
             };
