@@ -11,6 +11,7 @@ use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
 use crate::{GlobalId, blind_keys, commit, hex, kv};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error as NodeError, Node, Transaction};
 use vivarium_storage::engine::{Bytes, Scan, catalog_key};
@@ -60,6 +61,12 @@ const PROBLEMS_MAX: usize = 100;
 
 /// Rows per chunk: enough for one sorted batch, few enough to hold in memory.
 const CHUNK_ROWS: usize = 512;
+
+/// The entries of an index are counted in so many groups of records. A prime, since ids may be sequential.
+const GROUPS: usize = 1_021;
+
+/// The recomputed entries that are kept while strays are looked for: about 100 MB.
+const KEPT_ENTRIES_MAX: usize = 1_000_000;
 
 /// How long verification waits for the node to begin.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -184,9 +191,13 @@ impl<'c> Verification<'c> {
 
     async fn records(&mut self, collection: &'c Collection) -> Result<(), Error> {
         blind_keys::unlock(&self.transaction, self.database, collection)?;
-        self.documents(collection).await?;
+        let mut found = self.documents(collection).await?;
         for index in collection.indexes.iter().filter(|index| index.ready) {
-            self.entries(collection, index).await?;
+            let found = found.remove(&index.id).unwrap_or_default();
+            let stored = self.count_entries(index).await?;
+            if stored.0.iter().zip(&found.0).any(|(stored, found)| stored > found) {
+                self.stray_entries(collection, index, (&stored, &found)).await?;
+            }
         }
         for field in collection.file_fields() {
             match super::files::problems(&mut self.transaction, self.database, (collection, field)).await {
@@ -244,13 +255,13 @@ impl<'c> Verification<'c> {
     }
 
     /// Checks that every document decodes, has the right types and all its index entries, and has no dangling
-    /// references.
-    async fn documents(&mut self, collection: &Collection) -> Result<(), Error> {
-        let mut range = key::documents(self.database, collection.id);
+    /// references. Returns the entries that it has found in each index.
+    async fn documents(&mut self, collection: &Collection) -> Result<BTreeMap<IndexId, Tally>, Error> {
+        let (mut range, mut found) = (key::documents(self.database, collection.id), BTreeMap::new());
         loop {
             let rows = self.chunk(Space::Document, &mut range).await?;
             if rows.is_empty() {
-                return Ok(());
+                return Ok(found);
             }
             let mut expected: Vec<(DocumentId, &Index, Key, Vec<u8>)> = Vec::new();
             let mut references: Vec<(DocumentId, String, CollectionId, DocumentId)> = Vec::new();
@@ -276,7 +287,7 @@ impl<'c> Verification<'c> {
                 references
                     .extend(self.references(collection, document).map(|(path, target, to)| (id, path, target, to)));
             }
-            self.compare_entries(collection, expected).await?;
+            self.compare_entries(collection, expected, &mut found).await?;
             self.compare_references(collection, references).await?;
         }
     }
@@ -285,17 +296,18 @@ impl<'c> Verification<'c> {
         &mut self,
         collection: &Collection,
         expected: Vec<(DocumentId, &Index, Key, Vec<u8>)>,
+        found: &mut BTreeMap<IndexId, Tally>,
     ) -> Result<(), Error> {
         let cells = self.cells(Space::Index, expected.iter().map(|(.., key, _)| key.clone()).collect()).await?;
         for (id, index, key, value) in expected {
-            let record = name(collection, id);
             match cells.get(&key) {
-                None => self.problem(format!("{record} has no entry in the index {}.", index.name)),
+                None => self.problem(format!("{} has no entry in the index {}.", name(collection, id), index.name)),
                 Some(cell) if *cell.value != *value => {
+                    let record = name(collection, id);
                     let other = key::document_id(&cell.value).map_or("nothing".to_owned(), |id| name(collection, id));
                     self.problem(format!("{record} has an entry in the index {} that leads to {other}.", index.name));
                 }
-                Some(_) => {}
+                Some(_) => found.entry(index.id).or_default().add(Some(id)),
             }
         }
         Ok(())
@@ -339,46 +351,68 @@ impl<'c> Verification<'c> {
         Ok(())
     }
 
-    /// Checks that every entry of an index matches its document.
-    async fn entries(&mut self, collection: &Collection, index: &Index) -> Result<(), Error> {
-        let mut range = KeyRange::prefix(&key::index(self.database, index.id));
+    async fn count_entries(&mut self, index: &Index) -> Result<Tally, Error> {
+        let (mut range, mut stored) = (KeyRange::prefix(&key::index(self.database, index.id)), Tally::default());
         loop {
             let rows = self.chunk(Space::Index, &mut range).await?;
             if rows.is_empty() {
-                return Ok(());
+                return Ok(stored);
             }
             self.report.entries += rows.len() as u64;
-            let lead = |(key, cell): &(Bytes, Cell)| {
-                let holder: &[u8] = if index.unique { &cell.value } else { key };
-                key::document_id(holder).ok()
-            };
-            let ids: Vec<Option<DocumentId>> = rows.iter().map(lead).collect();
-            let at = |id: &DocumentId| key::document(self.database, collection.id, *id);
-            let keys = ids.iter().flatten().map(at).collect();
+            rows.iter().for_each(|row| stored.add(record_of(index, row)));
+        }
+    }
+
+    /// Reports the entries that no document has. They are in the groups that have more than their documents led to.
+    async fn stray_entries(
+        &mut self,
+        collection: &Collection,
+        index: &Index,
+        (stored, found): (&Tally, &Tally),
+    ) -> Result<(), Error> {
+        let mut range = KeyRange::prefix(&key::index(self.database, index.id));
+        let of = format!("The index {} of {}", index.name, collection.name);
+        // The entries of a text are spread over the whole index. `None` for a record that does not exist.
+        let (mut kept, mut kept_entries) = (BTreeMap::new(), 0);
+        while self.report.problems.len() < PROBLEMS_MAX {
+            let mut rows = self.chunk(Space::Index, &mut range).await?;
+            if rows.is_empty() {
+                break;
+            }
+            rows.retain(|row| stored.of(record_of(index, row)) > found.of(record_of(index, row)));
+            if kept_entries > KEPT_ENTRIES_MAX {
+                (kept, kept_entries) = (BTreeMap::new(), 0);
+            }
+            let (catalog, database) = (self.catalog, self.database);
+            let at = |id: DocumentId| key::document(database, collection.id, id);
+            let unread = rows.iter().filter_map(|row| record_of(index, row)).filter(|id| !kept.contains_key(id));
+            let keys = Vec::from_iter(unread.map(at));
             let cells = self.cells(Space::Document, keys).await?;
-            for ((key, cell), id) in rows.iter().zip(ids) {
-                let of = format!("The index {} of {}", index.name, collection.name);
-                let Some(id) = id else {
+            for row @ (key, cell) in &rows {
+                let Some(id) = record_of(index, row) else {
                     self.problem(format!("{of} has a dangling entry: {}.", hex(key)));
                     continue;
                 };
-                let document = cells.get(&key::document(self.database, collection.id, id));
-                let Some(document) = document.and_then(|cell| Document::open(&cell.value).ok()) else {
-                    self.problem(format!("{of} has an entry for {}, which does not exist.", name(collection, id)));
+                let entries = kept.entry(id).or_insert_with(|| {
+                    let document = cells.get(&at(id)).and_then(|cell| Document::open(&cell.value).ok());
+                    let entries = document
+                        .map(|it| of_document(catalog, database, collection, index, id, it).unwrap_or_default());
+                    kept_entries += 1 + entries.as_ref().map_or(0, Vec::len);
+                    entries
+                });
+                let record = name(collection, id);
+                let Some(entries) = entries else {
+                    self.problem(format!("{of} has an entry for {record}, which does not exist."));
                     continue;
                 };
-                let entries = of_document(self.catalog, self.database, collection, index, id, document);
-                let has = entries
-                    .is_ok_and(|entries| entries.iter().any(|(own, value)| **own == **key && **value == *cell.value));
-                if !has {
-                    let record = name(collection, id);
-                    self.problem(format!(
-                        "{of} has an entry for {record} that its document does not have: {}.",
-                        hex(key)
-                    ));
+                let own = entries.binary_search_by(|(own, _)| own[..].cmp(&key[..]));
+                if !own.is_ok_and(|own| entries[own].1[..] == cell.value[..]) {
+                    let key = hex(key);
+                    self.problem(format!("{of} has an entry for {record} that its document does not have: {key}."));
                 }
             }
         }
+        Ok(())
     }
 
     /// Checks that every link has both its records and its inverse entry.
@@ -428,6 +462,36 @@ impl<'c> Verification<'c> {
     fn collection(&self, id: CollectionId) -> &'c Collection {
         self.catalog.collection(id).expect("a relation leads to a collection")
     }
+}
+
+/// Entries of one index, counted by groups of records. No two entries that documents lead to are the same, so an index
+/// with no more than these has no others.
+struct Tally(Vec<u64>);
+
+impl Default for Tally {
+    fn default() -> Tally {
+        Tally(vec![0; GROUPS])
+    }
+}
+
+impl Tally {
+    fn add(&mut self, record: Option<DocumentId>) {
+        self.0[Tally::group(record)] += 1;
+    }
+
+    fn of(&self, record: Option<DocumentId>) -> u64 {
+        self.0[Tally::group(record)]
+    }
+
+    fn group(record: Option<DocumentId>) -> usize {
+        record.map_or(0, |id| (u128::from_be_bytes(id.0) % GROUPS as u128) as usize)
+    }
+}
+
+/// The record that an entry leads to.
+fn record_of(index: &Index, (key, cell): &(Bytes, Cell)) -> Option<DocumentId> {
+    let holder: &[u8] = if index.unique { &cell.value } else { key };
+    key::document_id(holder).ok()
 }
 
 /// Cells by key.

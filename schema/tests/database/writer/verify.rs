@@ -68,3 +68,23 @@ no document: The index tenant_customerNo of Customer has an entry for Customer (
 "#);
     });
 }
+
+#[test]
+fn a_stray_entry_of_a_long_text_is_found_also_if_another_is_missing() {
+    run(async {
+        let fixture = TestNode::open("type Page @collection { id: ID! text: String! @search }").await;
+        let text = String::from_iter((0..3_000).map(|number| format!("word{number} ")));
+        create(&fixture, "Page", json!({ "text": text })).await.unwrap();
+        assert_eq!(fixture.problems().await, [""; 0]);
+        let index = key::index(DATABASE, fixture.collection("Page").indexes[0].id);
+        let (entry, _) = fixture.rows(Space::Index, vivarium_storage::KeyRange::prefix(&index)).await.remove(1_500);
+        let mut stray = entry.clone();
+        stray[index.len() + 1] = b'l';
+        fixture.write_raw(Space::Index, &stray, Some(Vec::new())).await;
+        let problems = fixture.problems().await;
+        assert!(problems.len() == 1 && problems[0].contains("that its document does not have"), "{problems:?}");
+        fixture.write_raw(Space::Index, &entry, None).await;
+        let both = fixture.problems().await;
+        assert!(both.len() == 2 && both[0].contains("has no entry") && both[1] == problems[0], "{both:?}");
+    });
+}
