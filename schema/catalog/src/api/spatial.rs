@@ -16,7 +16,9 @@ pub(super) fn filters(catalog: &Catalog) -> Vec<Definition> {
         let circle = vec![Member::new("point", "GeoPoint!"), Member::new("meters", "Float!")];
         definitions.push(Definition::new(Form::Input, "GeoNear", circle).described("At most so far from a point."));
         let shape = Definition::new(Form::Scalar(Some("https://www.rfc-editor.org/rfc/rfc7946")), "GeoShape", vec![]);
-        definitions.push(shape.described("A GeoJSON Polygon or MultiPolygon. Positions are [longitude, latitude]."));
+        let description = "A GeoJSON Polygon or MultiPolygon, a Feature or a collection of those, or a box of west, south, \
+                           east and north. Positions are [longitude, latitude].";
+        definitions.push(shape.described(description));
     }
     definitions
 }

@@ -219,6 +219,9 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
                 text(input).and_then(|text| Some(Input::from_json(&mut untrusted_json::from_str(&text).ok()?)));
             coerce(parsed.as_ref().unwrap_or(input))
         }
+        Representation::GeoPoint if scalar::has_height(input) => {
+            Err("The point has a height, which a GeoPoint does not keep.".to_owned())
+        }
         // Not stringified: numbers and enum names can look like base64 by accident.
         Representation::Bytes | Representation::GeoPoint => coerce(input),
         Representation::String

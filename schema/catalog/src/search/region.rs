@@ -20,7 +20,7 @@ pub enum Region {
     Polygons(Arc<[Polygon]>),
 }
 
-/// Inclusive ranges of degrees. It does not cross the antimeridian.
+/// Inclusive ranges of degrees. What it has beyond ±180° holds no point.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rectangle {
     pub(super) latitudes: (f64, f64),

@@ -28,6 +28,7 @@ mod planted_bugs {
     crate::fixtures::planted_bugs::killed_by! {
         in "search::places::";
         circle_ends_at_the_antimeridian: "a_circle_crosses_the_antimeridian",
+        polygon_ends_at_the_antimeridian: "boxes_and_polygons_cross_the_antimeridian",
     }
 }
 
@@ -41,6 +42,39 @@ fn a_circle_crosses_the_antimeridian() {
         let list = format!("shops(where: {{ at: {filter} }}, orderBy: {{ name: ASC }}) {{ nodes {{ at }} }}");
         assert_eq!(read(database, &list).await, "-16.8 179.99 -16.8 -179.99");
         assert!(explain(database, &list).await.contains("index at_geo"));
+    });
+}
+
+#[test]
+fn boxes_and_polygons_cross_the_antimeridian() {
+    run(async {
+        let Server { database, .. } = &Server::open(SHOPS).await;
+        for (name, longitude) in [("a", 175), ("b", 180), ("c", -180), ("d", -170), ("e", 0)] {
+            shop(database, name, &format!(r#"{{ type: "Point", coordinates: [{longitude}, -17, 60.5] }}"#)).await;
+        }
+        let of_box = |west: i32, east: i32| format!("{{ west: {west}, south: -95, east: {east}, north: -17 }}");
+        let polygon = |west: i32, east: i32| {
+            let ring = format!("[{west}, -20, 1], [{east}, -20, 1], [{east}, 0], [{west}, 0], [{west}, -20, 1]");
+            format!(r#"{{ type: "Polygon", coordinates: [[{ring}]] }}"#)
+        };
+        let feature = |shape: String| format!(r#"{{ type: "Feature", properties: {{ a: 1 }}, geometry: {shape} }}"#);
+        let two = format!("[{} {}]", feature(polygon(-1, 1)), feature(polygon(174, 176)));
+        for (shape, names) in [
+            (of_box(170, -170), "a b c d"),
+            (of_box(170, 190), "a b c d"),
+            (of_box(-910, -890), "a b c d"),
+            (of_box(170, 180), "a b c"),
+            (of_box(-180, -171), "b c"),
+            (of_box(-170, 170), "d e"),
+            (of_box(10, 370), "a b c d e"),
+            (polygon(170, 190), "a b c d"),
+            (polygon(-190, -171), "a b c"),
+            (feature(polygon(170, -170)), "d e"),
+            (format!(r#"{{ type: "FeatureCollection", features: {two} }}"#), "a e"),
+        ] {
+            let list = format!("shops(where: {{ at: {{ within: {shape} }} }}, orderBy: {{ name: ASC }})");
+            assert_eq!(read(database, &format!("{list} {{ nodes {{ name }} }}")).await, names, "{shape}");
+        }
     });
 }
 
@@ -69,7 +103,8 @@ fn bad_input_is_refused_where_it_stands() {
             ("{ latitude: 0, longitude: -181 }", "from -180 to 180"),
             ("{ latitude: 0, longitude: 0, height: 3 }", "just latitude and longitude"),
             (r#"{ latitude: "1", longitude: 0 }"#, "a number of degrees"),
-            (r#"{ type: "Point", coordinates: [1, 2, 3] }"#, "without a height"),
+            (r#"{ type: "Point", coordinates: [1, 2, 3, 4] }"#, "has 4 values"),
+            (r#"{ type: "Point", coordinates: [1, 2, "high"] }"#, "A height is a number"),
             ("[1, 2]", "not a list"),
         ] {
             let create = format!(r#"mutation {{ createShop(data: {{ name: "a", at: {point} }}) {{ __typename }} }}"#);
@@ -84,14 +119,20 @@ fn bad_input_is_refused_where_it_stands() {
             (r#""Polygon", coordinates: [[[0, 0], [1, 0], [0, 0]]]"#, "at least 4"),
             (r#""Polygon", coordinates: [[0, 0]]"#, "where a list belongs"),
             (r#""MultiPolygon", coordinates: []"#, "at least one"),
+            (r#""Polygon", coordinates: [[[0, 0], [541, 0], [1, 1], [0, 0]]]"#, "from -540 to 540"),
+            (r#""Feature", geometry: null"#, "Polygon or MultiPolygon"),
+            (r#""FeatureCollection", features: []"#, "at least one feature"),
             (r#""LineString", coordinates: [[0, 0], [1, 0]]"#, "Polygon or MultiPolygon"),
         ] {
             refused(count(&format!("within: {{ type: {shape} }}")), words, json!(["where", "at", "within"])).await;
         }
-        let long = json!({ "shape": { "type": "Polygon", "coordinates": [vec![[0, 0]; 10_001]] } });
+        for (sides, words) in [("south: 0, north: 1", "has no east"), ("east: 1, south: 2, north: 1", "no latitude")] {
+            refused(count(&format!("within: {{ west: 0, {sides} }}")), words, json!(["where", "at", "within"])).await;
+        }
+        let long = json!({ "shape": { "type": "Polygon", "coordinates": [vec![[0, 0]; 100_001]] } });
         let query = format!("query ($shape: GeoShape) {}", count("within: $shape"));
         let response = database.execute(request(&query, long).into(), &Session::admin()).await;
-        assert_error(&json(&response), "BAD_USER_INPUT", "at most 10000 positions");
+        assert_error(&json(&response), "BAD_USER_INPUT", "at most 100000 positions");
     });
 }
 

@@ -51,10 +51,19 @@ type Contains = Box<dyn Fn([f64; 2]) -> bool>;
 
 /// A drawn operator, and its model.
 fn region(rng: &mut Rng) -> (Json, Contains) {
-    if rng.percent(60) {
+    if rng.percent(45) {
         let (centre, radius) = (place(rng), *rng.pick(&[0.0, 900.0, 150e3, 400e3, 400e3, 9e6, 3e7]));
         let near = json!({ "near": { "point": point(centre), "meters": radius } });
         return (near, Box::new(move |place| meters(centre, place) <= radius));
+    }
+    if rng.percent(35) {
+        let ([x, y], turns) = (place(rng).map(f64::round), 360.0 * *rng.pick(&[0.0, 1.0, 2.0]));
+        let (west, east, south, north) = (x - 2.0, x + *rng.pick(&[0.0, 3.0, 200.0]), y - 3.0, y + 3.0);
+        let sides = json!({ "west": west + turns, "south": south, "east": east, "north": north });
+        let ring =
+            |west: f64, east: f64| vec![[west, south], [east, south], [east, north], [west, north], [west, south]];
+        let copies = [-360.0, 0.0, 360.0].map(|by| [ring(west + by, east + by)]);
+        return (json!({ "within": sides }), Box::new(move |place| copies.iter().any(|rings| is_within(rings, place))));
     }
     let polygons = Vec::from_iter((0..rng.between(1, 3)).map(|_| polygon(rng)));
     let shape = match &polygons[..] {

@@ -159,7 +159,8 @@ fn comment(values: &Values) -> String {
     let hint = values.hint.map(str::to_owned).or_else(|| values.notations.hint());
     let is_text = values.scalar() == Some(Scalar::String);
     let amounts = values.currency.filter(|_| !is_text).map(|currency| format!("Amounts in {currency}."));
-    let hint = hint.filter(|_| is_text).or(amounts);
+    let heights = "Points with a height. They can be a GeoPoint, which keeps no height.";
+    let hint = hint.filter(|_| is_text).or(amounts).or(values.are_points_with_heights().then(|| heights.to_owned()));
     let hint = hint.or(matches!(values.form, Form::Unknown).then(|| "The files have no value for it.".to_owned()));
     hint.map_or_else(String::new, |hint| format!("  # {hint}\n"))
 }

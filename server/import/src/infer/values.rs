@@ -45,6 +45,8 @@ pub struct Values {
     pub currency: Option<&'static str>,
     /// How many of the values are GeoJSON points.
     points: u64,
+    /// One of them has a height.
+    has_heights: bool,
 }
 
 /// The common form of the values.
@@ -119,13 +121,18 @@ impl Values {
     /// The narrowest scalar that holds all values, if they are scalars.
     pub fn scalar(&self) -> Option<Scalar> {
         match &self.form {
-            Form::Object(_) if self.points == self.count => Some(Scalar::GeoPoint),
+            Form::Object(_) if self.points == self.count && !self.has_heights => Some(Scalar::GeoPoint),
             Form::Scalars(_) if self.notations.are_codes() => Some(Scalar::String),
             Form::Scalars(fitting) if self.has_decimals && fitting.contains(&Scalar::Decimal) => Some(Scalar::Decimal),
             Form::Scalars(fitting) if self.count > 0 => SCALARS.into_iter().find(|scalar| fitting.contains(scalar)),
             Form::Scalars(_) | Form::Unknown => Some(Scalar::String),
             _ => None,
         }
+    }
+
+    /// Whether all values are points, of which a `GeoPoint` would lose a height.
+    pub fn are_points_with_heights(&self) -> bool {
+        self.points == self.count && self.has_heights
     }
 
     /// The number in a cell, if it is an amount in the currency of its column.
@@ -148,7 +155,9 @@ impl Values {
 
     fn add_object(&mut self, given: Map<String, Value>, options: &ReadOptions, depth: usize) {
         self.count += 1;
-        self.points += u64::from(is_point(&given));
+        let dimensions = point_dimensions(&given);
+        self.points += u64::from(dimensions.is_some());
+        self.has_heights |= dimensions > Some(2);
         if let Form::Unknown = self.form {
             self.form = Form::Object(Vec::new());
         }
@@ -228,11 +237,11 @@ fn is_exact(time: &str) -> bool {
     fraction.skip(6).all(|digit| digit == b'0')
 }
 
-/// Whether an object is a GeoJSON point that a `GeoPoint` holds exactly.
-fn is_point(object: &Map<String, Value>) -> bool {
+/// The number of an object's coordinates, if it is a GeoJSON point whose position a `GeoPoint` holds exactly.
+fn point_dimensions(object: &Map<String, Value>) -> Option<usize> {
     let is_float = |it: &Value| it.as_number().is_some_and(|it| of_number(it.as_str()).contains(&Scalar::Float));
-    object.get("coordinates").and_then(Value::as_array).is_some_and(|all| all.len() == 2 && all.iter().all(is_float))
-        && scalar::point(&Input::from_json(&mut object.clone().into())).is_ok()
+    let all = object.get("coordinates").and_then(Value::as_array).filter(|all| all.iter().take(2).all(is_float))?;
+    scalar::point(&Input::from_json(&mut object.clone().into())).is_ok().then_some(all.len())
 }
 
 /// A cell in JSON's syntax, if it is a number and not a code: `007`, `+49` and `1.` are codes.

@@ -84,4 +84,10 @@ fn places_survive_an_export_and_geojson_points_import_as_places() {
     session.run("CREATE TABLE towns (name text PRIMARY KEY, geometry point)");
     run("import towns.geojson");
     assert_eq!(session.rows("SELECT * FROM towns"), "Bonn|(7.1,50.73)");
+    let summit = json!({ "name": "Zugspitze", "geometry": { "type": "Point", "coordinates": [10.98, 47.42, 2962] } });
+    server.dir.write("summits.jsonl", &summit.to_string());
+    assert!(run("schema infer summits.jsonl").contains("a GeoPoint, which keeps no height"));
+    session.run("CREATE TABLE summits (name text PRIMARY KEY, geometry point)");
+    run("import summits.jsonl");
+    assert_eq!(session.rows("SELECT * FROM summits"), "Zugspitze|(10.98,47.42)");
 }

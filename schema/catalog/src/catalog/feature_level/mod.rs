@@ -11,9 +11,9 @@ use super::{
     Catalog, Check, Collection, ColumnType, Default, Expression, Field, FieldKind, Function, IndexMapping,
     ReferentialAction, Rule, Scalar, Times,
 };
-use crate::Input;
 use crate::sdl::annotation::has_annotation;
 use crate::sdl::{document, extension};
+use crate::{Input, scalar};
 use vivarium_storage::engine::FeatureLevel;
 
 /// A level that a catalog needs.
@@ -113,6 +113,11 @@ const FEATURES: &[Feature] = &[
         is_used: |catalog| checks_have(catalog, tests_a_part) || rules_have(catalog, tests_a_part),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand text in a filter of JSON, or some in that of a list of scalars.",
+    },
+    Feature {
+        is_used: has_wider_places,
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand a height, or this shape.",
     },
     Feature {
         is_used: measures_bytes,
@@ -239,6 +244,20 @@ fn measures_bytes(catalog: &Catalog) -> bool {
     checks_have(catalog, has_length)
         || rules_have(catalog, has_length)
         || fields(catalog).flat_map(|field| &field.computed).any(|computed| computed.expression.measures_bytes())
+}
+
+fn has_wider_places(catalog: &Catalog) -> bool {
+    let is_wider: FieldTest = |field, operators| {
+        let is_wider_shape = |shape: &Input| matches!(shape, Input::Object(_)) && !scalar::is_plain_shape(shape);
+        field.kind == FieldKind::Scalar(Scalar::GeoPoint)
+            && (operators.field("within").is_some_and(is_wider_shape)
+                || operators.field("near").and_then(|near| near.field("point")).is_some_and(scalar::has_height))
+    };
+    let has_height = |field: &Field| {
+        field.kind == FieldKind::Scalar(Scalar::GeoPoint)
+            && matches!(&field.default, Some(Default::Value(point)) if scalar::has_height(point))
+    };
+    checks_have(catalog, is_wider) || rules_have(catalog, is_wider) || fields(catalog).any(has_height)
 }
 
 fn has_wider_operands(catalog: &Catalog) -> bool {

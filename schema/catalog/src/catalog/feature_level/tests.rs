@@ -91,6 +91,16 @@ const BY_VALUE: &[(&str, &str)] = &[
         "`where` or `having` on a list in a rule",
         r#"{ all: [T!]! a: Int @access(to: READ, role: "a", where: { all: { having: { count: { gt: 1 } } } }) }"#,
     ),
+    ("a height or a wider shape", r#"{ a: GeoPoint @default(value: { type: "Point", coordinates: [1, 2, 3] }) }"#),
+    ("a height or a wider shape", "{ a: GeoPoint @check(expr: { within: { west: 1, south: 1, east: 2, north: 2 } }) }"),
+    (
+        "a height or a wider shape",
+        r#"{ a: GeoPoint @check(expr: { within: { type: "Polygon", coordinates: [[[0, 0], [190, 0], [0, 1], [0, 0]]] } }) }"#,
+    ),
+    (
+        "`GeoPoint`",
+        r#"{ a: GeoPoint @check(expr: { within: { type: "Polygon", coordinates: [[[0, 0], [180, 0], [0, 1], [0, 0]]] } }) }"#,
+    ),
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
     ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),
