@@ -10,6 +10,7 @@ mod erasure;
 mod history;
 mod locks;
 mod metadata;
+mod postings;
 mod read_budget;
 mod refresh;
 mod savepoint;

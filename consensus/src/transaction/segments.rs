@@ -17,6 +17,10 @@ const SEGMENTS_MIN: u64 = 100;
 /// An estimate of a row with its id and a few columns, and of how much larger its stored form may be.
 const ROW_BYTES: u64 = 64;
 const STORED_FACTOR: u64 = 4;
+/// Lookups use segments if they are at least this part of a segment, and one in so many of all records. Building the
+/// segments then costs a few times as much as fetching those records once.
+const LOOKUPS_SHARE: usize = 16;
+const ROWS_FOR_EACH_LOOKUP: u64 = 32;
 
 type Collection = (DatabaseId, CollectionId);
 
@@ -55,18 +59,63 @@ impl Transaction {
         ahead: &'f mut ReadAhead,
     ) -> BoxFuture<'f, Result<Arc<Segment>>> {
         Box::pin(async move {
-            self.node.progress.check_reads()?;
-            self.batches += 1;
-            let mut segment = self.current_segment(of, from, wanted, ahead).await?;
-            // One that has grown may end before `from`.
-            if !segment.range().covers(from) {
-                segment = Arc::new(self.build_segment(of, IdRange { start: from, end: None }, wanted.fields).await?);
-            }
+            let segment = self.covering_segment(of, from, wanted, ahead).await?;
             if self.recording && !mutant("read-ranges-not-checked") && !mutant("segment-not-in-read-set") {
                 self.read_set.range(Space::Document, IdRange { start: from, ..segment.range() }.keys(of));
             }
             self.budget.charge(segment.rows() - segment.rows_before(from)).await?;
             Ok(segment)
+        })
+    }
+
+    /// Whether so many of a collection's `records` are cheaper to look up in all its segments than to fetch.
+    pub fn prefers_segments_for(&self, lookups: usize, records: u64) -> bool {
+        let cache = self.snapshot.segments();
+        lookups >= cache.segment_rows() / LOOKUPS_SHARE
+            && records <= (lookups as u64 * ROWS_FOR_EACH_LOOKUP).min(cache.bytes_max() as u64 / ROW_BYTES)
+    }
+
+    /// As [`Transaction::segment`], for a caller that uses only the rows of some ascending ids, none of which is before
+    /// `from`. Returns how many of them it covers. Only those join the read set and count against the limit.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`].
+    pub fn segment_for<'f>(
+        &'f mut self,
+        of: Collection,
+        (from, ids): (DocumentId, &'f [DocumentId]),
+        fields: &'f [FieldId],
+        ahead: &'f mut ReadAhead,
+    ) -> BoxFuture<'f, Result<(Arc<Segment>, usize)>> {
+        Box::pin(async move {
+            let segment = self.covering_segment(of, from, Projection::with_ids(fields), ahead).await?;
+            let covered = ids.partition_point(|id| segment.range().covers(*id));
+            if self.recording && !mutant("looked-up-rows-not-in-read-set") {
+                ids[..covered]
+                    .iter()
+                    .for_each(|id| self.read_set.key(Space::Document, &key::document(of.0, of.1, *id)));
+            }
+            self.budget.charge(covered).await?;
+            Ok((segment, covered))
+        })
+    }
+
+    fn covering_segment<'f>(
+        &'f mut self,
+        of: Collection,
+        from: DocumentId,
+        wanted: Projection<'f>,
+        ahead: &'f mut ReadAhead,
+    ) -> BoxFuture<'f, Result<Arc<Segment>>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            let segment = self.current_segment(of, from, wanted, ahead).await?;
+            // One that has grown may end before `from`.
+            if segment.range().covers(from) {
+                return Ok(segment);
+            }
+            Ok(Arc::new(self.build_segment(of, IdRange { start: from, end: None }, wanted.fields).await?))
         })
     }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use vivarium_storage::document::{Column, Projection, Segment};
 use vivarium_storage::engine::ReadAhead;
 use vivarium_storage::meter;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value};
 
 /// What the meter is charged for one value of a computed field.
@@ -93,6 +93,39 @@ impl<'a> View<'a> {
             next: Some(DocumentId::MIN),
             ahead: ReadAhead::default(),
         }))
+    }
+
+    /// Those of the ascending, distinct ids whose records are visible and match `filter`; `None` if fetching them is
+    /// cheaper, or if columns cannot tell.
+    pub(crate) async fn matching_on_columns(
+        &mut self,
+        collection: CollectionId,
+        filter: Option<&Filter>,
+        mut ids: &[DocumentId],
+    ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
+        if !self.transaction.prefers_segments_for(ids.len(), self.estimated_count(collection)) {
+            return Ok(None);
+        }
+        let declared = self.collection(collection);
+        let has_short_values =
+            |scan: &ColumnScan<'_>| scan.fields.iter().all(|id| declared.field(*id).is_none_or(is_short));
+        let Some(mut scan) = self.column_scan(collection, filter, &[]).await?.filter(has_short_values) else {
+            return Ok(None);
+        };
+        sometimes("the candidates of a search are tested on columns");
+        let predicates = Vec::from_iter(scan.predicates.iter().map(|predicate| &**predicate));
+        let (of, mut matching) = ((self.database, collection), Vec::new());
+        // Also through segments without any of the ids, so that the cache has the same ones as after a scan.
+        while let Some(from) = scan.next.filter(|_| !ids.is_empty()) {
+            let (segment, covered) =
+                self.transaction.segment_for(of, (from, ids), &scan.fields, &mut scan.ahead).await?;
+            let (own, later) = ids.split_at(covered);
+            let rows = self.compute(|| Predicate::matching_among(&predicates, &segment, rows_of(&segment, own)))?;
+            self.pause().await?;
+            matching.extend(rows.iter().map(|row| segment.ids()[*row as usize]));
+            (scan.next, ids) = (segment.range().end, later);
+        }
+        Ok(Some(matching))
     }
 
     /// The rows of a full segment; `None` if this view has no columns.
@@ -180,4 +213,25 @@ fn can_compute(field: &Field) -> bool {
     let FieldKind::Scalar(scalar) = field.kind else { return false };
     compute::is_virtual(field)
         && matches!(scalar.representation(), Boolean | Int32 | Int64 | Float | Decimal | DateTime | Date | Duration)
+}
+
+/// Whether a field's column is likely to be much smaller than its records.
+fn is_short(field: &Field) -> bool {
+    use Representation::{Bytes, Json, Vector};
+    match field.kind {
+        FieldKind::Scalar(scalar) => {
+            field.search.is_none() && !matches!(scalar.representation(), Json | Bytes | Vector)
+        }
+        kind => !matches!(kind, FieldKind::Embedded(_)),
+    }
+}
+
+/// For each row, whether it has one of the ascending ids.
+fn rows_of(segment: &Segment, ids: &[DocumentId]) -> Vec<bool> {
+    let mut ids = ids.iter().peekable();
+    let is_wanted = |own: &DocumentId| {
+        while ids.next_if(|id| *id < own).is_some() {}
+        ids.peek() == Some(&own)
+    };
+    segment.ids().iter().map(is_wanted).collect()
 }

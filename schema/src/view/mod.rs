@@ -23,6 +23,7 @@ mod metered;
 mod pairs;
 mod past;
 mod policy;
+mod postings;
 mod reach;
 mod record;
 mod referenced;

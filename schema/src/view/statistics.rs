@@ -155,9 +155,15 @@ impl<'n> Statistics<'n> {
                 scale = shards.len().checked_div((shards & held).len())?;
             }
             let limit = PROBE_ENTRIES_MAX + 1 - found;
-            let scan = Scan { range: range.clone(), reverse: false, limit };
-            // The reader will report the error when it reads the same range.
-            snapshot.visit_keys(space, &scan, snapshot.version(), &mut |_| found += 1).ok()?;
+            // A list gives what the probe would, so that a plan does not depend on earlier queries.
+            let is_whole = space == Space::Index && (shards - held).is_empty();
+            if let Some(count) = is_whole.then(|| snapshot.postings().count(range, limit)).flatten() {
+                found += count;
+            } else {
+                let scan = Scan { range: range.clone(), reverse: false, limit };
+                // The reader will report the error when it reads the same range.
+                snapshot.visit_keys(space, &scan, snapshot.version(), &mut |_| found += 1).ok()?;
+            }
             if found > PROBE_ENTRIES_MAX {
                 break;
             }

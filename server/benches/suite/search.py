@@ -12,7 +12,7 @@ from functools import partial
 from harness.graphql import body, connect, exchange
 from harness.postgres import Postgres, literal, session, sql
 from harness.process import Failure, Server, on_one_core, output
-from harness.vivarium import Node
+from harness.vivarium import WITH_KEY, Node
 
 from . import corpus, relevance, searches
 from .answers import rows
@@ -53,8 +53,8 @@ def measure(run: Run) -> None:
 def growth(run: Run) -> None:
     drawn, records = _corpus(run), RECORDS // run.size.divisor
     base = f"{records:,} records"
-    # A tenant reads its words as the other searches do, and its collection would double the time.
-    for workload in (it for it in searches.all_of(drawn, GROWTH * records) if "per:" not in it.schema):
+    # Tenants and rules read their words as the other searches do, and each of their collections would double the time.
+    for workload in (it for it in searches.all_of(drawn, GROWTH * records) if "per:" not in it.schema and not it.has_rules):
         with ExitStack() as cleanup:
             sizes = {base: records, NEW: GROWTH * records}
             nodes = {side: _filled_node(run, cleanup, workload, size) for side, size in sizes.items()}
@@ -69,7 +69,8 @@ def _corpus(run: Run) -> corpus.Corpus:
 
 
 def _filled_node(run: Run, cleanup: ExitStack, workload: Workload, records: int) -> Node:
-    rng, node = random.Random(0), Node(cleanup, run.builds[NEW], run.folder(), workload.schema)
+    options = [WITH_KEY] if workload.has_rules else []
+    rng, node = random.Random(0), Node(cleanup, run.builds[NEW], run.folder(), workload.schema, *options)
     path = node.folder / f"{workload.name}.jsonl"
     with path.open("w") as file:
         file.writelines(json.dumps({"no": no, **workload.record(rng)}) + "\n" for no in range(records))

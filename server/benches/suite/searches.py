@@ -43,10 +43,12 @@ class Workload:
     table: str
     indexes: str
     cases: list[Case]
+    # The node asks for credentials, and the requests have none.
+    has_rules: bool = False
 
 
 def all_of(corpus: Corpus, records: int) -> list[Workload]:
-    return [_texts(corpus, records), _tenants(corpus, records), _vectors(corpus), _places(corpus)]
+    return [_texts(corpus, records), _ruled(corpus, records), _tenants(corpus, records), _vectors(corpus), _places(corpus)]
 
 
 TEXTS = """create table items (no int, team int, body text,
@@ -88,6 +90,27 @@ def _texts(corpus: Corpus, records: int) -> Workload:
         TEXTS,
         "create index on items using gin (words)",
         [*map(best, sorted(set(PLANTED.values()))), insert],
+    )
+
+
+def _ruled(corpus: Corpus, records: int) -> Workload:
+    share, visible = max(PLANTED.values()), TEAMS // 2
+    rule = f'@access(to: [READ], role: "public", where: {{ team: {{ lt: {visible} }} }})'
+    best = Case(
+        f"best 10 of {share * records:,.0f} hits, under a rule",
+        "query($text:String!){posts(search:{text:$text},first:10){nodes{no}}}",
+        lambda rng: {"text": _planted(rng, share)},
+        {GIN: (BEST.format(f"and team < {visible}"), 20)},
+        requests=round(2 / share),
+    )
+    return Workload(
+        "Post",
+        f'type Post @collection {rule} {{ id: ID! no: Int! team: Int! body: String! @search(language: "en") }}',
+        lambda rng: _post(corpus, rng),
+        TEXTS,
+        "create index on items using gin (words)",
+        [best],
+        has_rules=True,
     )
 
 
@@ -168,7 +191,7 @@ def _places(corpus: Corpus) -> Workload:
             "contains, on names",
             "query($part:String!){places(where:{name:{contains:$part}},orderBy:{no:ASC},first:100){nodes{no}}}",
             part_of_name,
-            {TRIGRAMS: ("select no from items where name like '%' || $1 || '%' order by no limit 100", 1 / 2)},
+            {TRIGRAMS: ("select no from items where name like '%' || $1 || '%' order by no limit 100", 1)},
             requests=1000,
             equal_to=TRIGRAMS,
         ),

@@ -41,7 +41,10 @@ use fjall::Table;
 use serde::{Deserialize, Serialize};
 
 pub use ambiguous_times::AmbiguousTimes;
-pub use cache::{CachedScans, ColumnFileUsage, ReadAhead, SegmentCache, SegmentLookup};
+pub use cache::{
+    CachedScans, ColumnFileUsage, PostingCache, PostingList, PostingListBuilder, PostingLookup, ReadAhead,
+    SegmentCache, SegmentLookup,
+};
 pub use cell::Cell;
 pub use changes::{Change, ChangeKind, ChangePage, CommitChanges};
 pub use checkpoint::{Export, Restore};

@@ -40,7 +40,11 @@ impl Predicate {
         if predicates.is_empty() {
             return (0..segment.rows() as u32).collect();
         }
-        let mut matches = vec![true; segment.rows()];
+        Predicate::matching_among(predicates, segment, vec![true; segment.rows()])
+    }
+
+    /// As [`Predicate::matching_rows`], of the rows that are true in `matches`.
+    pub fn matching_among(predicates: &[&Predicate], segment: &Segment, mut matches: Vec<bool>) -> Vec<u32> {
         for predicate in predicates {
             let truths = predicate.truths(segment, &matches);
             matches.iter_mut().zip(truths).for_each(|(matches, truth)| *matches &= truth == TRUE);

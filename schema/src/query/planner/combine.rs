@@ -37,9 +37,10 @@ impl<'a> PathEnumerator<'a> {
                 continue;
             }
             let narrowed = whole.rows * (other.rows / self.records).min(1.0);
-            if cost::gathering(other) < cost::fetching(whole.rows - narrowed, follows) {
+            let price = if is_further_trigram { cost::narrowing(other, whole.rows) } else { cost::gathering(other) };
+            if price < cost::fetching(whole.rows - narrowed, follows) {
                 whole.rows = narrowed;
-                whole.startup_cost += cost::gathering(other);
+                whole.startup_cost += price;
                 whole.covered.extend(&other.covered);
                 // Trigrams of one index share its leading elements.
                 whole.covered.sort_unstable();

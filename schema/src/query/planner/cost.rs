@@ -105,6 +105,11 @@ pub(super) fn gathering(candidate: &Candidate) -> f64 {
     }
 }
 
+/// The cost of keeping those of `rows` ids that a trigram has. They are looked up in its posting list.
+pub(super) fn narrowing(trigram: &Candidate, rows: f64) -> f64 {
+    gathering(trigram).min(trigram.startup_cost + STREAM + rows * ENTRY)
+}
+
 /// The cost of fetching, filtering and sorting collected records.
 pub(super) fn fetching(rows: f64, follows: bool) -> f64 {
     rows * (FETCH + SORT + if follows { FOLLOW } else { 0.0 })

@@ -130,6 +130,8 @@ impl Reader<'_> {
                 let ranges = key_ranges(key::index(self.view.database(), *index), &elements, None);
                 let ids = if *unique && rest.is_empty() {
                     self.points_and_ranges(access_path.index(), ranges, &elements, most).await?
+                } else if self.view.has_posting_lists(access_path.index()) {
+                    Box::pin(self.listed_ids(access_path.index(), ranges, most)).await?
                 } else {
                     self.entries(access_path.index(), ranges, most).await?
                 };
@@ -177,7 +179,17 @@ impl Reader<'_> {
         for part in others {
             let (Some(least), Some(greatest)) = (candidates.ids.first(), candidates.ids.last()) else { break };
             let most = candidates.ids.len() * NARROWING + NARROWING_MIN;
-            let found = match self.between(part, *least, *greatest) {
+            let span = self.between(part, *least, *greatest);
+            if let Some(range) = self.listed_range(part)
+                && self
+                    .view
+                    .narrow_by_list(part.index(), (&range, span.as_ref().unwrap_or(&range)), &mut candidates.ids)
+                    .await?
+            {
+                self.record_step(part, candidates.ids.len(), None);
+                continue;
+            }
+            let found = match span {
                 // The entries are ordered by id, so only the span of the candidates is read.
                 Some(range) => {
                     let ids = self.entries(part.index(), vec![range], most).await?;
@@ -205,6 +217,39 @@ impl Reader<'_> {
             });
         }
         Ok(Some(candidates))
+    }
+
+    /// The range of an access that reads one word or one trigram.
+    fn listed_range(&self, access_path: &AccessPath) -> Option<KeyRange> {
+        let Access::Index { index, elements, .. } = &access_path.access else { return None };
+        let is_plain = |element: &Element| matches!(element.bound, ElementBound::Values(_) | ElementBound::Prefix(_));
+        if !self.view.has_posting_lists(access_path.index()) || !elements.iter().all(is_plain) {
+            return None;
+        }
+        let mut ranges = key_ranges(key::index(self.view.database(), *index), elements, None);
+        ranges.pop().filter(|_| ranges.is_empty())
+    }
+
+    /// As [`Reader::entries`], from posting lists where there are some.
+    async fn listed_ids(
+        &mut self,
+        index: IndexRef,
+        ranges: Vec<KeyRange>,
+        most: usize,
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        let (mut ids, mut unlisted, enough) = (Vec::new(), Vec::new(), most.saturating_add(1));
+        let lists = self.view.posting_lists(index, &ranges, enough).await?;
+        for (range, list) in ranges.into_iter().zip(lists) {
+            match list {
+                Some(list) => list.append_ids(enough - ids.len(), &mut ids),
+                None => unlisted.push(range),
+            }
+            self.memory.check(size_of_val(ids.as_slice()))?;
+        }
+        if ids.len() <= most {
+            ids.extend(self.entries(index, unlisted, most).await?);
+        }
+        Ok(ids)
     }
 
     /// The key range for ids between two bounds, if the access's entries are ordered by id.

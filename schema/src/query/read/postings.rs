@@ -83,13 +83,46 @@ impl Reader<'_> {
         ApiError::new(Code::QueryTooComplex, message).with("limit", *limit).into()
     }
 
+    /// Reads the ranges that have posting lists, and returns the others.
+    async fn add_listed_postings(
+        &mut self,
+        index: &WordIndex<'_>,
+        ranges: Vec<(usize, KeyRange)>,
+        postings: &mut Vec<Posting>,
+    ) -> Result<Vec<(usize, KeyRange)>, TransactionError> {
+        let (began, keys) = (self.start_step(), Vec::from_iter(ranges.iter().map(|(_, range)| range.clone())));
+        let lists = self.view.posting_lists(index.access_path.index(), &keys, usize::MAX).await?;
+        self.record_step(index.access_path, lists.iter().flatten().map(|list| list.count()).sum(), began);
+        let mut unlisted = Vec::new();
+        for ((term, range), list) in ranges.into_iter().zip(lists) {
+            let Some(list) = list else {
+                unlisted.push((term, range));
+                continue;
+            };
+            self.memory.check((postings.len() + list.count()) * size_of::<Posting>())?;
+            let (field, mut last, mut is_form) = (index.field, String::new(), false);
+            let mut of_heads = Vec::with_capacity(list.heads().len());
+            for head in list.heads() {
+                let (word, count, length_class) = decode(&[&range.start[index.prefix_bytes..], &head[..]].concat())?;
+                if word != last {
+                    (is_form, last) = (index.vocabulary.has(field, term, &word), word);
+                }
+                of_heads.push(is_form.then_some(Posting { id: DocumentId::MIN, term, field, count, length_class }));
+            }
+            list.for_each(|id, head| postings.extend(of_heads[head].map(|posting| Posting { id, ..posting })));
+            self.view.charge(list.count()).await?;
+        }
+        Ok(unlisted)
+    }
+
     /// Reads ranges, each for one term, to their ends.
     async fn add_postings(
         &mut self,
         index: &WordIndex<'_>,
-        mut ranges: Vec<(usize, KeyRange)>,
+        ranges: Vec<(usize, KeyRange)>,
         postings: &mut Vec<Posting>,
     ) -> Result<(), TransactionError> {
+        let mut ranges = self.add_listed_postings(index, ranges, postings).await?;
         while !ranges.is_empty() {
             self.check_deadline()?;
             let (began, limit) = (self.start_step(), ENTRIES_MAX / ranges.len());

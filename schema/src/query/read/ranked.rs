@@ -191,12 +191,20 @@ impl Reader<'_> {
                     candidates.postings.append(&mut postings);
                     return Ok(());
                 }
-                let ids = Vec::from_iter(BTreeSet::from_iter(postings.iter().map(|posting| posting.id)));
+                // This sort merges the runs of the lists.
+                postings.sort();
+                let mut ids = Vec::from_iter(postings.iter().map(|posting| posting.id));
+                ids.dedup();
                 (postings, ids)
             }
         };
-        let mut passing = Vec::new();
-        for ids in ids.chunks(BATCH) {
+        let tested = if matches!(source, Source::Indexes(_)) && !search.needs_records() {
+            Box::pin(self.view.matching_on_columns(access_path.collection, access_path.residual.as_ref(), &ids)).await?
+        } else {
+            None
+        };
+        let (mut passing, untested) = tested.map_or((Vec::new(), ids), |passing| (passing, Vec::new()));
+        for ids in untested.chunks(BATCH) {
             self.check_deadline()?;
             let found = self.records(access_path.collection, ids).await?;
             let records = self.matching(access_path.residual.as_ref(), found).await?;

@@ -2,6 +2,7 @@
 
 mod matches;
 mod places;
+mod posting_cache;
 mod ranking;
 mod trigrams;
 mod vector_cache;

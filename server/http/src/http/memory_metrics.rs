@@ -35,6 +35,7 @@ fn store_bytes(store: StoreMemory) -> Series {
         ("documents", store.documents),
         ("unique_entries", store.unique_entries),
         ("index_scans", store.index_scans),
+        ("posting_lists", store.posting_lists),
         ("columns", store.columns),
         ("memtables", store.memtables),
         ("file_indexes", store.file_indexes),

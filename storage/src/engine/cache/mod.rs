@@ -1,14 +1,16 @@
-//! The caches above the tables: cells, short index scans and columns (docs/decisions/0063).
+//! The caches above the tables: cells, short index scans, posting lists and columns (docs/decisions/0063).
 //!
 //! They hold rows of any shard, wherever those were read. The applier sees the keys of all commits, and tells the caches
 //! before it publishes a snapshot. So they do not depend on which shards the store holds, and end with the store.
 
 mod cells;
 mod keyed;
+mod postings;
 mod read_ahead;
 mod scans;
 mod segments;
 
+pub use postings::{PostingCache, PostingList, PostingListBuilder, PostingLookup};
 pub use read_ahead::ReadAhead;
 pub use scans::CachedScans;
 pub use segments::{ColumnFileUsage, SegmentCache, SegmentLookup};
@@ -23,6 +25,7 @@ use std::path::Path;
 const DOCUMENTS: u64 = 5;
 const UNIQUE_ENTRIES: u64 = 1;
 const SCANS: u64 = 1;
+const POSTINGS: u64 = 1;
 const SEGMENTS: u64 = 3;
 
 pub(super) struct Caches {
@@ -30,6 +33,7 @@ pub(super) struct Caches {
     /// Index entries whose value is a document id.
     pub unique_entries: CellCache,
     scans: ScanCache,
+    postings: PostingCache,
     pub segments: SegmentCache,
 }
 
@@ -41,13 +45,14 @@ impl Caches {
             documents: CellCache::new(share(DOCUMENTS), version),
             unique_entries: CellCache::new(share(UNIQUE_ENTRIES), version),
             scans: ScanCache::new(share(SCANS), version),
+            postings: PostingCache::new(share(POSTINGS) as usize, version),
             segments: SegmentCache::new(dir, options, share(SEGMENTS) as usize, version),
         }
     }
 
     /// What they leave to the block cache.
     pub fn block_bytes(cache_bytes: u64) -> u64 {
-        cache_bytes / 16 * (16 - DOCUMENTS - UNIQUE_ENTRIES - SCANS - SEGMENTS)
+        cache_bytes / 16 * (16 - DOCUMENTS - UNIQUE_ENTRIES - SCANS - POSTINGS - SEGMENTS)
     }
 
     pub fn scan_bytes(&self) -> usize {
@@ -56,7 +61,7 @@ impl Caches {
 
     /// Takes the keys that the commits up to `version` wrote, each with its new cell if the store has one.
     pub fn written<'k>(&self, writes: impl Iterator<Item = ((Space, &'k [u8]), Option<Cell>)>, version: Version) {
-        let (mut documents, mut previous) = (Vec::new(), None);
+        let (mut documents, mut entries) = (Vec::new(), Vec::new());
         for ((space, key), cell) in writes {
             match space {
                 Space::Document => {
@@ -65,12 +70,17 @@ impl Caches {
                 }
                 Space::Index => {
                     self.unique_entries.replace(key, version, None);
-                    self.scans.evict(key, previous.replace(key), version);
+                    self.scans.evict(key, entries.last().copied(), version);
+                    entries.push(key);
                 }
-                Space::Meta => self.segments.metadata_written(key, version),
+                Space::Meta => {
+                    self.segments.metadata_written(key, version);
+                    self.postings.metadata_written(key, version);
+                }
                 Space::KeyValue => {}
             }
         }
+        self.postings.written(&entries, version);
         self.segments.written(&documents, version);
     }
 }

@@ -16,6 +16,8 @@ pub struct StoreMemory {
     pub unique_entries: usize,
     /// Cached results of short index scans.
     pub index_scans: usize,
+    /// Cached lists of words and trigrams.
+    pub posting_lists: usize,
     /// Cached columns.
     pub columns: usize,
     /// All memtables, also the flushed ones that a snapshot still reads.
@@ -40,6 +42,7 @@ impl Store {
             documents: engine.caches.documents.bytes(),
             unique_entries: engine.caches.unique_entries.bytes(),
             index_scans: engine.caches.scan_bytes(),
+            posting_lists: snapshot.postings().bytes(),
             columns: snapshot.segments().bytes(),
             memtables: size.held_memtable_bytes,
             file_indexes: size.pinned_bytes,

@@ -5,6 +5,7 @@ mod caches;
 mod column_files;
 mod compatibility;
 mod history;
+mod postings;
 mod upkeep;
 
 use super::*;
