@@ -400,6 +400,9 @@ impl Database {
             for warning in crate::sdl::stored_warnings(&compiled_schema.catalog) {
                 tracing::warn!(database = self.id().0, warning, "the stored schema needs a correction");
             }
+            for warning in compiled_schema.catalog.analyzer_warnings() {
+                tracing::warn!(database = self.id().0, warning, "an index of words can be rebuilt");
+            }
         }
         self.inner.compiled_schema.store(compiled_schema.clone());
         Ok(compiled_schema)

@@ -389,6 +389,7 @@ impl JsonWriter<'_> {
                 out.page_info(fields, &out.bound.list(plan.slot).order, &level.keys, page)
             }
             ConnectionField::TotalCount => out.raw(page.total.to_string().as_bytes()),
+            ConnectionField::Corrections(fields) => out.corrections(level, parent, fields),
             ConnectionField::Aggregate { aggregate, fields } => {
                 out.aggregate(&plan.aggregates[*aggregate], fields, &level.aggregates[*aggregate], parent)
             }
@@ -424,6 +425,7 @@ impl JsonWriter<'_> {
             }),
             ConnectionField::PageInfo(fields) => out.page_info(fields, order, &level.keys, page),
             ConnectionField::TotalCount => out.raw(page.total.to_string().as_bytes()),
+            ConnectionField::Corrections(_) => unreachable!("a family's connection has no corrections"),
             ConnectionField::Aggregate { .. } | ConnectionField::Groups { .. } | ConnectionField::GroupCount { .. } => {
                 unreachable!("a family's records are not folded")
             }

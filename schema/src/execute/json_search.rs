@@ -1,14 +1,33 @@
-//! Writes the score and the highlights of an edge.
+//! Writes the corrections of a search, and the score and the highlights of an edge.
 
 use super::json::{JsonWriter, Written};
 use super::level::ConnectionLevel;
 use crate::catalog::Scalar;
-use crate::plan::tree::{ConnectionPlan, HighlightField, PartField, Selected};
+use crate::plan::tree::{ConnectionPlan, CorrectionField, HighlightField, PartField, Selected};
 use crate::scalar;
 use crate::search::Part;
 use vivarium_storage::ValueRef;
+use vivarium_storage::engine::Quoted;
 
 impl JsonWriter<'_> {
+    pub(super) fn corrections(
+        &mut self,
+        level: &ConnectionLevel,
+        parent: usize,
+        fields: &[Selected<CorrectionField>],
+    ) -> Written {
+        let corrections = level.corrections.get(parent).map_or(&[][..], Vec::as_slice);
+        self.list(corrections.iter(), |out, correction| {
+            // The word is that of a record, which need not be on the page.
+            out.quoted = Quoted::Any;
+            out.object(fields, |out, _, field| match &field.kind {
+                CorrectionField::Typename(name) => out.raw(name),
+                CorrectionField::Word => out.text(&correction.word),
+                CorrectionField::To => out.text(&correction.to),
+            })
+        })
+    }
+
     pub(super) fn score(&mut self, level: &ConnectionLevel, at: usize) -> Written {
         let Some(rank) = level.ranks.get(at) else { return self.null() };
         scalar::write_json(Scalar::Float, ValueRef::Float(rank.score), &mut self.answer.data);

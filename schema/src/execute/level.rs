@@ -10,6 +10,7 @@ use crate::query::read::page::Pages;
 use crate::query::read::ranked::Rank;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Page, Reader, Selection};
+use crate::search::Correction;
 use crate::view::{Derived, IndexRef, Record};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, FieldId, Value, ValueRef};
@@ -44,6 +45,8 @@ pub(crate) struct ConnectionLevel {
     pub(crate) keys: SortKeys,
     /// One for each record of a search, and otherwise none.
     pub(crate) ranks: Vec<Rank>,
+    /// Those of each parent record in a search, and otherwise none.
+    pub(crate) corrections: Vec<Vec<Correction>>,
     /// One for each record of a `reach`, and otherwise none.
     pub(crate) depths: Vec<u32>,
     /// One for each parent record.
@@ -182,6 +185,7 @@ impl<'a> Resolver<'a> {
             records,
             keys,
             ranks: selection.ranks,
+            corrections: selection.corrections,
             depths: selection.depths,
             pages,
             views,

@@ -36,6 +36,10 @@ impl Interactive {
         }
         let argument = Input::Object(vec![("text".to_owned(), Input::String(text.to_owned()))]);
         let search = Arc::new(Search::compile(collection, &argument)?);
+        // Its caller has no way to tell that only a part was searched.
+        if let Some(limit) = search.exceeded_limit() {
+            return Err(ApiError::new(Code::BadUserInput, format!("The text is too long: {limit}.")));
+        }
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let binder = binder(&self.database, &self.caller, &variables, &statistics);
         let (order, all) = (Order::of_search(collection, None, &search), Select::new(collection, Window::first(0)));

@@ -187,7 +187,7 @@ impl Binder<'_> {
             }
             _ => failure,
         })?;
-        Ok(Select { search: Some(Arc::new(search)), ..select })
+        Ok(Select { search: Some(Arc::new(self.placed(search, slot, &select.window)?)), ..select })
     }
 
     /// The argument of `highlights`.
@@ -203,7 +203,9 @@ impl Binder<'_> {
     fn plan(&self, select: Select, name: &str, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         self.warn_of_hidden(select.collection, warnings);
         let plan = self.planner.plan(select);
-        if plan.search.is_some() {
+        if let Some(searched) = &plan.search {
+            let cut = |limit| format!("The search of \"{name}\" has only the beginning of its text: {limit}.");
+            warnings.extend(searched.search.exceeded_limit().map(cut));
             self.warn_of_search(&plan.access_path, name, warnings)?;
         } else if plan.reads_window() {
             self.warn_of_scans(&plan.access_path, Some(&plan.order), name, warnings)?;

@@ -480,6 +480,7 @@ fn element(element: &Element) -> String {
         ElementBound::Prefix(text) => format!("begins with {text:?}"),
         ElementBound::Intervals(intervals) if intervals.is_empty() => "in growing circles".to_owned(),
         ElementBound::Intervals(intervals) => format!("in {}", counted(intervals.len(), "range")),
+        ElementBound::Words(ranges) => format!("in {}", counted(ranges.len(), "range")),
         ElementBound::Range { lower: None, upper: None } => "not null".to_owned(),
         ElementBound::Range { lower, upper } => {
             let side = |bound: &Option<(Value, bool)>, open: &str, closed: &str| {

@@ -29,6 +29,7 @@ mod order_by;
 mod paging;
 mod plan_node;
 mod rules;
+mod search;
 mod selection;
 mod warnings;
 

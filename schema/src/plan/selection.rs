@@ -284,6 +284,7 @@ impl<'d> Builder<'d> {
                     outputs.total = true;
                     ConnectionField::TotalCount
                 }
+                "corrections" => self.corrections(field)?,
                 "aggregate" => {
                     let aggregate = *ungrouped.get_or_insert_with(|| {
                         let place = (field.key, location(self.lines, field));
@@ -346,6 +347,15 @@ impl<'d> Builder<'d> {
             fields.push(selected(self.lines, field, at, kind));
         }
         Ok(fields)
+    }
+
+    fn corrections(&mut self, corrections: &CollectedField<'d>) -> Result<ConnectionField, ApiError> {
+        Ok(ConnectionField::Corrections(self.simple(corrections, |name| match name {
+            "__typename" => Some(CorrectionField::Typename(json_string(corrections.type_name()))),
+            "word" => Some(CorrectionField::Word),
+            "to" => Some(CorrectionField::To),
+            _ => None,
+        })?))
     }
 
     fn highlights(&mut self, highlights: &CollectedField<'d>) -> Result<EdgeField, ApiError> {

@@ -348,6 +348,7 @@ pub(crate) enum ConnectionField {
     Edges(Vec<Selected<EdgeField>>),
     PageInfo(Vec<Selected<PageInfoField>>),
     TotalCount,
+    Corrections(Vec<Selected<CorrectionField>>),
     Aggregate { aggregate: usize, fields: Vec<Selected<AggregateField>> },
     Groups { aggregate: usize, fields: Vec<Selected<GroupField>> },
     GroupCount { aggregate: usize },
@@ -372,6 +373,14 @@ pub(crate) enum EdgeField {
         slot: usize,
         fields: Vec<Selected<HighlightField>>,
     },
+}
+
+/// A field of a correction.
+#[derive(Debug)]
+pub(crate) enum CorrectionField {
+    Typename(Box<[u8]>),
+    Word,
+    To,
 }
 
 /// A field of a highlight.

@@ -25,6 +25,8 @@ pub struct Cursor {
     pub(crate) signature: Option<Signature>,
     /// The sort key of its record.
     pub(crate) position: Vec<u8>,
+    /// What follows the sort key: the statistics of a search's first page, or nothing.
+    pub(crate) carried: Vec<u8>,
 }
 
 impl Cursor {
@@ -69,13 +71,15 @@ impl Cursor {
         if is_ranked && !order.is_ranked_hash(number(1)) {
             return Err(invalid("The cursor belongs to another orderBy: start again from the first page."));
         }
-        let (signature, position) = match bytes[HEADER_BYTES..].split_first_chunk() {
+        let (signature, mut position) = match bytes[HEADER_BYTES..].split_first_chunk() {
             Some((signature, position)) if header[0] == SIGNED_FORMAT => (Some(*signature), position.to_vec()),
             _ => (None, bytes[HEADER_BYTES..].to_vec()),
         };
-        if order.split(&position).is_none() {
+        let Some(length) = order.key_length(&position).filter(|length| order.is_of_search || *length == position.len())
+        else {
             return Err(invalid("The cursor is damaged: start again from the first page."));
-        }
+        };
+        let carried = position.split_off(length);
         let position = if is_ranked || !order.has_ranks() {
             Some(position)
         } else {
@@ -84,6 +88,6 @@ impl Cursor {
         let position = position.ok_or_else(|| {
             invalid("The cursor is at an enum value that was removed: start again from the first page.")
         })?;
-        Ok(Cursor { version: Version(number(9)), signature, position })
+        Ok(Cursor { version: Version(number(9)), signature, position, carried })
     }
 }

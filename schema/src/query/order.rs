@@ -22,6 +22,8 @@ pub struct Order {
     /// The direction of the id, which breaks ties. Defaults to that of the first key.
     pub(crate) ids: Direction,
     collection: CollectionId,
+    /// Its cursors may carry more than a sort key.
+    pub(crate) is_of_search: bool,
     /// See [`Order::hash`].
     hash: OnceLock<u64>,
 }
@@ -136,12 +138,18 @@ impl Order {
             ids = keys[at].direction;
             keys.truncate(at);
         }
-        Order { keys, ids, collection: collection.id, hash: OnceLock::new() }
+        Order { keys, ids, collection: collection.id, is_of_search: false, hash: OnceLock::new() }
     }
 
     /// Ascending by id, for a read that has no cursors.
     pub(crate) const fn without_cursors() -> Order {
-        Order { keys: Vec::new(), ids: Direction::Ascending, collection: CollectionId(0), hash: OnceLock::new() }
+        Order {
+            keys: Vec::new(),
+            ids: Direction::Ascending,
+            collection: CollectionId(0),
+            is_of_search: false,
+            hash: OnceLock::new(),
+        }
     }
 
     /// Identifies the order, so that cursors of another one are rejected. Most reads have no cursor, and never ask.
@@ -217,10 +225,11 @@ impl Order {
         let order = given.unwrap_or_else(|| {
             let (leaf, direction, ids) = (OrderLeaf::Score, Direction::Descending, Direction::Ascending);
             let keys = vec![OrderKey { steps: Vec::new(), leaf, direction, natural_nulls: true, reordered: None }];
-            Order { keys, ids, collection: collection.id, hash: OnceLock::new() }
+            Order { keys, ids, collection: collection.id, is_of_search: false, hash: OnceLock::new() }
         });
         let digest = Sha256::new().chain_update(order.hash().to_be_bytes()).chain_update(&search.identity).finalize();
-        order.with_hash(u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
+        Order { is_of_search: true, ..order }
+            .with_hash(u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
     }
 
     /// The same order, for cursors that have this hash.
@@ -276,6 +285,15 @@ impl Order {
             Direction::Ascending => out.extend_from_slice(&id.0),
             Direction::Descending => out.extend(id.0.map(|byte| !byte)),
         }
+    }
+
+    /// The length of the sort key that some bytes begin with; `None` if they begin with none.
+    pub(crate) fn key_length(&self, bytes: &[u8]) -> Option<usize> {
+        let mut rest = bytes;
+        for key in &self.keys {
+            key.decode(&mut rest)?;
+        }
+        Some(bytes.len() - rest.get(size_of::<DocumentId>()..)?.len())
     }
 
     /// Decodes a sort key into its values and id; `None` if it is malformed.

@@ -8,7 +8,7 @@ use crate::filter::{JSON_CONTAINER, walk};
 use crate::search::cell;
 use crate::search::point::Point;
 use crate::search::trigram;
-use crate::search::words::Counts;
+use crate::search::words::{Analyzer, Counts, Spelling};
 use crate::view::link_key;
 use crate::{ApiError, Code, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
@@ -85,22 +85,28 @@ impl Tuple {
         tuple
     }
 
+    fn with_words(&self, analyzer: Analyzer, texts: Vec<&str>, encoder: &ElementEncoder) -> Vec<Tuple> {
+        let Counts { words, length_class } = analyzer.counts(texts);
+        let entry = |(Spelling { folded, written }, count): (Spelling, u32)| {
+            let mut tuple = self.with(ValueRef::String(&folded), encoder);
+            if !analyzer.is_first() {
+                tuple.push(written.as_deref().map_or(ValueRef::Null, ValueRef::String), encoder);
+            }
+            tuple.push(ValueRef::Int(count.into()), encoder);
+            tuple.push(ValueRef::Int(length_class.into()), encoder);
+            tuple
+        };
+        words.into_iter().map(entry).collect()
+    }
+
     /// One tuple for each of the values, or for each part of their texts.
     fn with_each(&self, kind: ElementKind, values: &[ValueRef<'_>], encoder: &ElementEncoder) -> Vec<Tuple> {
         let texts =
             values.iter().filter_map(|value| if let ValueRef::String(text) = value { Some(*text) } else { None });
         match kind {
             ElementKind::Value => values.iter().map(|value| self.with(*value, encoder)).collect(),
-            ElementKind::Words => {
-                let Counts { words, length_class } = Counts::of(texts);
-                let entry = |(word, count): (String, u32)| {
-                    let mut tuple = self.with(ValueRef::String(&word), encoder);
-                    tuple.push(ValueRef::Int(count.into()), encoder);
-                    tuple.push(ValueRef::Int(length_class.into()), encoder);
-                    tuple
-                };
-                words.into_iter().map(entry).collect()
-            }
+            ElementKind::Words => self.with_words(Analyzer::Words1, texts.collect(), encoder),
+            ElementKind::Words2 => self.with_words(Analyzer::Words2, texts.collect(), encoder),
             ElementKind::Point => {
                 let points = values.iter().filter_map(|value| Point::of(*value));
                 points.map(|point| self.with(ValueRef::Bytes(&cell::of_point(point)), encoder)).collect()

@@ -4,6 +4,7 @@ use super::big_int::BigInt;
 use super::context::database_of;
 use super::error::unexpected;
 use async_graphql::{ComplexObject, Context, Enum, SimpleObject};
+use vivarium_schema::catalog::ElementKind;
 use vivarium_schema::database;
 use vivarium_storage::{CollectionId, IndexId};
 
@@ -57,7 +58,6 @@ pub struct Index {
 
 /// What an index holds of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Enum)]
-#[graphql(remote = "vivarium_schema::catalog::ElementKind")]
 enum IndexKind {
     /// The value, for comparisons and orders.
     Value,
@@ -67,6 +67,17 @@ enum IndexKind {
     Words,
     /// The position of a point, for `near`, `within` and distances.
     Point,
+}
+
+impl From<ElementKind> for IndexKind {
+    fn from(kind: ElementKind) -> IndexKind {
+        match kind {
+            ElementKind::Value => IndexKind::Value,
+            ElementKind::Trigrams => IndexKind::Trigrams,
+            ElementKind::Words | ElementKind::Words2 => IndexKind::Words,
+            ElementKind::Point => IndexKind::Point,
+        }
+    }
 }
 
 #[ComplexObject]

@@ -4,8 +4,9 @@ use super::TableSource;
 use crate::tables::{Column, Content, Start, Table};
 use std::sync::Arc;
 use vivarium_schema::Catalog;
+use vivarium_schema::catalog::Searchable;
 use vivarium_schema::filter::Criterion;
-use vivarium_schema::search::{Language, TextMatch};
+use vivarium_schema::search::{Analyzer, Language, TextMatch};
 use vivarium_sql_engine::{Error, Result, Row, Rows, SqlState, Value};
 use vivarium_storage::{DocumentId, FieldId};
 
@@ -13,9 +14,16 @@ use vivarium_storage::{DocumentId, FieldId};
 const FIRST_BATCH: usize = 16;
 const BATCH_MAX: usize = 1_000;
 
+/// Follows the code of a language in a column that has the first analyzer.
+const FIRST_ANALYZER: &str = "/1";
+
 /// The columns with `@search`, and the codes of their languages; an empty one for none.
 pub(super) fn searched_columns(table: &Table) -> Vec<(usize, String)> {
-    let code = |(at, column)| Some((at, searched(column)?.1.map(String::from).unwrap_or_default()));
+    let code = |(at, column)| {
+        let Searchable { language, analyzer, .. } = searched(column)?.1;
+        let suffix = if analyzer.is_first() { FIRST_ANALYZER } else { "" };
+        Some((at, language.map(String::from).unwrap_or_default() + suffix))
+    };
     table.columns.iter().enumerate().filter_map(code).collect()
 }
 
@@ -27,7 +35,8 @@ pub(super) fn has_words(arguments: &[Value]) -> Result<Value> {
         Value::Array(list) => &list.items[..],
         value => std::slice::from_ref(value),
     };
-    let test = TextMatch::new(text, Language::named(language))
+    let analyzer = if language.ends_with(FIRST_ANALYZER) { Analyzer::Words1 } else { Analyzer::Words2 };
+    let test = TextMatch::new(text, analyzer, Language::named(language.trim_end_matches(FIRST_ANALYZER)))
         .map_err(|message| Error::new(SqlState::INVALID_TEXT_REPRESENTATION, message))?;
     let texts = values.iter().filter_map(|value| if let Value::Text(text) = value { Some(&**text) } else { None });
     Ok(test.holds(&Vec::from_iter(texts)).into())
@@ -35,9 +44,9 @@ pub(super) fn has_words(arguments: &[Value]) -> Result<Value> {
 
 /// What matches exactly the rows that pass `@@`, if the caller may filter by the column.
 pub(super) fn words_criterion(catalog: &Catalog, table: &Table, column: usize, text: &str) -> Option<Criterion> {
-    let (id, language) = searched(&table.columns[column])?;
+    let (id, search) = searched(&table.columns[column])?;
     catalog.collection(table.collection)?.searchable_fields().find(|field| field.id == id)?;
-    Some(Criterion::Words(id, Arc::new(TextMatch::new(text, language).ok()?)))
+    Some(Criterion::Words(id, Arc::new(TextMatch::new(text, search.analyzer, search.language).ok()?)))
 }
 
 /// What matches at least the texts whose lower case has a part. Only `İ` folds unlike its lower case, which is `i` and a dot.
@@ -46,10 +55,10 @@ pub(super) fn lower_criterion(path: &[FieldId], part: &str) -> Criterion {
     Criterion::All(pieces.map(|piece| Criterion::ContainsFolded(path.to_vec(), piece.to_owned())).collect())
 }
 
-fn searched(column: &Column) -> Option<(FieldId, Option<Language>)> {
+fn searched(column: &Column) -> Option<(FieldId, Searchable)> {
     match (&column.start, &column.content) {
         (Start::Field(path), Content::Value(field)) if column.steps.is_empty() && path.len() == 1 => {
-            Some((field.id, field.search?.language))
+            Some((field.id, field.search?))
         }
         _ => None,
     }

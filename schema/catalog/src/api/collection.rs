@@ -155,6 +155,7 @@ pub(super) fn target<'a>(catalog: &'a Catalog, field: &Field) -> &'a Collection 
 fn connection(collection: &Collection) -> Definition {
     let mut members = connection_members(&collection.name, &collection.edge_type());
     members.extend(super::aggregate::members(collection));
+    members.extend(search::corrections(collection));
     Definition::new(Form::Object(&[]), collection.connection_type(), members).by(&collection.name)
 }
 

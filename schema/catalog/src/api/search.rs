@@ -17,6 +17,13 @@ pub(super) fn argument(collection: &Collection) -> Option<Member> {
     Some(search.described("Only records with these words: the best first, unless `orderBy` is given."))
 }
 
+/// The field of a connection that tells which words were taken for typos.
+pub(super) fn corrections(collection: &Collection) -> Option<Member> {
+    collection.searchable_fields().next()?;
+    let corrections = Member::new("corrections", format!("[{}!]!", provisional("SearchCorrection")));
+    Some(corrections.described("The words of `search` that were taken for others."))
+}
+
 /// Completes the fields of an edge of a collection that can be searched.
 pub(super) fn extend_edge(collection: &Collection, members: &mut Vec<Member>) {
     if collection.searchable_fields().next().is_none() {
@@ -71,6 +78,7 @@ fn types() -> Vec<Definition> {
         Definition::new(Form::Enum, provisional("SearchWords"), vec![Member::new("ANY", ""), Member::new("ALL", "")]),
         object("Highlight", vec![Member::new("field", "String!"), parts]),
         object("HighlightPart", vec![Member::new("text", "String!"), Member::new("match", "Boolean!")]),
+        object("SearchCorrection", vec![Member::new("word", "String!"), Member::new("to", "String!")]),
     ]
 }
 
@@ -80,7 +88,10 @@ fn input(collection: &Collection) -> Option<Definition> {
         Member::new("text", "String!").described("Words. Quotes require a phrase, and a minus excludes a word."),
         Member::new("words", provisional("SearchWords")).or("ANY").described("How many of the words a record needs."),
         Member::new("prefix", "Boolean").or("false").described("The last word also matches what begins with it."),
-        Member::new("typos", "Boolean").or("true").described("A word that no record has matches those one edit away."),
+        Member::new("typos", "Boolean")
+            .or("true")
+            .described("A word that no record has matches those an edit or two away."),
+        Member::new("operators", "Boolean").or("true").described("Quotes and a minus have their meaning."),
         Member::new("fields", "[String!]").described(format!("Some of {}. Default: all.", names.join(", "))),
     ];
     members.extend(spatial::search_member(collection));

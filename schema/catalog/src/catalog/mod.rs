@@ -161,6 +161,9 @@ pub struct Collection {
     /// Set if its documents may be sealed. While it has an encrypted field, all are: by this generation or a later one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sealed: Option<Generation>,
+    /// The words of each `@synonyms`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub synonyms: Vec<Vec<crate::search::Spelling>>,
     /// `@table`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<TableMapping>,

@@ -1,7 +1,7 @@
 //! Indexes over the parts of a text.
 
 use super::{Catalog, Collection, Field, Index};
-use crate::search::Language;
+use crate::search::{Analyzer, Language};
 use serde::{Deserialize, Serialize};
 
 /// What an index element holds of its value. A function that changes needs a new variant, which rebuilds the index.
@@ -16,24 +16,45 @@ pub enum ElementKind {
     /// Each word of a text, followed by its count and the length class of the text.
     #[serde(rename = "Words1")]
     Words,
+    /// The same by [`Analyzer::Words2`], with the written form after each word.
+    Words2,
     /// The key of a point on the map, unless it is null.
     #[serde(rename = "Point1")]
     Point,
 }
 
-/// What `@search` says about the queries of a field. Changing it rebuilds nothing.
+/// What `@search` says about the queries of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Searchable {
     /// Without one, no word is stemmed or dropped.
     pub language: Option<Language>,
     /// How many times each of its words counts in a score.
     pub weight: u16,
+    /// That of its index. All fields of a collection have the same.
+    #[serde(default, skip_serializing_if = "Analyzer::is_first")]
+    pub analyzer: Analyzer,
+    /// The directive has the argument `analyzer`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub names_analyzer: bool,
 }
 
 impl ElementKind {
     /// Whether entries hold the value itself.
     pub fn is_value(&self) -> bool {
         *self == ElementKind::Value
+    }
+
+    /// The kind of the entries of an analyzer.
+    pub fn of_words(analyzer: Analyzer) -> ElementKind {
+        match analyzer {
+            Analyzer::Words1 => ElementKind::Words,
+            Analyzer::Words2 => ElementKind::Words2,
+        }
+    }
+
+    /// Whether entries hold words, of either analyzer.
+    pub fn is_words(self) -> bool {
+        matches!(self, ElementKind::Words | ElementKind::Words2)
     }
 }
 
@@ -54,11 +75,55 @@ impl Collection {
     pub fn searchable_fields(&self) -> impl Iterator<Item = &Field> {
         self.fields.iter().filter(|field| field.search.is_some() && field.is_queryable())
     }
+
+    /// The analyzer of its fields with `@search`, if it has any.
+    pub fn analyzer(&self) -> Option<Analyzer> {
+        self.fields.iter().find_map(|field| Some(field.search?.analyzer))
+    }
+
+    /// Whether the SDL chooses that analyzer.
+    pub fn names_analyzer(&self) -> bool {
+        self.fields.iter().any(|field| field.search.is_some_and(|search| search.names_analyzer))
+    }
+
+    /// Whether it has got the second analyzer only for being new: the SDL names none, and no index of it was built.
+    fn is_free_to_choose(&self, previous: &Catalog) -> bool {
+        let is_built = |index: &Index| index.kind().is_words() && index.id.0 < previous.next_index;
+        self.analyzer() == Some(Analyzer::Words2) && !self.names_analyzer() && !self.indexes.iter().any(is_built)
+    }
 }
 
 impl Catalog {
     /// Whether an index holds parts of a text.
     pub fn has_text_index(&self) -> bool {
         self.collections.iter().flat_map(|collection| &collection.indexes).any(Index::is_text)
+    }
+
+    /// Whether [`Catalog::choose_first_analyzer`] would change it.
+    pub fn may_choose_analyzer(&self, previous: &Catalog) -> bool {
+        self.collections.iter().any(|collection| collection.is_free_to_choose(previous))
+    }
+
+    /// Gives the collections that get their first `@search` the analyzer that members of feature level 8 know.
+    pub fn choose_first_analyzer(&mut self, previous: &Catalog) {
+        for collection in self.collections.iter_mut().filter(|collection| collection.is_free_to_choose(previous)) {
+            let searches = collection.fields.iter_mut().filter_map(|field| field.search.as_mut());
+            searches.for_each(|search| search.analyzer = Analyzer::Words1);
+            let elements = collection.indexes.iter_mut().flat_map(|index| &mut index.elements);
+            elements.filter(|element| element.kind.is_words()).for_each(|element| element.kind = ElementKind::Words);
+        }
+    }
+
+    /// Offers a rebuild for each collection that has the first analyzer without asking for it.
+    pub fn analyzer_warnings(&self) -> Vec<String> {
+        let is_old = |each: &&Collection| each.analyzer() == Some(Analyzer::Words1) && !each.names_analyzer();
+        let warning = |collection: &Collection| {
+            format!(
+                "The search of {} has the words and the ranking of an earlier release. To rebuild its indexes online, \
+                 give one of its @search the argument analyzer: 2.",
+                collection.name
+            )
+        };
+        self.collections.iter().filter(is_old).map(warning).collect()
     }
 }

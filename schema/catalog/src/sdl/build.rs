@@ -15,10 +15,11 @@ use super::{
 };
 use crate::Input;
 use crate::catalog::{
-    AbstractType, BlindKey, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind,
-    Index, IndexElement, IndexMapping, OnDelete, Restrictions, Ttl,
+    AbstractType, BlindKey, Catalog, Check, Collection, Conversion, ElementKind, Embedded, EnumType, EnumValue, Field,
+    FieldKind, Index, IndexElement, IndexMapping, OnDelete, Restrictions, Ttl,
 };
 use crate::filter::CompiledCheck;
+use crate::search::Analyzer;
 use apollo_compiler::Node;
 use apollo_compiler::ast::Value;
 use std::collections::BTreeMap;
@@ -89,6 +90,7 @@ pub(super) fn catalog(
         let description = shape.object.definition.description.as_ref().map(|text| text.to_string());
         let fields = builder.fields(at, report);
         let checks = builder.checks(at);
+        let synonyms = search::synonyms(&shape.object.uses, &fields, report);
         let name = shape.name.to_string();
         let next_field = numbers.objects[at].next_field;
         match &shape.collection {
@@ -109,6 +111,7 @@ pub(super) fn catalog(
                 history: lifetime::history(shape, report),
                 ttl: builder.ttls.remove(&at),
                 sealed: None,
+                synonyms,
                 table: None,
                 next_field,
             }),
@@ -209,10 +212,18 @@ impl Builder<'_, '_> {
             json: element.json.clone(),
             direction: Direction::Ascending,
             each: element.each,
-            kind: element.kind,
+            kind: match element.path.first() {
+                Some((object, _)) if element.kind.is_words() => ElementKind::of_words(self.analyzer(*object)),
+                _ => element.kind,
+            },
             blind: encryption::is_blind(self.shapes, self.numbers, element).then(|| BlindKey::new(generation)),
         };
         elements.iter().map(numbered).collect()
+    }
+
+    fn analyzer(&self, object: ObjectAt) -> Analyzer {
+        let previous = self.previous.filter(|_| self.shapes.objects[object].collection.is_some());
+        search::analyzer(self.shapes, object, previous.and_then(|it| it.collection(self.numbers.collection(object))))
     }
 
     /// Paths to references inside embedded values.
@@ -371,7 +382,7 @@ impl Builder<'_, '_> {
             precision: default::precision(field),
             vector: super::spatial::vector(field),
             computed: self.numbers.computed.get(&at).cloned(),
-            search: search::searchable(uses, report),
+            search: uses.one("search").and_then(|_| search::searchable(uses, self.analyzer(at.0), report)),
             column: None,
             rules: access::field_rules(uses),
             restrictions: Restrictions::default(),

@@ -336,12 +336,18 @@ const RULES: &[Rule] = &[
             ("language", ArgumentType::Text, false),
             ("weight", ArgumentType::Number, false),
             ("per", ArgumentType::Text, false),
+            ("analyzer", ArgumentType::Number, false),
         ],
     ),
+    repeatable("synonyms", &[Location::Object], &[("words", ArgumentType::Texts, true)]),
     now(
         "vector",
         &[Location::Field],
-        &[("dimensions", ArgumentType::Number, true), ("metric", ArgumentType::Name(METRICS), false), ("approximate", ArgumentType::Boolean, false)],
+        &[
+            ("dimensions", ArgumentType::Number, true),
+            ("metric", ArgumentType::Name(METRICS), false),
+            ("approximate", ArgumentType::Boolean, false),
+        ],
     ),
 ];
 

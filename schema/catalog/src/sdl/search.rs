@@ -5,14 +5,17 @@ use super::index::{Element, IndexDeclaration, Model, resolve};
 use super::report::Report;
 use super::shape::{ObjectAt, Shape, Shapes};
 use super::spatial::is_geo;
-use crate::catalog::{ElementKind, Scalar, Searchable};
-use crate::search::Language;
+use crate::catalog::{Collection, ElementKind, Field, Scalar, Searchable};
+use crate::search::{Analyzer, Language, Spelling};
 
 /// The arguments of `@index` that describe it to SQL.
 const SQL_ARGUMENTS: [&str; 6] = ["sql", "using", "expressions", "options", "include", "predicate"];
 
 /// Scores saturate long before this.
 const WEIGHT_MAX: u16 = 1_000;
+
+/// A query reads the entries of every word of a set.
+const SYNONYMS_MAX: usize = 20;
 
 /// An index over the parts of a text, with its directive.
 pub(super) type TextIndex<'a> = (IndexDeclaration, DirectiveUse<'a>);
@@ -55,7 +58,7 @@ pub(super) fn of_kind<'a>(
     (report.count() == before).then_some((index, each))
 }
 
-/// The indexes of a collection's fields with `@search`.
+/// The indexes of a collection's fields with `@search`. The builder gives them the kind of their analyzer.
 pub(super) fn words<'a>(model: Model<'a, '_>, object: ObjectAt, report: &mut Report<'_>) -> Vec<TextIndex<'a>> {
     let (shapes, mut indexes) = (model.0, Vec::new());
     for (place, field) in shapes.objects[object].fields.iter().enumerate() {
@@ -85,7 +88,7 @@ pub(super) fn words<'a>(model: Model<'a, '_>, object: ObjectAt, report: &mut Rep
 }
 
 /// What a field's `@search` says about queries.
-pub(super) fn searchable(uses: &Directives<'_>, report: &mut Report<'_>) -> Option<Searchable> {
+pub(super) fn searchable(uses: &Directives<'_>, analyzer: Analyzer, report: &mut Report<'_>) -> Option<Searchable> {
     let each = uses.one("search")?;
     let language = each.text("language").and_then(Language::named);
     if let Some(code) = each.text("language").filter(|_| language.is_none()) {
@@ -102,7 +105,52 @@ pub(super) fn searchable(uses: &Directives<'_>, report: &mut Report<'_>) -> Opti
             format!("A weight is a whole number from 1 to {WEIGHT_MAX}."),
         );
     }
-    Some(Searchable { language, weight: weight.unwrap_or(1) })
+    let names_analyzer = each.number("analyzer").is_some();
+    if names_analyzer && named_analyzer(each) != Some(analyzer) {
+        let message = "The analyzer is 1 or 2, and the same for all fields of a collection: name it in one @search.";
+        report.add(each.place("analyzer"), "search-analyzer", message.to_owned());
+    }
+    Some(Searchable { language, weight: weight.unwrap_or(1), analyzer, names_analyzer })
+}
+
+/// The analyzer of a collection: the one that a field names, or the one that it had, or else the newest.
+pub(super) fn analyzer(shapes: &Shapes<'_>, object: ObjectAt, previous: Option<&Collection>) -> Analyzer {
+    let named = shapes.objects[object].fields.iter().find_map(|field| named_analyzer(field.uses.one("search")?));
+    named.or_else(|| previous?.analyzer()).unwrap_or(Analyzer::Words2)
+}
+
+fn named_analyzer(each: DirectiveUse<'_>) -> Option<Analyzer> {
+    match each.number("analyzer")? {
+        1 => Some(Analyzer::Words1),
+        2 => Some(Analyzer::Words2),
+        _ => None,
+    }
+}
+
+/// The words of each `@synonyms` of a type with these fields.
+pub(super) fn synonyms(uses: &Directives<'_>, fields: &[Field], report: &mut Report<'_>) -> Vec<Vec<Spelling>> {
+    let (analyzer, mut sets) = (fields.iter().find_map(|field| Some(field.search?.analyzer)), Vec::new());
+    for each in uses.all("synonyms") {
+        let (texts, mut set) = (each.texts("words").unwrap_or_default(), Vec::new());
+        let Some(analyzer) = analyzer else {
+            let message = "Synonyms belong to a collection that has a field with @search: add one, or remove them.";
+            report.add(each.place(""), "synonyms", message.to_owned());
+            continue;
+        };
+        if !(2..=SYNONYMS_MAX).contains(&texts.len()) {
+            report.add(each.place("words"), "synonyms", format!("A set of synonyms has 2 to {SYNONYMS_MAX} words."));
+        }
+        for (text, place) in texts {
+            match analyzer.single_word(text) {
+                Some(word) => set.push(word),
+                None => {
+                    report.add(place, "synonyms", format!("A synonym is one word, and \"{text}\" is not: remove it."))
+                }
+            }
+        }
+        sets.push(set);
+    }
+    sets
 }
 
 /// Adds text indexes to the others. A derived name gives way to all other names.

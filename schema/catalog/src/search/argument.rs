@@ -1,20 +1,22 @@
-//! The argument `search` of a list, and the words that its terms stand for.
+//! The argument `search` of a list.
 //!
 //! Invariant: it holds only fields that its caller may read on every visible record.
 
 use super::distance::Origin;
-use super::query::{Forms, Query};
+use super::forms::Forms;
+use super::query::{Grammar, Query, SEARCHED_CHARACTERS_MAX, Term, WORDS_MAX};
 use super::score::Posting;
-use super::words::{self, Counts};
-use super::{Language, typo};
+use super::words::{self, Analyzer, Counts, Spelling};
+use super::{Language, Statistics, Vocabulary};
 use crate::catalog::{Collection, Field};
 use crate::error::bad_input;
+use crate::filter::Filter;
 use crate::{ApiError, Input, PathItem, did_you_mean};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Document, DocumentId, FieldId};
+use vivarium_storage::{Document, DocumentId, FieldId, meter};
 
-/// Each correction reads some hundred ranges of each field.
-const CORRECTIONS_MAX: usize = 4;
+/// Each synonym of a word is a range of each field. A word may be in several sets of them.
+const SYNONYMS_MAX: usize = 32;
 
 /// A compiled `search`.
 #[derive(Clone, Debug)]
@@ -25,9 +27,24 @@ pub struct Search {
     pub identity: String,
     /// The field and origin whose nearest records are fused with the best by text.
     pub near: Option<(FieldId, Origin)>,
+    /// The records among which a word must be missing to be taken for a typo.
+    pub typo_scope: TypoScope,
     pub(super) query: Query,
+    /// By term.
+    pub(super) synonyms: Vec<Vec<Term>>,
     pub(super) needs_all_words: bool,
-    corrects_typos: bool,
+    pub(super) corrects_typos: bool,
+    /// What a cursor carries of the first page.
+    pub(super) first_page: Option<Statistics>,
+}
+
+/// The visible records that decide which words are typos.
+#[derive(Clone, Debug)]
+pub enum TypoScope {
+    /// The candidates of the list.
+    Candidates,
+    /// Those of the list with this filter in place of its own, which is narrower.
+    Wider(Option<Filter>),
 }
 
 /// A field that is searched.
@@ -41,20 +58,11 @@ pub struct SearchedField {
     pub(super) weight: u16,
 }
 
-/// The words that each term of a search stands for, among one set of records.
-#[derive(Clone, Debug)]
-pub struct Vocabulary {
-    /// By field, then by term.
-    pub forms: Vec<Vec<Forms>>,
-    /// By term, ascending. Empty unless no candidate has the term.
-    pub corrections: Vec<Vec<String>>,
-}
-
 impl Search {
     /// Compiles the argument against a collection of the caller's catalog.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath`: a text that is too long, a field that cannot be searched, or a bad origin.
+    /// `BAD_USER_INPUT` with `inputPath`: a field that cannot be searched, or a bad origin.
     pub fn compile(collection: &Collection, input: &Input) -> Result<Search, ApiError> {
         let Some(Input::String(text)) = input.field("text") else {
             return Err(failure("text", "A search needs a text: give it one, or leave the search out."));
@@ -64,40 +72,45 @@ impl Search {
         let corrects_typos = input.field("typos") != Some(&Input::Bool(false));
         let needs_all_words =
             matches!(input.field("words"), Some(Input::Enum(words) | Input::String(words)) if words == "ALL");
-        let languages = Vec::from_iter(fields.iter().filter_map(|field| field.language));
-        let query = if is_prefix { Query::parse_unfinished(text, &languages) } else { Query::parse(text, &languages) };
-        let query = query.map_err(|message| failure("text", &message))?;
+        let has_operators = input.field("operators") != Some(&Input::Bool(false));
+        let languages = Vec::from_iter(fields.iter().map(|field| field.language));
+        let analyzer = collection.analyzer().unwrap_or_default();
+        let query = Grammar { analyzer, languages: &languages, has_operators, is_unfinished: is_prefix }.search(text);
         let ids = Vec::from_iter(fields.iter().map(|field| field.id.0.to_string())).join(",");
         let mut identity = format!("{ids} {needs_all_words} {is_prefix} {corrects_typos} {text}");
+        if !has_operators {
+            identity = format!("plain {identity}");
+        }
         let near = input.field("near").filter(|near| **near != Input::Null);
         let near = near.map(|near| Origin::with_field(&collection.fields, near, &path("near"))).transpose()?;
         if let Some((field, origin)) = &near {
             let bytes = Vec::from_iter(origin.to_bytes().iter().map(u8::to_string)).join(",");
             identity = format!("near {} {bytes} {identity}", field.0);
         }
-        Ok(Search { fields, identity, near, query, needs_all_words, corrects_typos })
+        let synonyms = synonyms(collection, &query, &languages);
+        let (typo_scope, first_page) = (TypoScope::Candidates, None);
+        Ok(Search { fields, identity, near, typo_scope, query, synonyms, needs_all_words, corrects_typos, first_page })
+    }
+
+    /// The limit, as a clause, if only the beginning of the text is searched.
+    pub fn exceeded_limit(&self) -> Option<String> {
+        let limit = || format!("a search takes {WORDS_MAX} different words, and {SEARCHED_CHARACTERS_MAX} characters");
+        self.query.is_cut.then(limit)
+    }
+
+    /// Whether a [`TypoScope::Wider`] would apply: it may take words for typos, and not as the first analyzer does.
+    pub fn looks_for_typos_widely(&self) -> bool {
+        self.corrects_typos && self.first_page.is_none() && !self.query.analyzer.is_first()
+    }
+
+    /// That of its fields.
+    pub fn analyzer(&self) -> Analyzer {
+        self.query.analyzer
     }
 
     /// The number of its terms.
     pub fn terms(&self) -> usize {
         self.query.terms.len()
-    }
-
-    /// The forms of its terms, without corrections.
-    pub fn vocabulary(&self) -> Vocabulary {
-        let forms = |field: &SearchedField| self.query.terms.iter().map(|term| term.forms(field.language)).collect();
-        Vocabulary { forms: self.fields.iter().map(forms).collect(), corrections: vec![Vec::new(); self.terms()] }
-    }
-
-    /// For each term the words that it stands for in place of itself, given the terms that candidates have.
-    pub fn corrections(&self, postings: &[Posting]) -> Vec<Vec<String>> {
-        let mut is_known = vec![!self.corrects_typos; self.terms()];
-        postings.iter().for_each(|posting| is_known[posting.term] = true);
-        let mut corrections = vec![Vec::new(); self.terms()];
-        let unknown = self.query.terms.iter().enumerate().filter(|(at, term)| !is_known[*at] && !term.is_literal);
-        let corrected = unknown.filter_map(|(at, term)| Some((at, typo::variants(&term.word)?)));
-        corrected.take(CORRECTIONS_MAX).for_each(|(at, variants)| corrections[at] = variants);
-        corrections
     }
 
     /// Whether [`Search::admits`] can be false.
@@ -113,7 +126,7 @@ impl Search {
         self.charge(document);
         let of_field = |field: &SearchedField| {
             let language = field.language;
-            words::texts(document.field(field.id)).into_iter().map(move |text| (words::of_text(text), language))
+            words::texts(document.field(field.id)).into_iter().map(move |text| (self.analyzer().split(text), language))
         };
         self.query.admits(&Vec::from_iter(self.fields.iter().flat_map(of_field)))
     }
@@ -128,28 +141,48 @@ impl Search {
     ) {
         self.charge(document);
         for (field, searched) in self.fields.iter().enumerate() {
-            let Counts { words, length_class } = Counts::of(words::texts(document.field(searched.id)));
+            let Counts { words, length_class } = self.analyzer().counts(words::texts(document.field(searched.id)));
             for (word, count) in words {
-                let terms = (0..self.terms()).filter(|term| vocabulary.has(field, *term, &word));
-                postings.extend(terms.map(|term| Posting { id, term, field, count, length_class }));
+                let terms = (0..self.terms()).filter_map(|term| Some((term, vocabulary.likeness(field, term, &word)?)));
+                postings.extend(terms.map(|(term, likeness)| Posting {
+                    id,
+                    term,
+                    likeness,
+                    field,
+                    count,
+                    length_class,
+                }));
             }
         }
     }
 
     /// Charges the meter for one analysis of a record.
     pub(super) fn charge(&self, document: Document<'_>) {
+        let comparisons = self.query.comparisons() + self.synonyms.iter().map(Vec::len).sum::<usize>();
         for field in &self.fields {
-            words::charge(&words::texts(document.field(field.id)), self.query.comparisons());
+            words::charge(&words::texts(document.field(field.id)), comparisons);
         }
     }
 }
 
-impl Vocabulary {
-    /// Whether a term stands for a word of a field.
-    pub fn has(&self, field: usize, term: usize, word: &str) -> bool {
-        self.forms.get(field).is_some_and(|forms| forms[term].has(word))
-            || self.corrections[term].binary_search_by(|variant| variant.as_str().cmp(word)).is_ok()
-    }
+/// For each term, the other words of the collection's sets that have one of its forms.
+fn synonyms(collection: &Collection, query: &Query, languages: &[Option<Language>]) -> Vec<Vec<Term>> {
+    let mut languages = Vec::from_iter(languages.iter().copied());
+    languages.dedup();
+    let declared: usize = collection.synonyms.iter().map(Vec::len).sum();
+    meter::charge(declared * (1 + query.terms.len() * languages.len()));
+    let of_term = |term: &Term| {
+        if term.is_literal && !words::is_unspaced(&term.word.folded) || declared == 0 {
+            return Vec::new();
+        }
+        let whole = Term::new(&term.word, false);
+        let forms = Vec::from_iter(languages.iter().map(|language| Forms::of(&whole, query.analyzer, *language)));
+        let is_own = |word: &Spelling| term.aliases.contains(&word.folded) || forms.iter().any(|forms| forms.has(word));
+        let sets = collection.synonyms.iter().filter(|set| set.iter().any(is_own));
+        let others = sets.flatten().filter(|word| !is_own(word));
+        others.take(SYNONYMS_MAX).map(|word| Term::new(word, false)).collect()
+    };
+    query.terms.iter().map(of_term).collect()
 }
 
 fn fields(collection: &Collection, chosen: Option<&Input>) -> Result<Vec<SearchedField>, ApiError> {

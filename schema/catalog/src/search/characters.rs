@@ -14,6 +14,11 @@ pub(super) static ASSIGNED: LazyLock<Characters> = LazyLock::new(|| Characters::
 /// Letters, digits and marks.
 pub(super) static IN_WORDS: LazyLock<Characters> = LazyLock::new(|| Characters::of(r"\p{L}\p{N}\p{M}"));
 pub(super) static MARKS: LazyLock<Characters> = LazyLock::new(|| Characters::of(r"\p{M}"));
+/// What is invisible, or an optional part of a word: the vowel marks of Hebrew and Arabic, tatweel, and marks of symbols.
+pub(super) static IGNORED: LazyLock<Characters> = LazyLock::new(|| {
+    let marks = r"\u{591}-\u{5C7}\u{610}-\u{652}\u{656}-\u{6ED}\u{20D0}-\u{20FF}";
+    Characters::of(&format!(r"\p{{Default_Ignorable_Code_Point}}\u{{640}}[\p{{M}}&&[{marks}]]"))
+});
 /// The scripts that put no space between words, or none before a particle; and the signs that prolong or repeat kana.
 pub(super) static UNSPACED: LazyLock<Characters> = LazyLock::new(|| {
     Characters::of(

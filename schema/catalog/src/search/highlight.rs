@@ -2,7 +2,7 @@
 //!
 //! Invariant: the parts of a highlight, joined, are a substring of the text.
 
-use super::words::{self, Word};
+use super::words::{self, Analyzer, Spelling, Text, Word};
 use super::{Search, Vocabulary};
 use vivarium_storage::Document;
 use vivarium_storage::runtime::mutant;
@@ -38,10 +38,11 @@ impl Search {
         }
         let mut highlights = Vec::new();
         for (at, field) in self.fields.iter().enumerate() {
-            let is_match = |word: &str| (0..self.terms()).any(|term| vocabulary.has(at, term, word));
+            let is_match =
+                |word: &Spelling| (0..self.terms()).any(|term| vocabulary.likeness(at, term, word).is_some());
             let passages = words::texts(document.field(field.id))
                 .into_iter()
-                .filter_map(|text| passage(text, is_match, words_max));
+                .filter_map(|text| passage(text, self.query.analyzer, is_match, words_max));
             highlights.extend(passages.map(|parts| Highlight { field: &field.name, parts }));
         }
         highlights
@@ -49,9 +50,21 @@ impl Search {
 }
 
 /// `None` if no word matches.
-fn passage(text: &str, is_match: impl Fn(&str) -> bool, words_max: usize) -> Option<Vec<Part<'_>>> {
-    let words = words::of_text(text);
-    let matches = Vec::from_iter((0..words.len()).filter(|at| is_match(&words[*at].text)));
+fn passage(
+    text: &str,
+    analyzer: Analyzer,
+    is_match: impl Fn(&Spelling) -> bool,
+    words_max: usize,
+) -> Option<Vec<Part<'_>>> {
+    let Text { words, aliases } = analyzer.split(text);
+    let mut is_marked = Vec::from_iter(words.iter().map(|word| is_match(&word.spelling)));
+    for alias in aliases.into_iter().filter(|alias| is_match(&alias.spelling)) {
+        // A prefix that a part has is one of the alias too.
+        if !is_marked[alias.parts.clone()].contains(&true) {
+            is_marked[alias.parts].fill(true);
+        }
+    }
+    let matches = Vec::from_iter((0..words.len()).filter(|at| is_marked[*at]));
     let count = words_max.min(words.len());
     let within = |first: usize| {
         &matches[matches.partition_point(|at| *at < first)..matches.partition_point(|at| *at < first + count)]
@@ -81,7 +94,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn marked(text: &str, wanted: &[&str], words_max: usize) -> Option<String> {
-        let parts = passage(text, |word| wanted.contains(&word), words_max)?;
+        let parts = passage(text, Analyzer::Words2, |word| wanted.contains(&word.folded.as_str()), words_max)?;
         Some(
             parts
                 .iter()
@@ -95,13 +108,14 @@ mod tests {
         assert_eq!(marked("(Le Café!)", &["cafe"], 30).unwrap(), "(Le [Café]!)");
         assert_eq!(marked("x a b c d e X, x f g h", &["x"], 4).unwrap(), "e [X], [x] f");
         assert_eq!(marked("在东京都内", &["东京", "京都"], 30).unwrap(), "在[东京都]内");
+        assert_eq!(marked("no Wi-Fi in C#", &["wifi", "c#"], 30).unwrap(), "no [Wi]-[Fi] in [C#]");
         assert_eq!(marked("nothing", &["x"], 30), None);
     }
 
     proptest! {
         #[test]
-        fn parts_join_to_a_substring(text in "[ab ß\u{301}½㎏한ｶﾞ东]{0,16}", words_max in 1..6_usize) {
-            if let Some(parts) = passage(&text, |word| word.len() % 2 == 1, words_max) {
+        fn parts_join_to_a_substring(text in "[-ab #℀ß\u{301}½㎏한ｶﾞ东]{0,16}", words_max in 1..6_usize) {
+            if let Some(parts) = passage(&text, Analyzer::Words2, |word| word.folded.len() % 2 == 1, words_max) {
                 prop_assert!(text.contains(&String::from_iter(parts.iter().map(|part| part.text))));
             }
         }

@@ -1,6 +1,6 @@
 //! Languages: a Snowball stemmer and a list of stop words each. No index entry depends on them.
 
-use super::words;
+use super::words::Analyzer;
 use frostem::{Algorithm, Stemmer};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -26,6 +26,19 @@ const LANGUAGES: [(&str, Algorithm, &str); 15] = [
     ("tr", Algorithm::Turkish, include_str!("stop_words/tr.txt")),
 ];
 
+/// How the forms of a word differ from its stem before the stem's end, in folded letters: the code of a language, what
+/// its stemmer strips from the front, and ends of stems with what a form has in their place.
+const CHANGES: [(&str, &str, &[[&str; 2]]); 8] = [
+    ("ar", "ال و ب لل بال ف س وب وبال كال", &[["ء", "ا"], ["ء", "ي"], ["ء", "و"]]),
+    ("en", "", &[["bl", "bil"], ["ie", "yi"]]),
+    ("es", "", &[["nt", "nc"]]),
+    ("fr", "", &[["al", "au"], ["qu", "c"], ["bl", "bil"]]),
+    ("it", "", &[["nt", "nz"]]),
+    ("nl", "ge", &[["f", "v"], ["s", "z"]]),
+    ("pt", "", &[["nt", "nc"]]),
+    ("tr", "", &[["k", "g"], ["p", "b"], ["t", "d"]]),
+];
+
 /// A language that queries are stemmed in. The catalog holds its code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
@@ -48,16 +61,52 @@ impl Language {
         if stem.is_empty() { word.into() } else { stem }
     }
 
-    pub(super) fn is_stop_word(self, word: &str) -> bool {
-        static LISTS: [OnceLock<BTreeSet<String>>; LANGUAGES.len()] = [const { OnceLock::new() }; LANGUAGES.len()];
-        let normalised = || words::of_text(LANGUAGES[self.0].2).into_iter().map(|word| word.text).collect();
-        LISTS[self.0].get_or_init(normalised).contains(word)
+    /// Whether a word, as an analyzer writes it, is a stop word.
+    pub(super) fn is_stop_word(self, word: &str, analyzer: Analyzer) -> bool {
+        static LISTS: [[OnceLock<BTreeSet<String>>; 2]; LANGUAGES.len()] =
+            [const { [const { OnceLock::new() }; 2] }; LANGUAGES.len()];
+        let normalised = || {
+            let words = analyzer.split(LANGUAGES[self.0].2).words;
+            words.iter().map(|word| word.spelling.written().to_owned()).collect()
+        };
+        LISTS[self.0][usize::from(analyzer.is_first())].get_or_init(normalised).contains(word)
+    }
+
+    /// The ways in which forms spell a folded stem.
+    pub(super) fn beginnings(self, stem: &str) -> Vec<String> {
+        let changes = CHANGES.iter().filter(|(code, ..)| *code == self.code()).flat_map(|(.., ends)| *ends);
+        let changed = changes.filter_map(|[end, other]| Some(format!("{}{other}", stem.strip_suffix(end)?)));
+        let mut all = Vec::from_iter(changed.chain([stem.to_owned()]));
+        if self.code() == "nl" {
+            // A long vowel is written once before an ending: rook, roken.
+            let shortened = |stem: &String| {
+                let at = ["aa", "ee", "oo", "uu"].into_iter().filter_map(|long| stem.rfind(long)).max()?;
+                Some([&stem[..at], &stem[at + 1..]].concat())
+            };
+            all.extend(Vec::from_iter(all.iter().filter_map(shortened)));
+        }
+        all
+    }
+
+    /// What may stand before a stem, nothing included.
+    pub(super) fn prefixes(self) -> impl Iterator<Item = &'static str> {
+        let own = CHANGES.iter().filter(move |(code, ..)| *code == self.code());
+        own.flat_map(|(_, prefixes, _)| prefixes.split_whitespace()).chain([""])
+    }
+
+    /// The letters that the endings of a stem of two letters begin with, if they are few.
+    pub(super) fn endings(self) -> Option<&'static str> {
+        (self.code() == "en").then_some("eis")
+    }
+
+    fn code(self) -> &'static str {
+        LANGUAGES[self.0].0
     }
 }
 
 impl From<Language> for String {
     fn from(language: Language) -> String {
-        LANGUAGES[language.0].0.to_owned()
+        language.code().to_owned()
     }
 }
 

@@ -3,49 +3,71 @@
 //! Invariant: no text is a syntax error. Only its size is limited.
 
 use super::Language;
-use super::words::{self, Word, is_unspaced};
+use super::forms::Forms;
+use super::words::{self, Analyzer, Spelling, Text, Word, is_unspaced};
+use std::collections::BTreeSet;
 use vivarium_storage::meter;
 
 /// These two bound the index ranges and the work for each record.
 const CHARACTERS_MAX: usize = 1_000;
-const WORDS_MAX: usize = 64;
+pub(super) const WORDS_MAX: usize = 64;
+/// A search does not count stop words and repeats, so it reads more of a text.
+pub(super) const SEARCHED_CHARACTERS_MAX: usize = 4_000;
 /// A script without spaces has a pair for each character, and a Thai word has about this many.
 const PAIRS_PER_WORD: usize = 4;
-/// The forms of a word share at least this many letters with it. Fewer would select much of an index.
-const SHARED_MIN: usize = 3;
 /// One letter begins too many words.
 const PREFIX_MIN: usize = 2;
+/// A word that is repeated has other neighbours each time, and each alias is a range.
+const ALIASES_MAX: usize = 4;
 /// The most text of one record whose words are kept for further conditions. They take up to 50 times as much.
 const ANALYSED_BYTES_MAX: usize = 32 << 10;
-const VOWELS: &str = "aeiouyаеиоуыэюя";
 
 /// A parsed query text.
 #[derive(Clone, Debug, Default)]
 pub struct Query {
     /// The words to look for, those of phrases too, each once and in the order of the text.
     pub terms: Vec<Term>,
+    pub(super) analyzer: Analyzer,
     /// The last term is the first letter of a word that is being typed. No record needs it.
     pub(super) ends_with_initial: bool,
+    /// The folded words outside exclusions, in their order, each with the position of its term unless it was dropped.
+    pub(super) sequence: Vec<(String, Option<usize>)>,
+    /// The terms of each code, such as `AB-1234-X`.
+    pub(super) codes: Vec<Vec<usize>>,
+    /// The text goes on beyond the limits.
+    pub(super) is_cut: bool,
     phrases: Vec<Vec<Term>>,
     /// Words, and phrases, that a record must not have.
     exclusions: Vec<Vec<Term>>,
 }
 
 /// One word of a query.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Term {
-    pub(super) word: String,
+    pub(super) word: Spelling,
     /// It has no other forms: it is quoted, or of a script without spaces.
     pub(super) is_literal: bool,
     pub(super) is_prefix: bool,
+    /// The folded words that it is a part of: `wifi` for the `wi` of `wi-fi`.
+    pub(super) aliases: Vec<String>,
+    /// How often it counts.
+    pub(super) repeats: u16,
+    /// It is a stop word, which only the fields without a language are searched for.
+    pub(super) is_stop_word: bool,
+    /// The text has it only as a part of codes, so alone it finds no record.
+    pub(super) is_part: bool,
 }
 
-/// The words that a term stands for in one language.
-#[derive(Clone, Debug)]
-pub struct Forms {
-    term: Term,
-    /// With the bytes of the word that all its forms begin with.
-    stem: Option<(Language, String, usize)>,
+/// How a text is read.
+#[derive(Clone, Copy)]
+pub(super) struct Grammar<'a> {
+    pub(super) analyzer: Analyzer,
+    /// That of each field.
+    pub(super) languages: &'a [Option<Language>],
+    /// Quotes and minus signs have their meaning.
+    pub(super) has_operators: bool,
+    /// The last word may be unfinished. It is then no stop word.
+    pub(super) is_unfinished: bool,
 }
 
 /// The condition `matches` on one field.
@@ -65,37 +87,161 @@ pub(crate) struct AnalysedTexts {
     bytes: usize,
 }
 
-type Analysed = (Vec<Word>, Option<Language>);
+pub(super) type Analysed = (Text, Option<Language>);
 
 /// What stands between quotes, or else between spaces.
 struct Token {
-    words: Vec<Word>,
+    text: Text,
     is_quoted: bool,
     is_excluded: bool,
 }
 
+/// A word outside the exclusions, as it is typed.
+struct Typed {
+    term: Term,
+    /// The position of the first word of its code.
+    code: Option<usize>,
+}
+
+impl Grammar<'_> {
+    /// Parses the text of a search, as far as the limits allow.
+    pub(super) fn search(self, text: &str) -> Query {
+        let end = text.char_indices().nth(SEARCHED_CHARACTERS_MAX).map_or(text.len(), |(end, _)| end);
+        words::charge(&[&text[..end]], WORDS_MAX);
+        let whole_words = text[..end].rsplit_once(char::is_whitespace).filter(|_| end < text.len());
+        let mut tokens = self.tokens(whole_words.map_or(&text[..end], |(words, _)| words));
+        let is_cut = self.cut(&mut tokens) || end < text.len();
+        let mut typed = self.typed(&tokens);
+        let is_open = tokens.last().is_some_and(|token| !token.is_quoted && !token.is_excluded);
+        let last = typed.last_mut().filter(|last| self.is_unfinished && is_open && !is_cut && !last.term.is_literal);
+        let mut initial = None;
+        if let Some(Typed { term, code }) = last {
+            if term.word.folded.chars().count() >= PREFIX_MIN {
+                (term.is_prefix, term.is_stop_word) = (true, false);
+            } else {
+                (initial, *code) = (Some(term.clone()), None);
+            }
+        }
+        if !self.analyzer.is_first() {
+            join_neighbours(&mut typed);
+        }
+        let query = self.query(&tokens, typed);
+        let ends_with_initial = initial.zip(query.terms.last()).is_some_and(|(initial, last)| initial.is_same(last));
+        Query { ends_with_initial, is_cut, ..query }
+    }
+
+    /// Parses the text of a filter. A part of it would match more records, so none is cut.
+    fn filter(self, text: &str) -> Result<Query, String> {
+        if text.chars().nth(CHARACTERS_MAX).is_some() {
+            return Err(format!("The text is longer than {CHARACTERS_MAX} characters: shorten it."));
+        }
+        let tokens = self.tokens(text);
+        if tokens.iter().flat_map(|token| &token.text.words).map(size).sum::<usize>() > WORDS_MAX * PAIRS_PER_WORD {
+            return Err(format!("The text has more than {WORDS_MAX} words: shorten it."));
+        }
+        Ok(self.query(&tokens, self.typed(&tokens)))
+    }
+
+    /// The tokens that have words. A quote that is not closed runs to the end.
+    fn tokens(self, text: &str) -> Vec<Token> {
+        // Phones type these for a quote.
+        let text = text.replace(['“', '”', '„', '"'], if self.has_operators { "\"" } else { " " });
+        let is_number = |token: &str| !self.analyzer.is_first() && token.starts_with(|it: char| it.is_ascii_digit());
+        let (mut tokens, mut rest) = (Vec::new(), text.trim_start());
+        while !rest.is_empty() {
+            let excluded = rest.strip_prefix('-').filter(|token| self.has_operators && !is_number(token));
+            let token = excluded.unwrap_or(rest);
+            let (inner, after) = match token.strip_prefix('"') {
+                Some(quoted) => quoted.split_once('"').unwrap_or((quoted, "")),
+                None => token.split_at(token.find(|it: char| it == '"' || it.is_whitespace()).unwrap_or(token.len())),
+            };
+            let (is_quoted, is_excluded) = (token.starts_with('"'), excluded.is_some());
+            tokens.push(Token { text: self.analyzer.split(inner), is_quoted, is_excluded });
+            rest = after.trim_start();
+        }
+        tokens.retain(|token| !token.text.words.is_empty());
+        tokens
+    }
+
+    /// Drops the words beyond the limit, if there are any. Outside operators, stop words and repeats do not count.
+    fn cut(self, tokens: &mut Vec<Token>) -> bool {
+        let (mut seen, mut total) = (BTreeSet::new(), 0);
+        let beyond = tokens.iter().enumerate().find_map(|(at, token)| {
+            let kept = token.text.words.iter().position(|word| {
+                let is_plain = !token.is_quoted && !token.is_excluded;
+                if !is_plain || !self.is_stop_word(&word.spelling) && seen.insert(word.spelling.clone()) {
+                    total += size(word);
+                }
+                total > WORDS_MAX * PAIRS_PER_WORD
+            })?;
+            Some((at, kept))
+        });
+        let Some((at, kept)) = beyond else { return false };
+        let Token { text, is_excluded, .. } = &mut tokens[at];
+        text.words.truncate(kept);
+        text.aliases.retain(|alias| alias.parts.end <= kept);
+        // A part of an exclusion would exclude more records.
+        let stays = kept > 0 && !*is_excluded;
+        tokens.truncate(at + usize::from(stays));
+        true
+    }
+
+    /// German drops "hat", which an English field needs.
+    fn is_stop_word(self, word: &Spelling) -> bool {
+        let mut languages = self.languages.iter().flatten().peekable();
+        languages.peek().is_some() && languages.all(|language| language.is_stop_word(word.written(), self.analyzer))
+    }
+
+    fn typed(self, tokens: &[Token]) -> Vec<Typed> {
+        let mut typed = Vec::new();
+        for Token { text, is_quoted, .. } in tokens.iter().filter(|token| !token.is_excluded) {
+            let first = typed.len();
+            for (at, word) in text.words.iter().enumerate().filter(|(_, word)| !word.is_tail) {
+                let aliases = || text.aliases.iter().filter(|alias| !is_quoted && alias.parts.contains(&at));
+                let term = Term {
+                    aliases: aliases().map(|alias| alias.spelling.folded.clone()).collect(),
+                    is_stop_word: !is_quoted && self.is_stop_word(&word.spelling),
+                    ..Term::new(&word.spelling, *is_quoted)
+                };
+                let code = aliases().find(|alias| alias.is_code).map(|alias| first + alias.parts.start);
+                typed.push(Typed { term, code });
+            }
+        }
+        typed
+    }
+
+    fn query(self, tokens: &[Token], typed: Vec<Typed>) -> Query {
+        let mut query = Query { analyzer: self.analyzer, ..Query::default() };
+        for Token { text, is_quoted, is_excluded } in tokens.iter().filter(|it| it.is_quoted || it.is_excluded) {
+            let is_phrase = *is_quoted || text.words.len() > 1;
+            let all = Vec::from_iter(text.words.iter().map(|word| Term::new(&word.spelling, is_phrase)));
+            let list = if *is_excluded { &mut query.exclusions } else { &mut query.phrases };
+            list.push(all);
+        }
+        let has_others = typed.iter().any(|typed| !typed.term.is_stop_word);
+        let keeps_stop_words = !self.analyzer.is_first() && self.languages.contains(&None);
+        let mut last_code = None;
+        for Typed { mut term, code } in typed {
+            term.is_stop_word &= has_others;
+            // Each candidate may be tested for each code.
+            let has_room = code == last_code || query.codes.len() < WORDS_MAX;
+            let (word, code) = (term.word.folded.clone(), code.filter(|_| has_room && !term.is_stop_word));
+            let is_kept = !term.is_stop_word || keeps_stop_words;
+            let at = is_kept.then(|| query.add(Term { is_part: code.is_some(), ..term }));
+            query.sequence.push((word, at));
+            if code.is_some() {
+                query.codes.extend((code != last_code).then(Vec::new));
+                let parts = query.codes.last_mut().expect("the code was begun");
+                let new = at.filter(|at| !parts.contains(at));
+                parts.extend(new);
+                last_code = code;
+            }
+        }
+        query
+    }
+}
+
 impl Query {
-    /// Parses a text for fields of these languages.
-    ///
-    /// # Errors
-    /// A sentence, if the text is too long.
-    pub fn parse(text: &str, languages: &[Language]) -> Result<Query, String> {
-        Ok(Query::of_tokens(tokens(text)?, languages, None))
-    }
-
-    /// As [`Query::parse`], for a text whose last word may be unfinished. That word is never a stop word.
-    pub(super) fn parse_unfinished(text: &str, languages: &[Language]) -> Result<Query, String> {
-        let mut tokens = tokens(text)?;
-        let is_prefix = |word: &mut Word| !is_unspaced(&word.text) && word.text.chars().count() >= PREFIX_MIN;
-        let open = tokens.last_mut().filter(|token| !token.is_quoted && !token.is_excluded);
-        let typed = open.as_ref().and_then(|token| token.words.last()).map(|word| Term::new(word, false));
-        let last = open.and_then(|token| token.words.pop_if(is_prefix));
-        let query =
-            Query::of_tokens(tokens, languages, last.map(|word| Term { is_prefix: true, ..Term::new(&word, false) }));
-        let ends_with_initial = typed.is_some_and(|typed| !typed.is_literal && query.terms.last() == Some(&typed));
-        Ok(Query { ends_with_initial, ..query })
-    }
-
     /// Whether it has a phrase or an exclusion, which only a record can decide.
     pub(super) fn needs_records(&self) -> bool {
         !self.phrases.is_empty() || !self.exclusions.is_empty()
@@ -106,85 +252,58 @@ impl Query {
         self.terms.len() + self.phrases.len() + self.exclusions.len()
     }
 
-    /// `last` is the term that ends the text, unless it is among the tokens.
-    fn of_tokens(tokens: Vec<Token>, languages: &[Language], last: Option<Term>) -> Query {
-        let (mut query, mut stop_words) = (Query::default(), Vec::new());
-        for Token { words, is_quoted, is_excluded } in tokens {
-            let is_phrase = is_quoted || is_excluded && words.len() > 1;
-            let all = || Vec::from_iter(words.iter().map(|word| Term::new(word, is_phrase)));
-            if is_excluded {
-                query.exclusions.push(all());
-                continue;
-            }
-            query.phrases.extend(is_quoted.then(all));
-            for term in words.iter().filter(|word| !word.is_tail).map(|word| Term::new(word, is_phrase)) {
-                // German drops "hat", which an English field needs.
-                let is_dropped = |language: &Language| language.is_stop_word(&term.word);
-                let is_stop_word = !is_quoted && !languages.is_empty() && languages.iter().all(is_dropped);
-                add_once(if is_stop_word { &mut stop_words } else { &mut query.terms }, term);
-            }
-        }
-        last.into_iter().for_each(|last| add_once(&mut query.terms, last));
-        if query.terms.is_empty() {
-            query.terms = stop_words;
-        }
-        query
-    }
-
     /// Whether texts, as words with their language, have all phrases and no exclusion.
-    pub(super) fn admits(&self, texts: &[(Vec<Word>, Option<Language>)]) -> bool {
+    pub(super) fn admits(&self, texts: &[Analysed]) -> bool {
         let has = |phrase: &Vec<Term>| {
-            texts.iter().any(|(words, language)| {
-                let forms = Vec::from_iter(phrase.iter().map(|term| term.forms(*language)));
-                words.windows(forms.len()).any(|run| run.iter().zip(&forms).all(|(word, forms)| forms.has(&word.text)))
+            texts.iter().any(|(text, language)| {
+                let forms = Vec::from_iter(phrase.iter().map(|term| Forms::of(term, self.analyzer, *language)));
+                let is_phrase = |run: &[Word]| run.iter().zip(&forms).all(|(word, forms)| forms.has(&word.spelling));
+                match &forms[..] {
+                    [only] => text.spellings().any(|word| only.has(word)),
+                    _ => text.words.windows(forms.len()).any(is_phrase),
+                }
             })
         };
         self.phrases.iter().all(has) && !self.exclusions.iter().any(has)
     }
+
+    /// Adds a term, or counts it again. Returns its position.
+    fn add(&mut self, term: Term) -> usize {
+        let Some(at) = self.terms.iter().position(|known| known.is_same(&term)) else {
+            self.terms.push(term);
+            return self.terms.len() - 1;
+        };
+        let known = &mut self.terms[at];
+        known.repeats += u16::from(!self.analyzer.is_first());
+        known.is_part &= term.is_part;
+        term.aliases.into_iter().for_each(|alias| known.add_alias(alias));
+        at
+    }
 }
 
 impl Term {
-    fn new(word: &Word, is_literal: bool) -> Term {
-        let is_unspaced = is_unspaced(&word.text);
-        // A single character is indexed as the start of a pair, or as the end of its run.
-        let is_prefix = is_unspaced && word.text.chars().count() == 1;
-        Term { word: word.text.clone(), is_literal: is_literal || is_unspaced, is_prefix }
+    pub(super) fn new(word: &Spelling, is_literal: bool) -> Term {
+        let is_unspaced = is_unspaced(&word.folded);
+        Term {
+            word: word.clone(),
+            is_literal: is_literal || is_unspaced,
+            // A single character is indexed as the start of a pair, or as the end of its run.
+            is_prefix: is_unspaced && word.folded.chars().count() == 1,
+            aliases: Vec::new(),
+            repeats: 1,
+            is_stop_word: false,
+            is_part: false,
+        }
     }
 
-    /// Its forms in a field of this language.
-    pub fn forms(&self, language: Option<Language>) -> Forms {
-        let has_forms = !self.is_literal && self.word.chars().count() >= SHARED_MIN;
-        let stem = language.filter(|_| has_forms).map(|language| {
-            let stem = language.stem(&self.word).into_owned();
-            let needed = stem.strip_suffix(|last| VOWELS.contains(last)).unwrap_or(&stem);
-            let shared = self.word.chars().zip(needed.chars()).take_while(|(one, other)| one == other).count();
-            let bytes = self.word.chars().take(shared.max(SHARED_MIN)).map(char::len_utf8).sum();
-            (language, stem, bytes)
-        });
-        Forms { term: self.clone(), stem }
-    }
-}
-
-impl Forms {
-    /// The word of the query.
-    pub fn word(&self) -> &str {
-        &self.term.word
+    fn is_same(&self, other: &Term) -> bool {
+        (&self.word, self.is_literal, self.is_prefix) == (&other.word, other.is_literal, other.is_prefix)
     }
 
-    /// What all forms begin with; `None` if the word is the only one.
-    pub fn start(&self) -> Option<&str> {
-        let shared = self.stem.as_ref().map(|(.., bytes)| &self.word()[..*bytes]);
-        shared.or(self.term.is_prefix.then(|| self.word()))
-    }
-
-    /// Whether a word of a record is one of them.
-    pub fn has(&self, word: &str) -> bool {
-        let has_stem = |(language, stem, bytes): &(Language, String, usize)| {
-            word.starts_with(&self.word()[..*bytes]) && language.stem(word) == *stem
-        };
-        word == self.word()
-            || self.term.is_prefix && word.starts_with(self.word())
-            || self.stem.as_ref().is_some_and(has_stem)
+    fn add_alias(&mut self, alias: String) {
+        if self.aliases.len() < ALIASES_MAX && !self.aliases.contains(&alias) {
+            self.aliases.push(alias);
+        }
     }
 }
 
@@ -192,10 +311,17 @@ impl TextMatch {
     /// Compiles the operand of `matches`.
     ///
     /// # Errors
-    /// As [`Query::parse`].
-    pub fn new(text: &str, language: Option<Language>) -> Result<TextMatch, String> {
-        let query = Query::parse(text, language.as_slice())?;
-        Ok(TextMatch { forms: query.terms.iter().map(|term| term.forms(language)).collect(), query, language })
+    /// A sentence, if the text is too long.
+    pub fn new(text: &str, analyzer: Analyzer, language: Option<Language>) -> Result<TextMatch, String> {
+        let query =
+            Grammar { analyzer, languages: &[language], has_operators: true, is_unfinished: false }.filter(text)?;
+        let forms = query.terms.iter().map(|term| Forms::of(term, analyzer, language)).collect();
+        Ok(TextMatch { forms, query, language })
+    }
+
+    /// The analyzer of its field.
+    pub fn analyzer(&self) -> Analyzer {
+        self.query.analyzer
     }
 
     /// An estimate of the memory of the condition with this operand.
@@ -210,11 +336,11 @@ impl TextMatch {
 
     fn analyse(&self, texts: &[&str]) -> Vec<Analysed> {
         words::charge(texts, self.query.comparisons());
-        texts.iter().map(|text| (words::of_text(text), self.language)).collect()
+        texts.iter().map(|text| (self.query.analyzer.split(text), self.language)).collect()
     }
 
     fn holds_in(&self, texts: &[Analysed]) -> bool {
-        let has = |forms: &Forms| texts.iter().flat_map(|(words, _)| words).any(|word| forms.has(&word.text));
+        let has = |forms: &Forms| texts.iter().flat_map(|(text, _)| text.spellings()).any(|word| forms.has(word));
         !self.forms.is_empty() && self.forms.iter().all(has) && self.query.admits(texts)
     }
 }
@@ -238,35 +364,25 @@ impl AnalysedTexts {
     }
 }
 
-/// The tokens that have words. A quote that is not closed runs to the end.
-fn tokens(text: &str) -> Result<Vec<Token>, String> {
-    if text.chars().nth(CHARACTERS_MAX).is_some() {
-        return Err(format!("The text is longer than {CHARACTERS_MAX} characters: shorten it."));
+/// What a word takes of the limit.
+fn size(word: &Word) -> usize {
+    match word {
+        Word { is_tail: true, .. } => 0,
+        Word { spelling, .. } if is_unspaced(&spelling.folded) => 1,
+        _ => PAIRS_PER_WORD,
     }
-    // Phones type these for a quote.
-    let text = text.replace(['“', '”', '„'], "\"");
-    let (mut tokens, mut rest) = (Vec::new(), text.trim_start());
-    while !rest.is_empty() {
-        let (is_excluded, token) = rest.strip_prefix('-').map_or((false, rest), |token| (true, token));
-        let (inner, after) = match token.strip_prefix('"') {
-            Some(quoted) => quoted.split_once('"').unwrap_or((quoted, "")),
-            None => token.split_at(token.find(|next: char| next == '"' || next.is_whitespace()).unwrap_or(token.len())),
-        };
-        tokens.push(Token { words: words::of_text(inner), is_quoted: token.starts_with('"'), is_excluded });
-        rest = after.trim_start();
-    }
-    tokens.retain(|token| !token.words.is_empty());
-    let size = |word: &Word| if is_unspaced(&word.text) { 1 } else { PAIRS_PER_WORD };
-    let words = tokens.iter().flat_map(|token| &token.words).filter(|word| !word.is_tail);
-    if words.map(size).sum::<usize>() > WORDS_MAX * PAIRS_PER_WORD {
-        return Err(format!("The text has more than {WORDS_MAX} words: shorten it."));
-    }
-    Ok(tokens)
 }
 
-fn add_once(terms: &mut Vec<Term>, term: Term) {
-    if !terms.contains(&term) {
-        terms.push(term);
+/// Lets `log in` find `login`. `in formation` does not find `information`, nor `1 5` the number 15.
+fn join_neighbours(typed: &mut [Typed]) {
+    for at in 1..typed.len() {
+        let (one, next) = (&typed[at - 1].term, &typed[at].term);
+        let ends_with_digit = one.word.folded.ends_with(|last: char| last.is_ascii_digit());
+        let are_numbers = ends_with_digit && next.word.folded.starts_with(|first: char| first.is_ascii_digit());
+        if !one.is_literal && !next.is_literal && !one.is_stop_word && !are_numbers {
+            let joined = format!("{}{}", one.word.folded, next.word.folded);
+            typed[at - 1..=at].iter_mut().for_each(|typed| typed.term.add_alias(joined.clone()));
+        }
     }
 }
 
@@ -275,8 +391,18 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
+    const PLAIN: Grammar<'static> =
+        Grammar { analyzer: Analyzer::Words2, languages: &[None], has_operators: true, is_unfinished: false };
+
+    /// The verdict on which both analyzers agree.
     fn matches(query: &str, text: &str) -> bool {
-        TextMatch::new(query, Language::named("en")).unwrap().holds(&[text])
+        let holds = |analyzer| TextMatch::new(query, analyzer, Language::named("en")).unwrap().holds(&[text]);
+        assert_eq!(holds(Analyzer::Words1), holds(Analyzer::Words2), "{query} in {text}");
+        holds(Analyzer::Words2)
+    }
+
+    fn words(query: &Query) -> String {
+        Vec::from_iter(query.terms.iter().map(|term| term.word.written())).join(" ")
     }
 
     #[test]
@@ -284,12 +410,7 @@ mod tests {
         assert!(matches("studies of the waves", "A wave: we study it"));
         assert!(!matches("studies", "a student") && !matches("shock wave", "a wave"));
         assert!(matches("the", "The end") && !matches("the", "an end"));
-        assert!(
-            matches("京", "东京都")
-                && matches("都", "东京都")
-                && matches("东京", "东京都")
-                && !matches("东都", "东京都")
-        );
+        assert!(["京", "都", "东京"].iter().all(|part| matches(part, "东京都")) && !matches("东都", "东京都"));
     }
 
     #[test]
@@ -304,41 +425,57 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_word_is_one_in_every_language_that_is_searched() {
-        let languages = ["en", "de"].map(|code| Language::named(code).unwrap());
-        let terms = Query::parse("red hat in war", &languages).unwrap().terms;
-        assert_eq!(Vec::from_iter(terms.iter().map(|term| &term.word)), ["red", "hat", "war"]);
+    fn a_negative_number_is_no_exclusion_and_operators_can_be_turned_off() {
+        assert_eq!(words(&PLAIN.search("freezer -18 -big")), "freezer 18");
+        assert_eq!(words(&Grammar { analyzer: Analyzer::Words1, ..PLAIN }.search("freezer -18")), "freezer");
+        let plain = Grammar { has_operators: false, ..PLAIN }.search("rm -rf 5\" “disk”");
+        assert_eq!((words(&plain).as_str(), plain.needs_records()), ("rm rf 5 disk", false));
     }
 
     #[test]
-    fn the_forms_of_a_word_are_one_range() {
-        let forms = |word| TextMatch::new(word, Language::named("en")).unwrap().forms.remove(0);
-        assert_eq!(
-            [forms("studies").start(), forms("used").start(), forms("go").start()],
-            [Some("stud"), Some("use"), None]
-        );
+    fn a_stop_word_is_one_in_every_language_that_is_searched() {
+        let terms = |codes: &[&str], text| {
+            let languages = Vec::from_iter(codes.iter().map(|code| Language::named(code)));
+            words(&Grammar { languages: &languages, ..PLAIN }.search(text))
+        };
+        assert_eq!(terms(&["en", "de"], "red hat in war"), "red hat war");
+        assert_eq!([terms(&["en"], "vitamin a"), terms(&["en", ""], "vitamin a")], ["vitamin", "vitamin a"]);
+        assert_eq!(terms(&["fr"], "mais le maïs doux"), "maïs doux");
     }
 
     #[test]
     fn only_a_single_letter_at_the_end_of_an_unfinished_text_is_an_initial() {
         let texts = ["bird p", "p", "bird pa", "bird \"p\"", "bird -p", "p bird", "bird 东"];
-        let initials = texts.map(|text| Query::parse_unfinished(text, &[]).unwrap().ends_with_initial);
+        let initials = texts.map(|text| Grammar { is_unfinished: true, ..PLAIN }.search(text).ends_with_initial);
         assert_eq!(initials, [true, true, false, false, false, false, false]);
     }
 
     #[test]
-    fn only_the_size_is_limited() {
-        assert!(Query::parse(&"é".repeat(1_000), &[]).is_ok() && Query::parse(&"a ".repeat(64), &[]).is_ok());
-        assert!(Query::parse(&"é".repeat(1_001), &[]).is_err() && Query::parse(&"a ".repeat(65), &[]).is_err());
-        assert!(Query::parse(&"ก".repeat(257), &[]).is_ok() && Query::parse(&"ก".repeat(258), &[]).is_err());
+    fn only_the_size_of_a_filter_is_limited() {
+        assert!(PLAIN.filter(&"é".repeat(1_000)).is_ok() && PLAIN.filter(&"a ".repeat(64)).is_ok());
+        assert!(PLAIN.filter(&"é".repeat(1_001)).is_err() && PLAIN.filter(&"a ".repeat(65)).is_err());
+        assert!(PLAIN.filter(&"ก".repeat(257)).is_ok() && PLAIN.filter(&"ก".repeat(258)).is_err());
+    }
+
+    #[test]
+    fn a_search_is_cut_at_its_limits() {
+        let size = |text: &str| {
+            let query = PLAIN.search(text);
+            (query.terms.len(), query.exclusions.len(), query.is_cut)
+        };
+        let distinct = |count: usize| String::from_iter((0..count).map(|number| format!("w{number} ")));
+        assert_eq!([size(&distinct(64).repeat(2)), size(&distinct(65))], [(64, 0, false), (64, 0, true)]);
+        assert_eq!(size(&format!("{} -\"one two\"", distinct(63))), (63, 0, true));
+        assert_eq!([size(&"word ".repeat(800)), size(&"longer ".repeat(800))], [(1, 0, false), (1, 0, true)]);
     }
 
     proptest! {
         #[test]
-        fn no_text_is_an_error_in_any_language(text in "[-\" a-eßяйال东\u{301}]{0,20}") {
-            for code in Language::codes() {
-                TextMatch::new(&text, Language::named(code)).unwrap().holds(&[&text]);
+        fn no_text_is_an_error_in_any_language(text in "[-\" a-e1#ßяйال东\u{301}]{0,20}") {
+            for (code, analyzer) in Language::codes().flat_map(|it| [(it, Analyzer::Words1), (it, Analyzer::Words2)]) {
+                TextMatch::new(&text, analyzer, Language::named(code)).unwrap().holds(&[&text]);
             }
+            Grammar { is_unfinished: true, ..PLAIN }.search(&text);
         }
     }
 }

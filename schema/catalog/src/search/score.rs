@@ -1,10 +1,14 @@
 //! BM25 over the candidates of one search.
 //!
-//! Invariant: a score is a function of the set of postings, with the same bits on every platform.
+//! Invariant: a score is a function of a record's postings and the statistics, with the same bits on every platform.
 
-use super::Search;
+use super::{Likeness, Search, Statistics, Vocabulary};
 use std::f64::consts::SQRT_2;
 use vivarium_storage::DocumentId;
+use vivarium_storage::runtime::mutant;
+
+/// What a term counts in a record that has only words that are similar to it.
+const SIMILAR_SHARE: f64 = 0.5;
 
 /// A word of a record that a term stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,6 +17,8 @@ pub struct Posting {
     pub id: DocumentId,
     /// A position among the terms of the search.
     pub term: usize,
+    /// How well the word serves the term.
+    pub likeness: Likeness,
     /// A position among its fields.
     pub field: usize,
     /// How often the field has the word.
@@ -22,29 +28,58 @@ pub struct Posting {
 }
 
 impl Search {
-    /// The score of each record that has enough of the terms, ascending by id. `postings` are those of all candidates.
-    pub fn scores(&self, mut postings: Vec<Posting>) -> Vec<(DocumentId, f64)> {
-        postings.sort_unstable();
+    /// The statistics of a list: those of its first page, or else of these postings, which are those of all candidates
+    /// and ascend.
+    pub fn statistics(&self, vocabulary: &Vocabulary, postings: &[Posting]) -> Statistics {
+        if let Some(first) = self.first_page.as_ref().filter(|_| !mutant("later-page-counts-anew")) {
+            return first.clone();
+        }
         let records = || postings.chunk_by(|one, next| one.id == next.id);
         let (candidates, mut frequencies) = (records().count() as f64, vec![0.0; self.terms()]);
         records().flat_map(by_term).for_each(|term| frequencies[term[0].term] += 1.0);
         // As if as many records again had none of the words, so that a term in all candidates still counts.
         let rarity = |frequency: f64| libm::log(1.0 + (2.0 * candidates - frequency + 0.5) / (frequency + 0.5));
-        let rarities = Vec::from_iter(frequencies.into_iter().map(rarity));
-        let means = Vec::from_iter((0..self.fields.len()).map(|field| mean_length(records(), field)));
+        Statistics {
+            edits: (0..self.terms()).map(|term| vocabulary.edits(term)).collect(),
+            rarities: frequencies.into_iter().map(rarity).collect(),
+            mean_lengths: (0..self.fields.len()).map(|field| mean_length(records(), field)).collect(),
+            last_reordered: None,
+        }
+    }
+
+    /// The score of each record that has enough of the terms, ascending by id. `postings` ascend.
+    pub fn scores(&self, statistics: &Statistics, postings: &[Posting]) -> Vec<(DocumentId, f64)> {
         let of_field = |forms: &[Posting]| {
             let Posting { field, length_class, .. } = forms[0];
             let count: f64 = forms.iter().map(|posting| f64::from(posting.count)).sum();
-            f64::from(self.fields[field].weight) * count / (0.25 + 0.75 * length(length_class) / means[field])
+            let relative = 0.25 + 0.75 * length(length_class) / statistics.mean_lengths[field];
+            f64::from(self.fields[field].weight) * count / relative
         };
-        let of_term = |term: &[Posting]| {
-            let frequency: f64 = term.chunk_by(|one, next| one.field == next.field).map(of_field).sum();
-            rarities[term[0].term] * 2.2 * frequency / (frequency + 1.2)
+        let of_term = |all: &[Posting]| {
+            // Similar words count only in a record that lacks the word itself.
+            let Posting { term, likeness, .. } = all[0];
+            let best = &all[..all.partition_point(|posting| posting.likeness == likeness)];
+            let frequency: f64 = best.chunk_by(|one, next| one.field == next.field).map(of_field).sum();
+            let is_whole = likeness == Likeness::Same || self.query.analyzer.is_first();
+            let weight = f64::from(self.query.terms[term].repeats) * if is_whole { 1.0 } else { SIMILAR_SHARE };
+            statistics.rarities[term] * 2.2 * frequency / (frequency + 1.2) * weight
         };
-        let needed = if self.needs_all_words { self.terms() - usize::from(self.query.ends_with_initial) } else { 0 };
-        let hits =
-            records().filter(|record| by_term(record).take_while(|term| term[0].term < needed).count() == needed);
+        let hits = postings.chunk_by(|one, next| one.id == next.id).filter(|record| self.has_enough(record));
         hits.map(|record| (record[0].id, by_term(record).map(of_term).sum())).collect()
+    }
+
+    /// Whether the postings of one record make it a hit.
+    fn has_enough(&self, record: &[Posting]) -> bool {
+        let terms = &self.query.terms;
+        let has = |term: &usize| record.binary_search_by_key(term, |posting| posting.term).is_ok();
+        if !self.needs_all_words {
+            return record.iter().any(|posting| !terms[posting.term].is_part)
+                || self.query.codes.iter().any(|code| code.iter().all(has));
+        }
+        // A field with a language is not searched for stop words, so a record that matches there cannot lack one.
+        let has_language = || record.iter().any(|posting| self.fields[posting.field].language.is_some());
+        let needed = terms.len() - usize::from(self.query.ends_with_initial);
+        (0..needed).all(|term| has(&term) || terms[term].is_stop_word && has_language())
     }
 }
 
@@ -52,15 +87,16 @@ fn by_term(record: &[Posting]) -> impl Iterator<Item = &[Posting]> {
     record.chunk_by(|one, next| one.term == next.term)
 }
 
-/// The mean length of a field among the records that have a term in it. Summed by class, so that their order does not
-/// change the rounding.
+/// The mean length of a field among the records that have a term in it; 1 if there is none. Summed by class, so that
+/// their order does not change the rounding.
 fn mean_length<'p>(records: impl Iterator<Item = &'p [Posting]>, field: usize) -> f64 {
     let mut counts = [0.0; 1 << u8::BITS];
     for posting in records.filter_map(|record| record.iter().find(|posting| posting.field == field)) {
         counts[usize::from(posting.length_class)] += 1.0;
     }
     let classes = (0..=u8::MAX).zip(counts).filter(|(_, count)| *count > 0.0);
-    classes.map(|(class, count)| count * length(class)).sum::<f64>() / counts.iter().sum::<f64>()
+    let total = classes.map(|(class, count)| count * length(class)).sum::<f64>();
+    total.max(1.0) / counts.iter().sum::<f64>().max(1.0)
 }
 
 /// The least number of words of a class.

@@ -1,8 +1,9 @@
 //! The words of a text: docs/internals/format.md, "Words and trigrams".
 //!
-//! Invariant: this is format. A change needs a new [`crate::catalog::ElementKind`].
+//! Invariant: this is format. A change needs a new [`Analyzer`].
 
-use super::characters::{ASSIGNED, IN_WORDS, MARKS, UNSPACED};
+use super::characters::{ASSIGNED, IGNORED, IN_WORDS, MARKS, UNSPACED};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use unicode_normalization::UnicodeNormalization;
@@ -16,35 +17,196 @@ const CHARACTERS_MAX: usize = 64;
 /// The steps of the meter for the analysis of one byte.
 const BYTE_STEPS: usize = 16;
 
+/// What stands between the parts of `Wi-Fi`, `node.js`, `O'Brien` or `AT&T`.
+const JOINERS: [&str; 8] = ["-", "\u{2010}", "\u{2011}", ".", "_", "'", "\u{2019}", "&"];
+
+/// The number of a model, as in `iPhone 15`, has at most this many digits.
+const MODEL_DIGITS_MAX: usize = 4;
+
+/// A function from texts to words, with the rules by which queries find and rank them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Analyzer {
+    /// That of feature level 8, which a stored catalog has unless it names another.
+    #[default]
+    Words1,
+    /// That of new indexes.
+    Words2,
+}
+
+/// A word as an index entry holds it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Spelling {
+    /// In lower case and without accents. Entries are sorted by it.
+    pub folded: String,
+    /// In lower case with its accents, if that differs. [`Analyzer::Words1`] has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub written: Option<String>,
+}
+
 /// One word of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Word {
-    /// Its normal form.
-    pub text: String,
+pub(super) struct Word {
+    pub(super) spelling: Spelling,
     /// The bytes of the original text that it comes from.
-    pub span: Range<usize>,
+    pub(super) span: Range<usize>,
     /// The last character of a longer run without spaces, which the pair before it has too.
     pub(super) is_tail: bool,
+}
+
+/// Another way to write some neighbouring words: `wifi` for `Wi-Fi`, or `notepad` for `Notepad++`.
+#[derive(Clone, Debug)]
+pub(super) struct Alias {
+    pub(super) spelling: Spelling,
+    /// The positions of those words.
+    pub(super) parts: Range<usize>,
+    /// Signs join the parts, and one has a digit: `AB-1234-X`.
+    pub(super) is_code: bool,
+}
+
+/// An analysed text.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Text {
+    /// In their order.
+    pub(super) words: Vec<Word>,
+    pub(super) aliases: Vec<Alias>,
 }
 
 /// What an index holds of one field of one record.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// How often each word occurs.
-    pub words: BTreeMap<String, u32>,
+    /// How often each word and alias occurs.
+    pub words: BTreeMap<Spelling, u32>,
     /// The number of words, in steps of √2: the logarithm of its square, rounded down.
     pub length_class: u8,
 }
 
-impl Counts {
+impl Analyzer {
+    /// Whether it is the one that a stored catalog does not name.
+    pub fn is_first(&self) -> bool {
+        *self == Analyzer::Words1
+    }
+
     /// Counts the words of all texts of a field.
-    pub fn of<'t>(texts: impl IntoIterator<Item = &'t str>) -> Counts {
-        let (mut words, mut length) = (BTreeMap::new(), 0_u64);
-        for word in texts.into_iter().flat_map(of_text) {
-            *words.entry(word.text).or_default() += 1;
-            length += 1;
+    pub fn counts<'t>(self, texts: impl IntoIterator<Item = &'t str>) -> Counts {
+        let (mut counts, mut length) = (BTreeMap::new(), 0_u64);
+        for Text { words, aliases } in texts.into_iter().map(|text| self.split(text)) {
+            length += words.len() as u64;
+            let aliases = aliases.into_iter().map(|alias| alias.spelling);
+            for spelling in words.into_iter().map(|word| word.spelling).chain(aliases) {
+                *counts.entry(spelling).or_default() += 1;
+            }
         }
-        Counts { words, length_class: length.pow(2).checked_ilog2().unwrap_or(0) as u8 }
+        Counts { words: counts, length_class: length.pow(2).checked_ilog2().unwrap_or(0) as u8 }
+    }
+
+    /// The one word that a text is, perhaps by joining its parts; `None` if it has none, or several.
+    pub fn single_word(self, text: &str) -> Option<Spelling> {
+        let Text { mut words, aliases } = self.split(text);
+        words.retain(|word| !word.is_tail);
+        match &words[..] {
+            [only] => Some(only.spelling.clone()),
+            _ => aliases.into_iter().find(|alias| alias.parts == (0..words.len())).map(|alias| alias.spelling),
+        }
+    }
+
+    pub(super) fn split(self, text: &str) -> Text {
+        let mut splitter = Splitter { analyzer: self, ..Splitter::default() };
+        for (at, original) in text.char_indices() {
+            let span = at..at + original.len_utf8();
+            if original.is_ascii_alphanumeric() {
+                splitter.extend_run(original.to_ascii_lowercase(), Script::Spaced, span);
+            } else if original.is_ascii() || !ASSIGNED.has(original) {
+                splitter.end_run();
+            } else if self.is_first() {
+                splitter.add_decomposed(original, &span);
+            } else {
+                splitter.classify(original, &span);
+            }
+        }
+        splitter.end_run();
+        let mut split = Text { words: splitter.words, aliases: Vec::new() };
+        if !self.is_first() {
+            split.add_signs(text);
+            split.add_joined(text);
+        }
+        split
+    }
+}
+
+impl Spelling {
+    /// The word with its accents.
+    pub fn written(&self) -> &str {
+        self.written.as_deref().unwrap_or(&self.folded)
+    }
+
+    /// That of [`Analyzer::Words2`], for composed characters in lower case.
+    fn of(written: impl Iterator<Item = char>) -> Spelling {
+        let written = String::from_iter(written.take(CHARACTERS_MAX));
+        if written.is_ascii() {
+            return Spelling { folded: written, written: None };
+        }
+        let folded = fold(&written);
+        Spelling { written: (written != folded).then_some(written), folded }
+    }
+}
+
+impl Text {
+    /// Its words, and then its aliases.
+    pub(super) fn spellings(&self) -> impl Iterator<Item = &Spelling> {
+        self.words.iter().map(|word| &word.spelling).chain(self.aliases.iter().map(|alias| &alias.spelling))
+    }
+
+    /// Gives `C++` and `C#` their signs.
+    fn add_signs(&mut self, text: &str) {
+        for at in 0..self.words.len() {
+            let is_last = self.words.get(at + 1).is_none_or(|next| next.span.start >= self.words[at].span.end);
+            let Word { spelling, span, .. } = &mut self.words[at];
+            let sign = match &text.as_bytes()[span.end..] {
+                [b'+', b'+', rest @ ..] if !rest.first().is_some_and(u8::is_ascii_alphabetic) => "++",
+                [b'#', rest @ ..] if !rest.first().is_some_and(u8::is_ascii_alphanumeric) => "#",
+                _ => continue,
+            };
+            // One symbol may stand for several words.
+            if !is_last || !spelling.written().ends_with(|last: char| last.is_ascii_alphabetic()) {
+                continue;
+            }
+            let signed = Spelling::of(spelling.written().chars().chain(sign.chars()));
+            let plain = std::mem::replace(spelling, signed);
+            span.end += sign.len();
+            if plain.folded.len() > 1 {
+                self.aliases.push(Alias { spelling: plain, parts: at..at + 1, is_code: false });
+            }
+        }
+    }
+
+    /// Joins the words between which only a joiner stands, and a word with the short number after it.
+    fn add_joined(&mut self, text: &str) {
+        let gap = |one: &Word, next: &Word| text.get(one.span.end..next.span.start).unwrap_or_default();
+        let is_digit = |character: char| character.is_ascii_digit();
+        let are_joined = |one: &Word, next: &Word| {
+            let (gap, one, next) = (gap(one, next), &one.spelling.folded, &next.spelling.folded);
+            let is_fraction = gap == "." && one.ends_with(is_digit) && next.starts_with(is_digit);
+            JOINERS.contains(&gap) && !is_fraction && !is_unspaced(one) && !is_unspaced(next)
+        };
+        let (mut aliases, mut start) = (Vec::new(), 0);
+        let mut join = |parts: Range<usize>, is_code: bool| {
+            let written = self.words[parts.clone()].iter().flat_map(|word| word.spelling.written().chars());
+            aliases.push(Alias { spelling: Spelling::of(written), parts, is_code });
+        };
+        for chain in self.words.chunk_by(are_joined) {
+            if chain.len() > 1 {
+                join(start..start + chain.len(), chain.iter().any(|word| word.spelling.folded.contains(is_digit)));
+            }
+            start += chain.len();
+        }
+        for (at, pair) in self.words.windows(2).enumerate() {
+            let (name, number) = (&pair[0].spelling.folded, &pair[1].spelling.folded);
+            let is_number = number.len() <= MODEL_DIGITS_MAX && number.chars().all(is_digit);
+            if is_number && gap(&pair[0], &pair[1]) == " " && !name.ends_with(is_digit) && !is_unspaced(name) {
+                join(at..at + 2, false);
+            }
+        }
+        self.aliases.append(&mut aliases);
     }
 }
 
@@ -63,26 +225,31 @@ pub(super) fn charge(texts: &[&str], terms: usize) {
     meter::charge(texts.iter().map(|text| text.len() + 1).sum::<usize>() * (BYTE_STEPS + terms));
 }
 
-/// The words of a text, in order.
-pub fn of_text(text: &str) -> Vec<Word> {
-    let mut splitter = Splitter::default();
-    for (at, original) in text.char_indices() {
-        let span = at..at + original.len_utf8();
-        if original.is_ascii_alphanumeric() {
-            splitter.extend_run(original.to_ascii_lowercase(), Script::Spaced, span);
-        } else if original.is_ascii() || !ASSIGNED.has(original) {
-            splitter.end_run();
-        } else {
-            decompose_compatible(original, |part| part.to_lowercase().for_each(|it| splitter.add(it, span.clone())));
-        }
-    }
-    splitter.end_run();
-    splitter.words
-}
-
 /// Whether a word is of a script that is indexed by pairs of characters.
 pub(super) fn is_unspaced(word: &str) -> bool {
-    word.chars().next().is_some_and(|first| UNSPACED.has(first))
+    word.chars().next().is_some_and(|first| !first.is_ascii() && UNSPACED.has(first))
+}
+
+/// A word in lower case without its accents, as [`Analyzer::Words2`] folds it.
+pub(super) fn fold(written: &str) -> String {
+    let mut plain = String::with_capacity(written.len());
+    for character in written.nfd() {
+        match character {
+            '\u{300}'..='\u{36F}' | '\u{653}'..='\u{655}' => {}
+            'ß' => plain.push_str("ss"),
+            'œ' => plain.push_str("oe"),
+            'æ' => plain.push_str("ae"),
+            'þ' => plain.push_str("th"),
+            'ı' => plain.push('i'),
+            'ø' => plain.push('o'),
+            'ł' => plain.push('l'),
+            'đ' | 'ð' => plain.push('d'),
+            'ħ' => plain.push('h'),
+            '\u{649}' => plain.push('\u{64A}'),
+            _ => plain.push(character),
+        }
+    }
+    plain.nfc().take(CHARACTERS_MAX).collect()
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -94,6 +261,7 @@ enum Script {
 
 #[derive(Default)]
 struct Splitter {
+    analyzer: Analyzer,
     words: Vec<Word>,
     /// The decomposed characters of the current run, with their origins.
     run: Vec<(char, Range<usize>)>,
@@ -101,18 +269,67 @@ struct Splitter {
 }
 
 impl Splitter {
+    /// Adds a character as [`Analyzer::Words2`] does: the letters that a symbol stands for join no word.
+    fn classify(&mut self, original: char, span: &Range<usize>) {
+        match original {
+            // U+FE0F makes a picture of the character before it.
+            '™' | '℠' | '\u{FE0F}' => self.end_run(),
+            '\u{200B}' if self.script == Script::Spaced => self.end_run(),
+            _ if IN_WORDS.has(original) || UNSPACED.has(original) || IGNORED.has(original) => {
+                self.add_decomposed(original, span);
+            }
+            _ => {
+                self.end_run();
+                self.add_decomposed(original, span);
+                self.end_run();
+            }
+        }
+    }
+
+    fn add_decomposed(&mut self, original: char, span: &Range<usize>) {
+        decompose_compatible(original, |part| {
+            for lower in part.to_lowercase() {
+                match self.analyzer {
+                    Analyzer::Words1 => self.add_folded(lower, span.clone()),
+                    Analyzer::Words2 => self.add_written(lower, span.clone()),
+                }
+            }
+        });
+    }
+
+    fn add_folded(&mut self, character: char, span: Range<usize>) {
+        match character {
+            '\u{300}'..='\u{36F}' => self.skip(&span),
+            'ß' => (0..2).for_each(|_| self.extend_run('s', Script::Spaced, span.clone())),
+            'ı' => self.extend_run('i', Script::Spaced, span),
+            _ => self.add(character, span),
+        }
+    }
+
+    fn add_written(&mut self, character: char, span: Range<usize>) {
+        match character {
+            // The lower case of `İ` is `i` with one more dot.
+            '\u{307}' if self.run.last().is_some_and(|(last, _)| *last == 'i') => self.skip(&span),
+            '\u{300}'..='\u{36F}' if self.script == Script::Unspaced => self.skip(&span),
+            _ if IGNORED.has(character) || self.run.is_empty() && MARKS.has(character) => self.skip(&span),
+            _ => self.add(character, span),
+        }
+    }
+
     /// Adds a decomposed character in lower case.
     fn add(&mut self, character: char, span: Range<usize>) {
         match character {
-            '\u{300}'..='\u{36F}' => self.run.last_mut().into_iter().for_each(|(_, last)| last.end = span.end),
-            'ß' => (0..2).for_each(|_| self.extend_run('s', Script::Spaced, span.clone())),
             'ς' => self.extend_run('σ', Script::Spaced, span),
-            'ı' => self.extend_run('i', Script::Spaced, span),
             _ if !IN_WORDS.has(character) => self.end_run(),
             _ if MARKS.has(character) && !self.run.is_empty() => self.run.push((character, span)),
             _ if UNSPACED.has(character) => self.extend_run(character, Script::Unspaced, span),
             _ => self.extend_run(character, Script::Spaced, span),
         }
+    }
+
+    /// Leaves a character out of its word, but not out of the word's span.
+    fn skip(&mut self, span: &Range<usize>) {
+        self.run.last_mut().into_iter().for_each(|(_, last)| last.end = span.end);
     }
 
     fn extend_run(&mut self, character: char, script: Script, span: Range<usize>) {
@@ -129,10 +346,15 @@ impl Splitter {
         if self.script == Script::Unspaced {
             let composed = Vec::from_iter(characters.nfc());
             self.add_pairs(&composed);
-        } else if characters.clone().all(|character| character.is_ascii()) {
-            self.words.push(Word { text: characters.take(CHARACTERS_MAX).collect(), span, is_tail: false });
         } else {
-            self.words.push(Word { text: characters.nfc().take(CHARACTERS_MAX).collect(), span, is_tail: false });
+            let spelling = if characters.clone().all(|character| character.is_ascii()) {
+                Spelling::of(characters)
+            } else if self.analyzer.is_first() {
+                Spelling { folded: characters.nfc().take(CHARACTERS_MAX).collect(), written: None }
+            } else {
+                Spelling::of(characters.nfc())
+            };
+            self.words.push(Word { spelling, span, is_tail: false });
         }
         self.run.clear();
     }
@@ -146,63 +368,107 @@ impl Splitter {
         let origin = |at: usize| &self.run[at.min(self.run.len() - 1)].1;
         for at in 0..composed.len() {
             let last = (at + 1).min(composed.len() - 1);
-            let (text, span) = (String::from_iter(&composed[at..=last]), origin(at).start..origin(last).end);
-            self.words.push(Word { text, span, is_tail: at > 0 && at == last });
+            let spelling = Spelling { folded: String::from_iter(&composed[at..=last]), written: None };
+            self.words.push(Word { spelling, span: origin(at).start..origin(last).end, is_tail: at > 0 && at == last });
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Analyzer::{Words1, Words2};
     use super::*;
     use proptest::prelude::*;
 
-    fn split(text: &str) -> String {
-        Vec::from_iter(of_text(text).into_iter().map(|word| word.text)).join(" ")
+    /// The words and then the aliases, each with its written form if it has one.
+    fn split(analyzer: Analyzer, text: &str) -> String {
+        let shown = |word: &Spelling| match &word.written {
+            Some(written) => format!("{}/{written}", word.folded),
+            None => word.folded.clone(),
+        };
+        Vec::from_iter(analyzer.split(text).spellings().map(shown)).join(" ")
     }
 
     #[test]
     fn words_are_normalised_runs() {
-        assert_eq!(split("The CAFÉ's cafe\u{301}, x-2_ﬁn"), "the cafe s cafe x 2 fin");
-        assert_eq!(split("Straße ẞ ΟΔΌΣ οδός İıI Ｗｉｄｅ"), "strasse ss οδοσ οδοσ iii wide");
-        assert_eq!(split("हिन्दी 🙂 a\u{378}b"), "हिन्दी a b");
-        assert_eq!(split(&"é".repeat(70)), "e".repeat(64));
+        assert_eq!(split(Words1, "The CAFÉ's cafe\u{301}, x-2_ﬁn"), "the cafe s cafe x 2 fin");
+        assert_eq!(split(Words1, "Straße ẞ ΟΔΌΣ οδός İıI Ｗｉｄｅ"), "strasse ss οδοσ οδοσ iii wide");
+        assert_eq!(split(Words1, "हिन्दी 🙂 a\u{378}b"), "हिन्दी a b");
+        assert_eq!(split(Words1, &"é".repeat(70)), "e".repeat(64));
+    }
+
+    #[test]
+    fn a_word_keeps_its_accents_beside_its_folded_form() {
+        assert_eq!(split(Words2, "CAFÉ cafe\u{301} Straße İki"), "cafe/café cafe/café strasse/straße iki");
+        assert_eq!(split(Words2, "cœur Łódź København"), "coeur/cœur lodz/łódź kobenhavn/københavn");
+        assert_eq!(split(Words2, &"æ".repeat(70)), format!("{}/{}", "ae".repeat(32), "æ".repeat(64)));
+    }
+
+    #[test]
+    fn signs_and_marks_hide_no_word() {
+        assert_eq!(
+            split(Words2, "Windows™ 11 ⚠️Warning ❤️ Ver\u{AD}sion a\u{200B}b"),
+            "windows 11 warning version a b"
+        );
+        assert_eq!(split(Words2, "مُحَمَّد العـــربية שָׁלוֹם, 5㎏ \u{301}"), "محمد العربية שלום 5 kg");
+    }
+
+    #[test]
+    fn joined_words_have_an_alias() {
+        assert_eq!(split(Words2, "Wi-Fi, node.js. AB-1234-X"), "wi fi node js ab 1234 x wifi nodejs ab1234x");
+        assert_eq!(split(Words2, "iPhone 15, 3.14 27"), "iphone 15 3 14 27 iphone15");
+        assert_eq!(split(Words2, "C++17 C#, C Notepad++ bug#1 a++b"), "c++ 17 c# c notepad++ bug 1 a b notepad");
     }
 
     #[test]
     fn scripts_without_spaces_give_pairs() {
-        assert_eq!(split("东京都tower 東"), "东京 京都 都 tower 東");
-        assert_eq!(split("ｶﾞｰﾄﾞ 한국어"), "ガー ード ド 한국 국어 어");
-        let text = "a 한국어";
-        assert_eq!(Vec::from_iter(of_text(text).into_iter().map(|word| &text[word.span])), ["a", "한국", "국어", "어"]);
+        for analyzer in [Words1, Words2] {
+            assert_eq!(split(analyzer, "东京都tower 東"), "东京 京都 都 tower 東");
+            assert_eq!(split(analyzer, "ｶﾞｰﾄﾞ 한국어"), "ガー ード ド 한국 국어 어");
+            let text = "a 한국어";
+            let spans = analyzer.split(text).words.into_iter().map(|word| &text[word.span]);
+            assert_eq!(Vec::from_iter(spans), ["a", "한국", "국어", "어"]);
+        }
     }
 
     #[test]
     fn a_length_class_is_a_step_of_the_root_of_two() {
-        let class = |words: usize| Counts::of([&*"a ".repeat(words)]).length_class;
+        let class = |words: usize| Words2.counts([&*"a-".repeat(words)]).length_class;
         assert_eq!([0, 1, 2, 3, 4, 5, 6, 8, 100].map(class), [0, 0, 2, 3, 4, 4, 5, 6, 13]);
+    }
+
+    fn hash(texts: impl Iterator<Item = String>) -> u64 {
+        let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
+        texts.fold(0xCBF2_9CE4_8422_2325, |hash, text| text.bytes().fold(hash, add))
     }
 
     /// If this fails after an upgrade of Rust or of a crate, stored entries no longer match their records.
     #[test]
     fn the_words_and_trigrams_of_all_characters_are_on_record() {
-        let mut hash = 0xCBF2_9CE4_8422_2325_u64;
-        for page in Vec::from_iter('\0'..=char::MAX).chunks(256) {
-            let text = String::from_iter(page);
-            let folded = Vec::from_iter(page.iter().map(|each| crate::search::trigram::stored(*each)));
-            for byte in split(&text).bytes().chain(String::from_iter(folded).bytes()) {
-                hash = (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
-            }
-        }
-        assert_eq!(hash, 0xD7E1_17AE_31A7_8C81);
+        let of_page = |page: &[char]| {
+            let folded = String::from_iter(page.iter().map(|each| crate::search::trigram::stored(*each)));
+            split(Words1, &String::from_iter(page)) + &folded
+        };
+        assert_eq!(hash(Vec::from_iter('\0'..=char::MAX).chunks(256).map(of_page)), 0xD7E1_17AE_31A7_8C81);
+    }
+
+    /// The same for the second analyzer. The other planes have only ideographs and private characters.
+    #[test]
+    fn the_spellings_of_all_characters_are_on_record() {
+        let all =
+            Vec::from_iter(('\0'..='\u{1FFFF}').chain('\u{2F800}'..='\u{2FA1F}').chain('\u{E0000}'..='\u{E0FFF}'));
+        let of_word = |characters: &[char]| split(Words2, &format!("x{}", String::from_iter(characters)));
+        assert_eq!(hash(all.chunks(16).map(of_word)), 0xCD6B_9106_4903_D52D);
     }
 
     proptest! {
         #[test]
-        fn spans_ascend_and_lie_on_characters(text in "[a ßé\u{301}½㎏한하ガｶﾞกั่东]{0,12}") {
-            let words = of_text(&text);
-            prop_assert!(words.iter().all(|word| text.get(word.span.clone()).is_some_and(|it| !it.is_empty())));
-            prop_assert!(words.is_sorted_by_key(|word| word.span.start) && words.is_sorted_by_key(|word| word.span.end));
+        fn spans_ascend_and_lie_on_characters(text in "[-a 1#+ßé\u{301}\u{AD}™℀½㎏한하ガｶﾞกั่东]{0,12}") {
+            for Text { words, .. } in [Words1.split(&text), Words2.split(&text)] {
+                prop_assert!(words.iter().all(|word| text.get(word.span.clone()).is_some_and(|it| !it.is_empty())));
+                prop_assert!(words.iter().all(|word| !word.spelling.folded.is_empty()));
+                prop_assert!(words.is_sorted_by_key(|word| word.span.start) && words.is_sorted_by_key(|word| word.span.end));
+            }
         }
     }
 }

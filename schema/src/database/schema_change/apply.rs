@@ -190,10 +190,11 @@ async fn try_apply(
         };
     let previous = stored.clone().unwrap_or_default();
     let first = first_stage((&transaction, database), (stored, &previous), goal, options, unconfirmed.as_deref())?;
-    let Some((stage, mut differences)) = first else {
+    let Some((mut stage, mut differences)) = first else {
         let changes = unconfirmed.take().unwrap_or_default();
         return Ok(Attempt::Done(Applied { version: previous.version, changes, backfilled: 0 }));
     };
+    compatibility::choose_analyzer(node, &previous, &mut stage.target).await?;
     let last = stage.check_later((node, database), &mut transaction).await?;
     if options.only_newer {
         refuse_outdated(&mut transaction, database, &previous, &stage.target).await?;

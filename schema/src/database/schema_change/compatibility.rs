@@ -8,7 +8,7 @@ use super::{Error, transition};
 use crate::api;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::suggest::upgrade_advice;
-use vivarium_consensus::Node;
+use vivarium_consensus::{FeatureLevel, Node};
 
 /// The catalog to serve during a backfill so that outdated members maintain it too; `None` if all members are up to date.
 ///
@@ -25,6 +25,17 @@ pub(super) async fn legacy_transitional(
     }
     let advice = |reason| format!("Nothing was applied. {reason} {}", upgrade_advice(&outdated));
     plan(previous, target).map(Some).map_err(|reason| Error::Refused(advice(reason)))
+}
+
+/// Gives a collection's first `@search` the first analyzer while a member of any older level lacks the second.
+///
+/// # Errors
+/// Node errors.
+pub(super) async fn choose_analyzer(node: &Node, previous: &Catalog, target: &mut Catalog) -> Result<(), Error> {
+    if target.may_choose_analyzer(previous) && !node.members_below(FeatureLevel::EXACT_RESULTS).await?.is_empty() {
+        target.choose_first_analyzer(previous);
+    }
+    Ok(())
 }
 
 /// Guards a rollback that rebuilds the previous catalog's indexes, which outdated members would not maintain. The change stays

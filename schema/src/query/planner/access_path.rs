@@ -3,6 +3,7 @@
 use crate::catalog::ElementEncoder;
 use crate::filter::{Filter, Route};
 use crate::query::select::Outputs;
+use crate::search::WordRange;
 use crate::view::IndexRef;
 use std::sync::Arc;
 use vivarium_storage::key::Direction;
@@ -104,6 +105,8 @@ pub(crate) enum ElementBound {
     Prefix(String),
     /// In one of these inclusive intervals, which are disjoint.
     Intervals(Vec<[Value; 2]>),
+    /// In one of these ranges of words, which are disjoint.
+    Words(Vec<WordRange>),
 }
 
 impl AccessPath {
@@ -223,7 +226,10 @@ impl Element {
             ElementBound::Values(values) => values.len() == 1,
             ElementBound::Parent => true,
             ElementBound::Selected(access_path) => access_path.is_point(),
-            ElementBound::Range { .. } | ElementBound::Prefix(_) | ElementBound::Intervals(_) => false,
+            ElementBound::Range { .. }
+            | ElementBound::Prefix(_)
+            | ElementBound::Intervals(_)
+            | ElementBound::Words(_) => false,
         }
     }
 

@@ -146,7 +146,7 @@ pub(super) fn selectivity(bound: &ElementBound, first: bool) -> f64 {
         ElementBound::Range { lower, upper } => {
             RANGE_SELECTIVITY.powi(i32::from(lower.is_some()) + i32::from(upper.is_some()))
         }
-        ElementBound::Prefix(_) => PREFIX_SELECTIVITY,
+        ElementBound::Prefix(_) | ElementBound::Words(_) => PREFIX_SELECTIVITY,
         ElementBound::Intervals(_) => equal,
     };
     selectivity.min(1.0)

@@ -83,7 +83,7 @@ pub(crate) fn obstacle(
 /// Names the `per` of a field's `@search`, or the first of the collection.
 pub(crate) fn missing_per(catalog: &Catalog, collection: &Collection, field: Option<FieldId>) -> Option<String> {
     collection.indexes.iter().find_map(|index| match &index.elements[..] {
-        [per, words] if words.kind == ElementKind::Words && field.is_none_or(|field| words.path == [field]) => {
+        [per, words] if words.kind.is_words() && field.is_none_or(|field| words.path == [field]) => {
             let [per, words] = [per, words].map(|element| collection.element_name(catalog, element));
             Some(format!(
                 "The index of the words of {words} needs an equality on {per}, in its list's filter or in a rule."

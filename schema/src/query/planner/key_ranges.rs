@@ -3,6 +3,7 @@
 //! They are ascending and disjoint, and together hold exactly the matching entries.
 
 use super::access_path::{Element, ElementBound};
+use super::text::bound_of;
 use vivarium_storage::{DocumentId, KeyRange, Value, ValueRef, key};
 
 /// The ranges that an index's elements allow, ascending.
@@ -37,6 +38,16 @@ pub(crate) fn key_ranges(prefix: Vec<u8>, elements: &[Element], parent: Option<D
                     let (lower, upper) = (Some((first.clone(), true)), Some((last.clone(), true)));
                     let one = Element { encoder: element.encoder.clone(), bound: ElementBound::Range { lower, upper } };
                     ranges.extend(prefixes.iter().map(|prefix| bounded(prefix, &one)));
+                }
+                ranges.sort_by(|one, other| one.start.cmp(&other.start));
+                return ranges;
+            }
+            ElementBound::Words(words) => {
+                let mut ranges = Vec::new();
+                for word in words {
+                    let one =
+                        [Element { encoder: element.encoder.clone(), bound: bound_of(std::slice::from_ref(word)) }];
+                    ranges.extend(prefixes.iter().flat_map(|prefix| key_ranges(prefix.clone(), &one, None)));
                 }
                 ranges.sort_by(|one, other| one.start.cmp(&other.start));
                 return ranges;

@@ -21,11 +21,11 @@ pub(super) mod text;
 use super::order::{Order, OrderKey};
 use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Collection};
 use crate::filter::{Hop, Read, Way};
-use crate::search::Search;
 use crate::search::distance::Origin;
 use crate::search::fusion::RANKS_MAX;
+use crate::search::{Search, TypoScope};
 use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
 use aggregate::AggregatePlan;
@@ -80,6 +80,8 @@ pub(crate) struct SearchPlan {
     pub(crate) is_indexed: bool,
     /// The select for the member `near`.
     pub(crate) nearest: Option<Arc<SelectPlan>>,
+    /// The access path and `is_indexed` of the records that decide typos, if they are more than the list's own.
+    pub(crate) typo_scope: Option<Arc<(AccessPath, bool)>>,
 }
 
 impl Planner<'_> {
@@ -104,7 +106,8 @@ impl Planner<'_> {
                 let (first, predicate) = (Select::new(collection, Window::first(RANKS_MAX)), predicate.clone());
                 Arc::new(self.plan(Select { via, predicate, order, outputs, ..first }))
             });
-            let search = Some(SearchPlan { search, is_indexed, nearest });
+            let typo_scope = self.typo_scope(collection, via, &search);
+            let search = Some(SearchPlan { search, is_indexed, nearest, typo_scope });
             return SelectPlan { access_path, circles: None, via, order, window, outputs, aggregates, search };
         }
         // One extra record shows whether there is a next page.
@@ -120,6 +123,19 @@ impl Planner<'_> {
         let aggregates =
             aggregates.into_iter().map(|aggregate| AggregatePlan::new(self, collection, &all, aggregate)).collect();
         SelectPlan { access_path, circles, via, order, window, outputs, aggregates, search: None }
+    }
+
+    /// `None` also if it would scan the collection, for lack of an equality on a `per`.
+    fn typo_scope(
+        &self,
+        collection: &Collection,
+        via: Option<RelationPath>,
+        search: &Search,
+    ) -> Option<Arc<(AccessPath, bool)>> {
+        let TypoScope::Wider(filter) = &search.typo_scope else { return None };
+        let (access_path, is_indexed) =
+            AccessPath::of_search(self, collection, &Requirements::unordered(filter.as_ref(), via), search);
+        (is_indexed || via.is_some()).then(|| Arc::new((access_path, is_indexed)))
     }
 
     /// As [`Planner::plan`], for a select without aggregates whose windows are read one after the other to the end.

@@ -9,7 +9,7 @@ use super::filter_to_index_range::IndexablePredicate;
 use crate::catalog::{ElementKind, Index};
 use crate::filter::{Operator, Test, TextOperator};
 use crate::query::RelationPath;
-use crate::search::{Forms, Search, TextMatch, trigram};
+use crate::search::{Search, TextMatch, WordRange, trigram};
 use std::cmp::Reverse;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
@@ -25,17 +25,27 @@ const CANDIDATES_MAX: usize = 64;
 pub(super) fn of_words(test: &TextMatch, path: &[FieldId], conjunct: usize) -> Vec<IndexablePredicate> {
     let mut longest = Vec::from_iter(&test.forms);
     longest.sort_by_key(|forms| Reverse(forms.word().len()));
-    let mut bounds = Vec::from_iter(longest.into_iter().take(PROBED_WORDS_MAX).map(bound_of));
+    let mut bounds = Vec::from_iter(longest.into_iter().take(PROBED_WORDS_MAX).map(|it| bound_of(&it.ranges())));
     // Without a word nothing matches.
     bounds.extend(bounds.is_empty().then_some(ElementBound::Values(Vec::new())));
-    bounds.into_iter().map(|bound| part(ElementKind::Words, bound, path, conjunct)).collect()
+    bounds.into_iter().map(|bound| part(ElementKind::of_words(test.analyzer()), bound, path, conjunct)).collect()
 }
 
-/// The words of an index among which the forms of a term are.
-pub(crate) fn bound_of(forms: &Forms) -> ElementBound {
-    match forms.start() {
-        Some(start) => ElementBound::Prefix(start.to_owned()),
-        None => ElementBound::Values(vec![Value::String(forms.word().to_owned())]),
+/// The bound for disjoint ranges of words.
+pub(crate) fn bound_of(ranges: &[WordRange]) -> ElementBound {
+    match ranges {
+        [WordRange { word, is_prefix: true }] => ElementBound::Prefix(word.clone()),
+        [WordRange { word, is_prefix: false }] => ElementBound::Values(vec![Value::String(word.clone())]),
+        _ => ElementBound::Words(ranges.to_vec()),
+    }
+}
+
+/// The values of an entry between its part of a text and its id. With any, a part's entries are not in the order of ids.
+fn values_after(kind: ElementKind) -> usize {
+    match kind {
+        ElementKind::Words => 2,
+        ElementKind::Words2 => 3,
+        ElementKind::Value | ElementKind::Trigrams | ElementKind::Point => 0,
     }
 }
 
@@ -71,8 +81,7 @@ impl PathEnumerator<'_> {
             elements.push(Element { encoder: encoder.clone(), bound: part.bound.clone() });
             used.extend((!used.contains(&part.conjunct)).then_some(part.conjunct));
             covered.extend(mutant("text-index-is-not-rechecked").then_some(part.conjunct));
-            // A word is followed by its count and a length class, so its entries are not in the order of ids.
-            let rest = if last.kind == ElementKind::Words { vec![Direction::Ascending; 2] } else { Vec::new() };
+            let rest = vec![Direction::Ascending; values_after(last.kind)];
             let keys = Vec::new();
             let access = Access::Index { index: index.id, unique: false, elements, rest, keys, reverse: false };
             let candidate = Candidate::new(access, covered, leading.rows * selectivity(&part.bound, true));
@@ -90,12 +99,12 @@ impl PathEnumerator<'_> {
         let (mut parts, mut covered) = (Vec::new(), Vec::from_iter(0..self.conjuncts.len()));
         for field in &search.fields {
             let is_over_field = |index: &&Index| {
-                index.elements.last().is_some_and(|last| last.kind == ElementKind::Words && last.path == [field.id])
+                index.elements.last().is_some_and(|last| last.kind.is_words() && last.path == [field.id])
             };
             let index = self.collection.indexes.iter().filter(|index| index.ready).find(is_over_field)?;
             let KnownPrefix { elements, covered: proven, rows, startup_cost, .. } = self.leading(index)?;
             covered.retain(|conjunct| proven.contains(conjunct));
-            let (rest, keys) = (vec![Direction::Ascending; 3], Vec::new());
+            let (rest, keys) = (vec![Direction::Ascending; 1 + values_after(index.kind())], Vec::new());
             let access = Access::Index { index: index.id, unique: false, elements, rest, keys, reverse: false };
             let rows = rows * FIRST_EQUALITY_SELECTIVITY * search.terms() as f64;
             let part = Candidate { startup_cost, ..Candidate::new(access, Vec::new(), rows) };

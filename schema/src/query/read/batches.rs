@@ -90,7 +90,8 @@ impl Batches {
                     self.state = State::Ended;
                 } else {
                     let position = reader.sort_keys(&plan.order, &records[size - 1..]).await?.concat();
-                    plan.window.after = Some(Cursor { version: Version(0), signature: None, position });
+                    plan.window.after =
+                        Some(Cursor { version: Version(0), signature: None, position, carried: Vec::new() });
                 }
                 records
             }

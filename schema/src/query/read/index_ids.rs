@@ -277,7 +277,10 @@ impl Reader<'_> {
     ) -> Result<Vec<DocumentId>, TransactionError> {
         let has_null = |element: &Element| match &element.bound {
             ElementBound::Values(values) => values.iter().any(Value::is_null),
-            ElementBound::Range { .. } | ElementBound::Prefix(_) | ElementBound::Intervals(_) => true,
+            ElementBound::Range { .. }
+            | ElementBound::Prefix(_)
+            | ElementBound::Intervals(_)
+            | ElementBound::Words(_) => true,
             ElementBound::Parent | ElementBound::Selected(_) => false,
         };
         // During a mutation records may share a unique key, and all but one have entries after it.

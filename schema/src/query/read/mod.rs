@@ -26,6 +26,7 @@ pub(crate) mod selection;
 pub(crate) mod sort;
 mod streams;
 mod top_k;
+mod typos;
 
 use super::planner::SelectPlan;
 use crate::TransactionError;
@@ -71,7 +72,7 @@ impl<'a> Reader<'a> {
         let pages = self.root_page(plan, plan.outputs).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
         let aggregates = self.aggregates(&plan.aggregates, None, None).await?;
-        Ok(Selection { pages, ranks: Vec::new(), depths: Vec::new(), aggregates })
+        Ok(Selection { pages, ranks: Vec::new(), corrections: Vec::new(), depths: Vec::new(), aggregates })
     }
 
     /// Reads a select with `via` for all `parents` at once. The selection has a page for each of them; they may repeat.
@@ -92,6 +93,7 @@ impl<'a> Reader<'a> {
         Ok(Selection {
             pages,
             ranks: Vec::new(),
+            corrections: Vec::new(),
             depths,
             aggregates: self.aggregates(&plan.aggregates, Some(parents), None).await?,
         })

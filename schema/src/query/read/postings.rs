@@ -3,10 +3,10 @@
 //! Invariant: every range is read through the view, also an empty one, so a later write into it is noticed.
 
 use super::{BATCH, Reader};
-use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
+use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::key_ranges::key_ranges;
 use crate::query::planner::text::bound_of;
-use crate::search::{Posting, Vocabulary};
+use crate::search::{Posting, Spelling, Vocabulary};
 use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::Error;
 use vivarium_storage::engine::Scan;
@@ -42,10 +42,9 @@ impl Reader<'_> {
             let declared = self.view.collection(union.collection).index(*index).and_then(|it| it.elements.last());
             let declared = declared.expect("a plan is used with its own catalog");
             let (encoder, searched) = (declared.encoder()?, (union.collection, declared.path[0]));
-            let forms = vocabulary.forms.get(field).into_iter().flatten().map(bound_of).enumerate();
-            let variants =
-                |words: &Vec<String>| ElementBound::Values(words.iter().cloned().map(Value::String).collect());
-            let bounds = forms.chain(vocabulary.corrections.iter().map(variants).enumerate());
+            // Each alone is a prefix of keys, which a posting list can serve.
+            let of_term = |term| vocabulary.ranges(field, term).into_iter().map(move |it| (term, bound_of(&[it])));
+            let bounds = (0..vocabulary.terms()).flat_map(of_term);
             let words =
                 Vec::from_iter(bounds.map(|(term, bound)| (term, [Element { encoder: encoder.clone(), bound }])));
             let leading = self.resolve_subqueries(elements).await?;
@@ -100,14 +99,15 @@ impl Reader<'_> {
                 continue;
             };
             self.memory.check((postings.len() + list.count()) * size_of::<Posting>())?;
-            let (field, mut last, mut is_form) = (index.field, String::new(), false);
+            let (field, mut last, mut likeness) = (index.field, Spelling::default(), None);
             let mut of_heads = Vec::with_capacity(list.heads().len());
             for head in list.heads() {
                 let (word, count, length_class) = decode(&[&range.start[index.prefix_bytes..], &head[..]].concat())?;
                 if word != last {
-                    (is_form, last) = (index.vocabulary.has(field, term, &word), word);
+                    (likeness, last) = (index.vocabulary.likeness(field, term, &word), word);
                 }
-                of_heads.push(is_form.then_some(Posting { id: DocumentId::MIN, term, field, count, length_class }));
+                let posting = |likeness| Posting { id: DocumentId::MIN, term, likeness, field, count, length_class };
+                of_heads.push(likeness.map(posting));
             }
             list.for_each(|id, head| postings.extend(of_heads[head].map(|posting| Posting { id, ..posting })));
             self.view.charge(list.count()).await?;
@@ -132,14 +132,14 @@ impl Reader<'_> {
             self.record_step(index.access_path, found.iter().map(Vec::len).sum(), began);
             for ((term, range), entries) in std::mem::take(&mut ranges).into_iter().zip(found) {
                 // Entries are sorted by word, so each word is stemmed once.
-                let (field, mut last, mut is_form) = (index.field, String::new(), false);
+                let (field, mut last, mut likeness) = (index.field, Spelling::default(), None);
                 for entry in &entries {
                     let (word, count, length_class) = decode(&entry.key()[index.prefix_bytes..])?;
                     if word != last {
-                        (is_form, last) = (index.vocabulary.has(field, term, &word), word);
+                        (likeness, last) = (index.vocabulary.likeness(field, term, &word), word);
                     }
-                    if is_form {
-                        postings.push(Posting { id: entry.id()?, term, field, count, length_class });
+                    if let Some(likeness) = likeness {
+                        postings.push(Posting { id: entry.id()?, term, likeness, field, count, length_class });
                     }
                 }
                 let last = entries.last().filter(|_| entries.len() == limit);
@@ -151,13 +151,19 @@ impl Reader<'_> {
     }
 }
 
-/// The word, the count and the length class of an entry.
-fn decode(mut bytes: &[u8]) -> Result<(String, u32, u8), ApiError> {
+/// The word, the count and the length class of an entry of either analyzer.
+fn decode(mut bytes: &[u8]) -> Result<(Spelling, u32, u8), ApiError> {
     let mut next = || key::decode(&mut bytes, Direction::Ascending).ok();
-    if let (Some(Value::String(word)), Some(Value::Int(count)), Some(Value::Int(class))) = (next(), next(), next())
+    let folded = next();
+    let (written, count) = match next() {
+        Some(Value::String(written)) => (Some(written), next()),
+        Some(Value::Null) => (None, next()),
+        count => (None, count),
+    };
+    if let (Some(Value::String(folded)), Some(Value::Int(count)), Some(Value::Int(class))) = (folded, count, next())
         && let (Ok(count), Ok(class)) = (count.try_into(), class.try_into())
     {
-        return Ok((word, count, class));
+        return Ok((Spelling { folded, written }, count, class));
     }
     Err(ApiError::new(Code::InternalServerError, "an entry of an index of words is damaged"))
 }

@@ -1,23 +1,28 @@
 //! The pages and aggregates of a search.
 //!
 //! Invariant: scores and corrections follow from the candidates alone: the records that the caller may read, that match
-//! the predicate, and that have any of the words. They are the same with and without an index.
+//! the predicate, and that have any of the words. Typos may be decided by more records that the caller may read. Both are
+//! the same with and without an index.
 
 use super::followed::depth_of;
 use super::page::Pages;
 use super::selection::{Page, Selection};
+use super::sort::SortKeys;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::query::planner::{SearchPlan, SelectPlan};
 use crate::search::fusion::fuse;
-use crate::search::{Posting, Search, Vocabulary};
+use crate::search::{Correction, Posting, Search, Vocabulary};
 use crate::view::Record;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::mutant;
+
+/// The best records that are held at once to look at the order of their words. Their texts may be long.
+const REORDERED_BATCH: usize = 20;
 
 /// How a record matches a search.
 #[derive(Clone, Debug)]
@@ -28,7 +33,7 @@ pub(crate) struct Rank {
 }
 
 /// Where the words of one list are found.
-enum Source {
+pub(super) enum Source {
     /// In the indexes, under the list's parent if it has one.
     Indexes(Option<DocumentId>),
     /// In these records, which ascend.
@@ -39,10 +44,21 @@ enum Source {
 
 /// The candidates of one list.
 #[derive(Default)]
-struct Candidates {
-    postings: Vec<Posting>,
+pub(super) struct Candidates {
+    pub(super) postings: Vec<Posting>,
     /// Those that lack a phrase or have an exclusion. They count for the scores of the others.
     rejected: BTreeSet<DocumentId>,
+}
+
+/// What a search finds in one list.
+struct Found {
+    /// The records with their scores, ascending by id.
+    hits: Vec<(DocumentId, f64)>,
+    /// The words that they were found by.
+    vocabulary: Arc<Vocabulary>,
+    corrections: Vec<Correction>,
+    /// What its cursors have after their sort key.
+    carried: Vec<u8>,
 }
 
 impl Reader<'_> {
@@ -56,31 +72,38 @@ impl Reader<'_> {
         let began = self.start_step();
         let distinct = parents.map(|parents| Vec::from_iter(BTreeSet::from_iter(parents.iter().copied())));
         let (mut pages, mut ranks, mut all_hits) = (Pages::default(), Vec::new(), Vec::new());
-        let mut depths = Vec::new();
+        let (mut depths, mut corrections) = (Vec::new(), Vec::new());
         let uncorrected = Arc::new(plan.search.vocabulary());
         let mut nearest = match list.nearest() {
             Some(nearest) => Box::pin(self.nearest_ids(nearest, distinct.as_deref())).await?.into_iter(),
             None => Vec::new().into_iter(),
         };
-        for source in self.sources(&list.access_path, plan, distinct.as_deref()).await? {
-            let (mut hits, vocabulary) = if mutant("expired-record-is-a-candidate") {
-                let view = self.view.reborrow().including_expired();
-                let mut reader = Reader { view, analysis: None, deadline: self.deadline, memory: self.memory.clone() };
-                Box::pin(reader.hits(&list.access_path, &plan.search, &source, &uncorrected)).await?
-            } else {
-                self.hits(&list.access_path, &plan.search, &source, &uncorrected).await?
-            };
+        let sources = self.sources((&list.access_path, plan.is_indexed), &plan.search, distinct.as_deref()).await?;
+        for (at, source) in sources.into_iter().enumerate() {
+            let place = (&source, distinct.as_ref().map(|parents| parents[at]));
+            let Found { mut hits, vocabulary, corrections: corrected, carried } =
+                if mutant("expired-record-is-a-candidate") {
+                    let view = self.view.reborrow().including_expired();
+                    let mut reader =
+                        Reader { view, analysis: None, deadline: self.deadline, memory: self.memory.clone() };
+                    Box::pin(reader.hits(list, plan, place, &uncorrected)).await?
+                } else {
+                    self.hits(list, plan, place, &uncorrected).await?
+                };
             if let Some(nearest) = nearest.next() {
                 hits = fuse(hits, nearest);
             }
             let (records, page) = self.page_of_hits(list, &hits).await?;
             let score = |record: &Record| hits[hits.partition_point(|(id, _)| *id < record.id)].1;
-            let keys = match records.iter().map(|record| list.order.score_key(record.id, score(record))).collect() {
-                _ if !list.outputs.cursors => Vec::new(),
-                Some(keys) => keys,
-                None => self.sort_keys(&list.order, &records).await?,
-            };
+            let mut keys: SortKeys =
+                match records.iter().map(|record| list.order.score_key(record.id, score(record))).collect() {
+                    _ if !list.outputs.cursors => Vec::new(),
+                    Some(keys) => keys,
+                    None => self.sort_keys(&list.order, &records).await?,
+                };
+            keys.iter_mut().for_each(|key| key.extend_from_slice(&carried));
             self.memory.keep(&records, &keys)?;
+            corrections.push(corrected);
             ranks.extend(records.iter().map(|record| Rank { score: score(record), vocabulary: vocabulary.clone() }));
             if let Source::Reached(found) = &source {
                 depths.extend(records.iter().map(|record| depth_of(found, record)));
@@ -95,28 +118,30 @@ impl Reader<'_> {
         }
         self.record_step(&list.access_path, 0, began);
         if let Some((parents, distinct)) = parents.zip(distinct) {
-            let place = |parent| pages.pages[distinct.binary_search(parent).expect("every parent is there")];
-            pages.pages = parents.iter().map(place).collect();
+            let place = |parent: &DocumentId| distinct.binary_search(parent).expect("every parent is there");
+            pages.pages = parents.iter().map(|parent| pages.pages[place(parent)]).collect();
+            corrections = parents.iter().map(|parent| corrections[place(parent)].clone()).collect();
         }
         let aggregates = self.aggregates(&list.aggregates, parents, Some(&all_hits)).await?;
-        Ok(Selection { pages, ranks, depths, aggregates })
+        Ok(Selection { pages, ranks, corrections, depths, aggregates })
     }
 
     /// All records of a search without `near` and parents, with their scores: the best first, and then by id.
     pub(crate) async fn all_hits(&mut self, list: &SelectPlan) -> Result<Vec<(DocumentId, f64)>, TransactionError> {
         let plan = list.search.as_ref().expect("the select has a search");
-        let source = self.sources(&list.access_path, plan, None).await?.pop().expect("a list has a source");
+        let mut sources = self.sources((&list.access_path, plan.is_indexed), &plan.search, None).await?;
+        let source = sources.pop().expect("a list has a source");
         let vocabulary = Arc::new(plan.search.vocabulary());
-        let (mut hits, _) = self.hits(&list.access_path, &plan.search, &source, &vocabulary).await?;
+        let Found { mut hits, .. } = self.hits(list, plan, (&source, None), &vocabulary).await?;
         hits.sort_by(|(_, one), (_, other)| other.total_cmp(one));
         Ok(hits)
     }
 
     /// One for each of the distinct parents, or a single one.
-    async fn sources(
+    pub(super) async fn sources(
         &mut self,
-        access_path: &AccessPath,
-        plan: &SearchPlan,
+        (access_path, is_indexed): (&AccessPath, bool),
+        search: &Search,
         parents: Option<&[DocumentId]>,
     ) -> Result<Vec<Source>, TransactionError> {
         if let (Access::Route(route), Some(parents)) = (&access_path.access, parents)
@@ -124,13 +149,13 @@ impl Reader<'_> {
         {
             return Ok(self.view.follow_with_depths(route, parents).await?.into_iter().map(Source::Reached).collect());
         }
-        if plan.search.terms() == 0 {
+        if search.terms() == 0 {
             return Ok((0..parents.map_or(1, <[_]>::len)).map(|_| Source::Records(Vec::new())).collect());
         }
         Ok(match parents {
-            None if plan.is_indexed => vec![Source::Indexes(None)],
+            None if is_indexed => vec![Source::Indexes(None)],
             None => vec![Source::Records(self.all_matching_ids(access_path).await?)],
-            Some(parents) if plan.is_indexed => parents.iter().map(|parent| Source::Indexes(Some(*parent))).collect(),
+            Some(parents) if is_indexed => parents.iter().map(|parent| Source::Indexes(Some(*parent))).collect(),
             Some(parents) => {
                 let elements = match &access_path.access {
                     Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
@@ -145,35 +170,49 @@ impl Reader<'_> {
         })
     }
 
-    /// The records of one list with their scores, ascending by id, and the words that they were found by.
+    /// Searches one list, given where its words are and its parent.
     async fn hits(
         &mut self,
-        access_path: &AccessPath,
-        search: &Search,
-        source: &Source,
+        list: &SelectPlan,
+        plan: &SearchPlan,
+        (source, parent): (&Source, Option<DocumentId>),
         uncorrected: &Arc<Vocabulary>,
-    ) -> Result<(Vec<(DocumentId, f64)>, Arc<Vocabulary>), TransactionError> {
+    ) -> Result<Found, TransactionError> {
+        let (access_path, search) = (&list.access_path, &*plan.search);
         let (mut candidates, mut vocabulary) = (Candidates::default(), uncorrected.clone());
         self.add_candidates((access_path, search), source, uncorrected, &mut candidates).await?;
-        let corrections = match source {
-            Source::Indexes(parent) if mutant("hidden-word-suppresses-correction") => {
-                search.corrections(&Box::pin(self.indexed_postings(access_path, *parent, uncorrected)).await?)
-            }
-            _ => search.corrections(&candidates.postings),
-        };
-        if corrections.iter().any(|variants| !variants.is_empty()) {
-            let only = Vocabulary { forms: Vec::new(), corrections };
-            self.add_candidates((access_path, search), source, &only, &mut candidates).await?;
-            self.memory.keep_bytes(only.corrections.iter().flatten().map(|it| size_of_val(it) + it.len()).sum())?;
-            vocabulary = Arc::new(Vocabulary { forms: uncorrected.forms.clone(), ..only });
+        if !search.typos(uncorrected, &candidates.postings, 1).is_empty() {
+            let place = (access_path, source, parent);
+            vocabulary = Arc::new(Box::pin(self.correct(plan, place, uncorrected, &mut candidates)).await?);
         }
-        let mut hits = search.scores(candidates.postings);
-        hits.retain(|(id, _)| !candidates.rejected.contains(id));
-        Ok((hits, vocabulary))
+        let Candidates { mut postings, rejected } = candidates;
+        postings.sort();
+        let mut statistics = search.statistics(&vocabulary, &postings);
+        let mut hits = search.scores(&statistics, &postings);
+        hits.retain(|(id, _)| !rejected.contains(id));
+        let best = if list.reads_window() { search.reordered(&hits, &mut statistics)? } else { Vec::new() };
+        let ids = Vec::from_iter(best.into_iter().map(|at| hits[at].0));
+        for ids in ids.chunks(REORDERED_BATCH) {
+            self.check_deadline()?;
+            let records = self.records(access_path.collection, ids).await?;
+            let raise = |at: usize| {
+                let place = hits.partition_point(|(id, _)| *id < records[at].id);
+                hits[place].1 *= search.order_factor(&vocabulary, records[at].document());
+            };
+            self.view.repeat(records.len(), raise).await?;
+        }
+        let mut corrections = Vec::new();
+        for term in (0..search.terms()).filter(|term| vocabulary.edits(*term) > 0) {
+            let Some(id) = best_with(term, &postings, &hits) else { continue };
+            let records = self.records(access_path.collection, &[id]).await?;
+            let add = |at: usize| corrections.extend(search.correction(&vocabulary, term, records[at].document()));
+            self.view.repeat(records.len(), add).await?;
+        }
+        Ok(Found { hits, vocabulary, corrections, carried: search.carried(&statistics) })
     }
 
     /// Adds the visible, matching records that have a word of the vocabulary.
-    async fn add_candidates(
+    pub(super) async fn add_candidates(
         &mut self,
         (access_path, search): (&AccessPath, &Search),
         source: &Source,
@@ -260,4 +299,11 @@ impl Reader<'_> {
         let page = top_k.page(&mut records);
         Ok((if list.outputs.records { self.with_documents(collection, records).await? } else { Vec::new() }, page))
     }
+}
+
+/// The best hit that has a term. Both lists ascend by id.
+fn best_with(term: usize, postings: &[Posting], hits: &[(DocumentId, f64)]) -> Option<DocumentId> {
+    let hit = |posting: &Posting| hits.binary_search_by_key(&posting.id, |(id, _)| *id).ok().map(|at| hits[at]);
+    let with_term = postings.iter().filter(|posting| posting.term == term).filter_map(hit);
+    with_term.min_by(|(_, one), (_, other)| other.total_cmp(one)).map(|(id, _)| id)
 }

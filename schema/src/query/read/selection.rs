@@ -4,6 +4,7 @@ use super::groups::AggregateRow;
 use super::page::Pages;
 use super::ranked::Rank;
 use crate::query::cursor::Cursor;
+use crate::search::Correction;
 use crate::view::Record;
 use vivarium_storage::Version;
 
@@ -13,6 +14,8 @@ pub struct Selection {
     pub(crate) pages: Pages,
     /// One for each record of a search, and otherwise none.
     pub(crate) ranks: Vec<Rank>,
+    /// Those of each parent in a search, and otherwise none.
+    pub(crate) corrections: Vec<Vec<Correction>>,
     /// One for each record of a `reach`, and otherwise none.
     pub(crate) depths: Vec<u32>,
     pub(crate) aggregates: Vec<AggregateRows>,
@@ -61,6 +64,7 @@ impl Selection {
             version: Version(0),
             signature: None,
             position: key.clone(),
+            carried: Vec::new(),
         })
     }
 

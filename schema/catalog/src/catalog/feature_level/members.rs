@@ -8,8 +8,8 @@ use crate::Input;
 use crate::catalog::*;
 use crate::input::CoercedScalar;
 use crate::javascript::LazySourceMap;
-use crate::search::Language;
 use crate::search::vector::{Metric, VectorSpace};
+use crate::search::{Analyzer, Language, Spelling};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use vivarium_storage::cipher::{Blinder, Fingerprint, Generation};
@@ -40,6 +40,12 @@ impl Stored for LazySourceMap {
     /// It is a comment in the module's text, which an older release ignores.
     fn visit(&self, _: &mut Levels) -> bool {
         false
+    }
+}
+
+impl Stored for Analyzer {
+    fn visit(&self, _: &mut Levels) -> bool {
+        !self.is_first()
     }
 }
 
@@ -117,7 +123,7 @@ structs! {
     }
     Collection @ 0 {
         id, name, singular, plural, description, operations, read_only_id, fields, derived @ 9, indexes,
-        index_mappings, checks, rules @ 2, history @ 3, ttl @ 3, sealed @ 6, table, next_field
+        index_mappings, checks, rules @ 2, history @ 3, ttl @ 3, sealed @ 6, synonyms @ 9, table, next_field
     }
     Operations @ 0 { get, list, aggregate, create, update, upsert, delete, subscribe }
     AbstractType @ 0 { name, plural, description, interface, fields, members }
@@ -164,7 +170,8 @@ structs! {
     Trigger @ 7 { collection, run, on }
     Hook @ 7 { name, run, secret, methods @ 9 }
     Schedule @ 7 { run, times }
-    Searchable @ 8 { language, weight }
+    Searchable @ 8 { language, weight, analyzer @ 9, names_analyzer @ 9 }
+    Spelling @ 9 { folded, written }
     VectorSpace @ 8 { dimensions, metric, approximate @ 9 }
     Related @ 9 { path, value, aggregate }
     ComputedRelation @ 9 { branches, abstract_type, filter, order }
@@ -202,7 +209,7 @@ enums! {
         JsonNumber @ 9
     }
     Direction @ 0 { Ascending, Descending }
-    ElementKind @ 0 { Value, Trigrams @ 8, Words @ 8, Point @ 8 }
+    ElementKind @ 0 { Value, Trigrams @ 8, Words @ 8, Words2 @ 9, Point @ 8 }
     Conversion @ 0 {
         Values { owner, from, to }, References { holder, field, from }, Links { near, far, links, inverse_links, from },
         Keys(conversion) @ 5

@@ -75,6 +75,14 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases would write wrong entries into an index of words or trigrams.",
     },
     Feature {
+        is_used: |catalog| {
+            fields(catalog).filter_map(|field| field.search).any(|it| it.names_analyzer || !it.analyzer.is_first())
+                || catalog.collections.iter().any(|each| !each.synonyms.is_empty())
+        },
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases have one analyzer for @search, and no @synonyms.",
+    },
+    Feature {
         is_used: |catalog| fields(catalog).filter_map(Field::sequence).any(|sequence| sequence.cycles),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases would stop at the end of a sequence that cycles.",

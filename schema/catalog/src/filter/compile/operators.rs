@@ -129,7 +129,8 @@ impl Compiler<'_> {
                 return Err(compiler.failure(format!("Expected a String, found {}.", kind(value))));
             };
             meter::keep(TextMatch::bytes_for(text));
-            let test = TextMatch::new(text, field.search.and_then(|search| search.language));
+            let search = field.search.expect("the field has @search");
+            let test = TextMatch::new(text, search.analyzer, search.language);
             let test = test.map_err(|message| compiler.failure(message))?;
             let is_guarded = compiler.source == FilterOrigin::Rule || compiler.is_supplied_to_write();
             if test.forms.is_empty() && compiler.negated && is_guarded {

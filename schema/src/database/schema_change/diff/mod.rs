@@ -20,7 +20,7 @@ pub(super) use logic::{broken_module, stranded_jobs};
 
 use super::{Change, Safety};
 use crate::api;
-use crate::catalog::{Catalog, Check, Collection, ElementKind, Embedded, EnumType, Field, Index, SharedField};
+use crate::catalog::{Catalog, Check, Collection, Embedded, EnumType, Field, Index, SharedField};
 pub(super) use effect::Difference;
 use effect::Effect;
 use fields::reads;
@@ -294,8 +294,7 @@ impl Differ<'_> {
         // Converting a field replaces its indexes, which is not reported as a removal.
         let same = |one: &Index, other: &Index| one.name == other.name && one.unique == other.unique && !one.relation;
         // Another `per` replaces the index of a field's words, whatever its name.
-        let searched =
-            |index: &Index| index.elements.last().filter(|it| it.kind == ElementKind::Words).map(|it| it.path[0]);
+        let searched = |index: &Index| index.elements.last().filter(|it| it.kind.is_words()).map(|it| it.path[0]);
         let stays = |old: &Index| {
             let replaces = |index: &Index| match searched(old) {
                 Some(field) => searched(index).is_some_and(|new| new == field || same(index, old)),
@@ -309,7 +308,7 @@ impl Differ<'_> {
                     Safety::Breaking,
                     format!("Removes the unique key {}: records can no longer be named by it.", old.name),
                 )
-            } else if old.kind() == ElementKind::Words {
+            } else if old.kind().is_words() {
                 (Safety::Breaking, format!("Removes the index {}: its field can no longer be searched.", old.name))
             } else {
                 (Safety::Safe, format!("Removes the index {}: queries that it served read more records.", old.name))
@@ -317,10 +316,17 @@ impl Differ<'_> {
             self.add(&collection.name, safety, text);
         }
         for field in &collection.fields {
-            if known.field(field.id).and_then(|old| old.search).zip(field.search).is_some_and(|(old, new)| old != new) {
+            let both = known.field(field.id).and_then(|old| old.search).zip(field.search);
+            if both.is_some_and(|(old, new)| (old.language, old.weight) != (new.language, new.weight)) {
                 let text = "Changes the language or the weight of @search, which rebuilds nothing.".to_owned();
                 self.add(format!("{}.{}", collection.name, field.name), Safety::Safe, text);
             }
+        }
+        if known.analyzer().zip(collection.analyzer()).is_some_and(|(old, new)| old != new) {
+            let text = "Changes the analyzer of @search: search and matches find other records, and rank them anew.";
+            self.add(&collection.name, Safety::Safe, text);
+        } else if known.synonyms != collection.synonyms {
+            self.add(&collection.name, Safety::Safe, "Changes the synonyms, which rebuilds nothing.");
         }
         let reads = Effect::ReadsRecords(known.id);
         for index in collection.indexes.iter().filter(declared) {

@@ -430,7 +430,7 @@ impl Builder {
                 }
                 ("words", _) => return Err(invalid(SEARCH, "takes ANY or ALL as words.")),
                 ("text", _) => "String!",
-                ("prefix" | "typos", _) => "Boolean",
+                ("prefix" | "typos" | "operators", _) => "Boolean",
                 ("fields", _) => "[String!]",
                 ("near", _) => &origin,
                 _ => return Err(invalid(SEARCH, &format!("has no member {name}."))),
