@@ -79,7 +79,7 @@ pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use memory_use::{CacheEntries, SharedMemory};
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use renamed::{Databases, bulk, interactive, reinstate};
-pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, VersionedRecord};
+pub use request::{Cancellation, Explain, OperationKind, Request, Response, Timing, TraceContext, VersionedRecord};
 #[doc(hidden)]
 pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{

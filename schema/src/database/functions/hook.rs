@@ -44,6 +44,8 @@ pub struct HookRequest {
     pub body: String,
     /// For the log.
     pub request_id: String,
+    /// As [`crate::Request::trace`].
+    pub trace: Option<Box<crate::database::TraceContext>>,
     /// Defaults to the configured limit.
     pub timeout: Option<Duration>,
     /// Whether a verified sender gets the message and the stack of a failure.
@@ -165,6 +167,7 @@ async fn attempt_hook<'a>(
     }
     let mut execution = Execution::anonymous(database, attempt.schema.clone(), deadline);
     (execution.request_id, execution.has_diagnostics) = (&request.request_id, request.has_diagnostics);
+    execution.trace.clone_from(&request.trace);
     execution.party =
         Some(Party { class: Class::Public, database: database.id(), name: format!("hook:{}", hook.name) });
     let endpoints = database.endpoints().unwrap_or_default();

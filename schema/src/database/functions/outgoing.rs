@@ -5,6 +5,7 @@
 
 use super::Endpoints;
 use super::encoding::{Arrays, Encoder, Field, Fields, GivenSecret, Part, SecretSlot, text};
+use crate::database::TraceContext;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::num::NonZeroU32;
@@ -83,6 +84,15 @@ impl Outgoing {
     /// The key that the function has chosen, if any.
     pub fn idempotency_key(&self) -> Option<&str> {
         self.headers.iter().find(|(name, _)| name == IDEMPOTENCY_KEY).map(|(_, value)| value.as_str())
+    }
+
+    /// A copy that passes a trace on.
+    pub(in crate::database) fn traced(&self, trace: Option<&TraceContext>) -> Outgoing {
+        let mut traced = self.clone();
+        if let Some(trace) = trace {
+            trace.add_to(&mut traced.headers);
+        }
+        traced
     }
 
     /// The request as it is sent, and the texts that have been inserted into it.

@@ -5,6 +5,7 @@ use super::lineage::Lineage;
 use super::parked::is_disk_full;
 use super::row::{self, Job, JobState, Place, Work};
 use crate::commit::{OnUnknownOutcome, TransactOptions};
+use crate::database::TraceContext;
 use crate::database::functions::date_time;
 use crate::database::request::execution::Execution;
 use crate::database::transact::Attempt;
@@ -56,7 +57,7 @@ impl Database {
                 let since_micros = job.since_micros;
                 match job.work {
                     Work::Call { run, argument } => {
-                        call(attempt, (id, Lineage::of_job(place.id)), &run, argument).await?
+                        call(attempt, (id, Lineage::of_job(place.id), job.trace), &run, argument).await?
                     }
                     Work::Schedule(ref schedule) if attempt.catalog.logic.schedules.contains(schedule) => {
                         sometimes("a schedule runs");
@@ -67,7 +68,7 @@ impl Database {
                         job.next_run(schedule, now).put_run(&mut attempt.transaction, self.id(), place.id);
                         let lineage = Lineage::of_run(&attempt.transaction, self.id(), place.id, &job);
                         let argument = json!({ "time": date_time(since_micros) }).to_string();
-                        call(attempt, (id, lineage), &schedule.run, argument).await?;
+                        call(attempt, (id, lineage, None), &schedule.run, argument).await?;
                     }
                     Work::Schedule(_) | Work::Delivery { .. } => return Ok(false),
                 }
@@ -112,7 +113,7 @@ impl Database {
                 let Some(old) = place.take(transaction, self.id(), &attempt.catalog.logic)? else { return Ok(None) };
                 let mut job = match instead.cloned() {
                     Some(work @ Work::Delivery { .. }) => Job { work, ..old },
-                    Some(work) => Job::new(work, old.created_micros, now),
+                    Some(work) => Job { trace: old.trace, ..Job::new(work, old.created_micros, now) },
                     None => old,
                 };
                 // A delivery is counted before it leaves.
@@ -187,14 +188,14 @@ impl Database {
 /// Calls an export for the job `id`. Only admins see its errors.
 pub(super) async fn call<'a>(
     attempt: &mut Attempt<'a>,
-    (id, lineage): (&'a str, Lineage),
+    (id, lineage, trace): (&'a str, Lineage, Option<Box<TraceContext>>),
     export: &str,
     argument: String,
 ) -> Result<(), TransactionError> {
     let mut execution =
         Execution::anonymous(attempt.database, attempt.schema.clone(), attempt.database.default_deadline());
     (execution.request_id, execution.has_diagnostics, attempt.has_diagnostics) = (id, true, true);
-    execution.lineage = Some(Box::new(lineage));
+    (execution.lineage, execution.trace) = (Some(Box::new(lineage)), trace);
     execution.call_writer(&mut attempt.transaction, export, argument).await?;
     attempt.execution = Some(Box::new(execution));
     Ok(())

@@ -57,7 +57,7 @@ impl QueueChange {
                 {
                     feature_level::require(database.node(), transaction, level, reason).await?;
                 }
-                let mut job = later.job(work, execution.now_micros);
+                let mut job = Job { trace: execution.trace.clone(), ..later.job(work, execution.now_micros) };
                 if let Some(key) = &job.key {
                     job.digest = Some(key_index::release(transaction, database.id(), key).await?);
                 }

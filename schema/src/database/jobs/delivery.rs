@@ -109,9 +109,10 @@ impl Database {
             self.remove_job(&place).await?;
         }
         let lease_micros = job.pause_micros();
+        let trace = job.trace.clone();
         let Work::Delivery { request, then, context, retries } = &mut job.work else { return Ok(()) };
         let limits = self.destination_limits(&request.destination);
-        let reported = self.hand_over(place.id, request.clone(), then.is_some());
+        let reported = self.hand_over(place.id, request.traced(trace.as_deref()), then.is_some());
         let reported = runtime::timeout(limits.timeout + REPORT_TIME_MAX, reported);
         let (place, outcome) = self.hold(place, lease_micros, reported).await?;
         let outcome =
@@ -170,11 +171,11 @@ impl Database {
         let (id, export, answer) = (&row::id_text(place.id), &run, &argument);
         let called = self.transact(self.job_options(), |attempt| {
             Box::pin(async move {
-                if place.take(&mut attempt.transaction, self.id(), &attempt.catalog.logic)?.is_none() {
+                let Some(job) = place.take(&mut attempt.transaction, self.id(), &attempt.catalog.logic)? else {
                     return Ok(false);
-                }
+                };
                 sometimes("a function gets the answer to its request");
-                call(attempt, (id, Lineage::of_job(place.id)), export, answer.clone()).await.map(|()| true)
+                call(attempt, (id, Lineage::of_job(place.id), job.trace), export, answer.clone()).await.map(|()| true)
             })
         });
         match called.await {

@@ -128,7 +128,7 @@ impl Job {
         let argument = format!(r#"{{"error":{error},"mayHaveSucceeded":{may_have_succeeded},"context":{context}}}"#);
         let call = Work::Call { run, argument };
         let id = Lineage::of_giving_up(id).next_id(&call);
-        Job::new(call, now, now).put_waiting(transaction, database, id, now);
+        Job { trace: self.trace.clone(), ..Job::new(call, now, now) }.put_waiting(transaction, database, id, now);
     }
 
     fn retries(&self) -> Option<&Retries> {

@@ -7,7 +7,7 @@ use super::key_index::KeyDigest;
 use super::retries::Retries;
 use super::schedule::{Done, schedule_id};
 use crate::catalog::{Logic, Schedule};
-use crate::database::Outgoing;
+use crate::database::{Outgoing, TraceContext};
 use crate::meta;
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Result, Transaction};
@@ -50,6 +50,9 @@ pub(super) struct Job {
     /// By which a call can be replaced or cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) key: Option<String>,
+    /// Of the request that it goes back to. An earlier release ignores it, and passes no trace on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) trace: Option<Box<TraceContext>>,
     /// That of its [`Place`].
     #[serde(skip)]
     pub(super) digest: Option<KeyDigest>,
@@ -144,6 +147,7 @@ impl Job {
             done: Done::default(),
             at_micros: None,
             key: None,
+            trace: None,
             digest: None,
         }
     }
@@ -289,6 +293,7 @@ mod tests {
         assert_eq!(Place::parse(&keyed.key(DatabaseId(1))), Some(keyed));
         assert_eq!(Place::parse(&key), Some(place));
         let rows = [
+            r#"{"work":{"Call":{"run":"f","argument":"1"}},"created_micros":1,"since_micros":2,"attempts":0,"trace":{"parent":"p","state":"s"}}"#,
             r#"{"work":{"Call":{"run":"f","argument":"1"}},"created_micros":1,"since_micros":2,"attempts":0,"at_micros":2,"key":"k"}"#,
             r#"{"work":{"Schedule":{"run":"f","cron":"@daily","time_zone":"UTC"}},"created_micros":1,"since_micros":2,"attempts":0,"local_seconds":3,"done":[[4,5]]}"#,
             r#"{"work":{"Call":{"run":"f","argument":"[1]"}},"created_micros":1,"since_micros":2,"attempts":3,"error":"no"}"#,

@@ -4,7 +4,7 @@ use crate::database::authorize::Authorization;
 use crate::database::compiled_schema::CompiledSchema;
 use crate::database::functions::{Meter, Party};
 use crate::database::jobs::Lineage;
-use crate::database::{Database, Request};
+use crate::database::{Database, Request, TraceContext};
 use crate::write::{Deferred, Sequences};
 use std::sync::Arc;
 use vivarium_storage::runtime::{Instant, Runtime};
@@ -22,6 +22,8 @@ pub(crate) struct Execution<'a> {
     pub(in crate::database) lineage: Option<Box<Lineage>>,
     /// For the log. If it is empty, a failure makes one up.
     pub(in crate::database) request_id: &'a str,
+    /// That of its request or its job, for the jobs and requests that it queues.
+    pub(in crate::database) trace: Option<Box<TraceContext>>,
     /// Whether errors and the console of functions are shown to the client.
     pub(in crate::database) has_diagnostics: bool,
     /// Whose turns at the engines its functions take, if not the caller's.
@@ -46,6 +48,7 @@ impl<'a> Execution<'a> {
             deferred,
             lineage: None,
             request_id: "",
+            trace: None,
             party: None,
             meter: None,
         }
@@ -63,6 +66,7 @@ impl<'a> Execution<'a> {
 
     pub(in crate::database) fn of_request(mut self, request: &'a Request) -> Execution<'a> {
         self.request_id = &request.request_id;
+        self.trace.clone_from(&request.trace);
         self.deferred.files.uploads = request.uploads.clone();
         self
     }

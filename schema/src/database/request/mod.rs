@@ -15,10 +15,12 @@ mod preview;
 mod preview_json;
 pub(crate) mod response;
 pub(super) mod syntax;
+mod trace_context;
 mod versioned_record;
 
 pub use cancellation::Cancellation;
 pub use operation_kind::OperationKind;
+pub use trace_context::TraceContext;
 pub use versioned_record::VersionedRecord;
 
 use super::PendingAction;
@@ -64,6 +66,8 @@ pub struct Request {
     pub original: Option<String>,
     /// For `extensions.requestId` and the log.
     pub request_id: String,
+    /// What its functions pass on, in their requests and through their jobs.
+    pub trace: Option<Box<TraceContext>>,
     /// Reports the version in `extensions.version` too, for clients that see no headers.
     pub want_version: bool,
     /// `x-explain`: puts the plan into `extensions.plan`.

@@ -12,6 +12,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use vivarium_schema::auth::{Origin, invalid_token};
+use vivarium_schema::database::TraceContext;
 use vivarium_schema::{Code, Session};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::mutant;
@@ -25,6 +26,7 @@ pub struct RequestContext<'a> {
     pub route: Route,
     pub database_name: Arc<str>,
     pub request_id: &'a str,
+    pub trace: Option<Box<TraceContext>>,
     /// Decides what a caller without a credential may do while there is no key.
     pub origin: Origin,
     /// The address that the request came from.
@@ -74,6 +76,7 @@ impl<'a> RequestContext<'a> {
             route,
             database_name: database_name.into(),
             request_id,
+            trace: super::trace::of(request.headers()),
             origin,
             address,
             forwarded: OnceLock::new(),
@@ -98,6 +101,7 @@ impl<'a> RequestContext<'a> {
             route,
             database_name,
             request_id,
+            trace: None,
             origin,
             address,
             forwarded: OnceLock::new(),

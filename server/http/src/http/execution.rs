@@ -132,6 +132,7 @@ pub async fn execute(
     (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
     request.visitor_percent = allowance.visitor_percent;
     request_id.clone_into(&mut request.request_id);
+    request.trace.clone_from(&context.trace);
     let request = Arc::new(request);
 
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());

@@ -39,6 +39,7 @@ pub async fn handle(
         headers: headers.collect(),
         body,
         request_id: context.request_id.to_owned(),
+        trace: context.trace.clone(),
         timeout: Some(allowance.timeout),
         has_diagnostics: context.is_development(),
         visitor_percent: allowance.visitor_percent,
@@ -50,7 +51,9 @@ pub async fn handle(
     database.counters().count_operation(elapsed, answer.is_err());
     if elapsed >= service.options().slow() {
         let work = Work::Hook(format!("{} /hooks/{name}", request.method()));
-        Operation::new(caller, context.address(), context.request_id, began, work).log_slow(code.map(Failure::Code));
+        Operation::new(caller, context.address(), context.request_id, began, work)
+            .traced(context.trace.as_deref())
+            .log_slow(code.map(Failure::Code));
     }
     if code == Some(Code::Unauthenticated) {
         context.audit("hook.refused", &format!("the request to {name} was not verified"));

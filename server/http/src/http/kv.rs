@@ -139,7 +139,9 @@ async fn execute(
     if elapsed >= service.options().slow() {
         let work = Work::Kv(format!("{method} /kv/{}", call.bucket));
         let code = answer.as_ref().err().map(|refusal| Failure::Code(refusal.code));
-        running::Operation::new(caller, context.address(), context.request_id, began, work).log_slow(code);
+        running::Operation::new(caller, context.address(), context.request_id, began, work)
+            .traced(context.trace.as_deref())
+            .log_slow(code);
     }
     answer.map_err(|mut refusal| {
         execution::audit_errors(context, caller, &[refusal.code]);

@@ -52,6 +52,7 @@ mod stalls;
 mod stream;
 mod supervision;
 mod tls;
+mod trace;
 mod websocket;
 
 pub use connection::{BindError, bind};

@@ -88,6 +88,7 @@ impl Supervision<'_> {
             None => Work::Graphql(request),
         };
         Operation::new(self.caller, self.context.address(), self.context.request_id, self.began, work)
+            .traced(self.context.trace.as_deref())
     }
 }
 

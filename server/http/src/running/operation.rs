@@ -11,6 +11,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
+use vivarium_schema::database::TraceContext;
 use vivarium_schema::{Code, Database, Request};
 use vivarium_sql::port::{RunningStatement, SqlState};
 use vivarium_storage::DatabaseId;
@@ -33,6 +34,7 @@ pub struct Operation {
     caller: String,
     address: IpAddr,
     request_id: String,
+    traceparent: Option<String>,
 }
 
 /// What an operation does.
@@ -111,7 +113,12 @@ impl Operation {
             caller: caller.loggable_name().into_owned(),
             address,
             request_id: request_id.to_owned(),
+            traceparent: None,
         }
+    }
+
+    pub fn traced(self, trace: Option<&TraceContext>) -> Operation {
+        Operation { traceparent: trace.map(|trace| trace.parent().to_owned()), ..self }
     }
 
     /// Writes its line of the slow log.
@@ -146,6 +153,7 @@ impl Operation {
             caller = caller.as_str(),
             %address,
             request_id = request_id.as_str(),
+            traceparent = self.traceparent.as_deref(),
             error_code = error_code.as_deref(),
             text = text.as_str(),
             "{message}"

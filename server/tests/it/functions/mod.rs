@@ -9,4 +9,5 @@ mod fixture;
 mod hooks;
 mod limits;
 pub mod provider;
+mod traces;
 mod triggers;

@@ -5,7 +5,7 @@ mod background;
 mod memory;
 mod prometheus;
 mod running;
-mod slow_log;
+pub mod slow_log;
 
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 

@@ -142,7 +142,8 @@ impl<'a> Pending<'a> {
         #[cfg(madsim)]
         self.action.asked.witness_request(id);
         sometimes("an action sends a request");
-        self.fetches.push(Fetch { number, outcome: database.hand_over_fetch(id, request.clone(), slot), request });
+        let traced = request.traced(self.action.asked.request.trace.as_deref());
+        self.fetches.push(Fetch { number, outcome: database.hand_over_fetch(id, traced, slot), request });
     }
 
     fn poll_event(&mut self, context: &mut Context<'_>) -> Poll<Event> {
