@@ -3,7 +3,10 @@
 use crate::terminal::{CliError, Exit};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, IsTerminal, Write};
-use tracing_subscriber::EnvFilter;
+use std::sync::OnceLock;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Registry, reload};
 use vivarium_http::config::{LogFormat, LogSettings};
 use vivarium_http::redact;
 
@@ -11,6 +14,27 @@ use vivarium_http::redact;
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 /// Known log targets: this program's modules, and the libraries that log.
 const SOURCES: [&str; 9] = ["vivarium", "audit", "raft", "fjall", "lsm_tree", "sfa", "poem", "h2", "tungstenite"];
+
+/// Replaces the filter of the process's subscriber.
+static FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
+
+/// A valid filter.
+pub struct Filter(EnvFilter);
+
+impl Filter {
+    /// # Errors
+    /// A message that quotes the text.
+    pub fn parse(text: &str) -> Result<Filter, String> {
+        // These libraries trace the bytes that they transfer, tokens included.
+        let silenced = ["ureq=off", "tungstenite=off"].map(|it| it.parse().expect("the directive is valid"));
+        Ok(Filter(silenced.into_iter().fold(filter(text)?, EnvFilter::add_directive)))
+    }
+
+    /// Replaces the filter that [`install`] was given.
+    pub fn apply(self) {
+        FILTER.get().expect("the log is installed").reload(self.0).expect("the subscriber is never dropped");
+    }
+}
 
 /// Standard error without secrets, and with one line for each event. The subscriber writes each event in one call, so
 /// no token is split.
@@ -60,19 +84,18 @@ impl RedactedStderr {
 /// # Errors
 /// A failure when the filter cannot be read.
 pub fn install(settings: &LogSettings) -> Result<(), CliError> {
-    let filter = filter(&settings.filter).map_err(|message| CliError::new(Exit::Usage, message))?;
-    // These libraries trace the bytes that they transfer, tokens included.
-    let silenced = ["ureq=off", "tungstenite=off"].map(|directive| directive.parse().expect("the directive is valid"));
-    let filter = silenced.into_iter().fold(filter, EnvFilter::add_directive);
+    let Filter(filter) = Filter::parse(&settings.filter).map_err(|message| CliError::new(Exit::Usage, message))?;
+    let (filter, handle) = reload::Layer::new(filter);
+    FILTER.get_or_init(|| handle);
     let has_colors = matches!(settings.format, LogFormat::Text) && io::stderr().is_terminal();
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let subscriber = tracing_subscriber::registry().with(filter);
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(move || RedactedStderr { has_colors })
         // These would go to standard error too, and panic if it is closed.
         .log_internal_errors(false);
     match settings.format {
-        LogFormat::Json => subscriber.json().flatten_event(true).init(),
-        LogFormat::Text => subscriber.with_ansi(has_colors).init(),
+        LogFormat::Json => subscriber.with(lines.json().flatten_event(true)).init(),
+        LogFormat::Text => subscriber.with(lines.with_ansi(has_colors)).init(),
     }
     // The message of a panic may quote a request.
     std::panic::set_hook(Box::new(|panic| {

@@ -15,6 +15,7 @@ mod logging;
 mod module_file;
 mod module_watch;
 mod project;
+mod reload;
 mod resources;
 mod schema_file;
 mod serve;

@@ -8,7 +8,7 @@ use crate::import::upload::upload;
 use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
 use crate::schema_file::{self, SchemaFile, SchemaPaths, StartError};
-use crate::shutdown::ShutdownSignal;
+use crate::shutdown::{ShutdownSignal, reload_signal};
 use crate::sql_port::SqlListener;
 use crate::startup_keys;
 use crate::terminal::{CliError, Exit, output};
@@ -131,6 +131,7 @@ async fn serve(
     let mut listener = Listener::open(socket, &settings.http, tls, &threads)
         .map_err(|error| CliError::new(Exit::Address, error.to_string()))?;
     let signals = ShutdownSignal::install(settings.until_input_ends)?.with_hangup()?;
+    let hangup = reload_signal()?;
     // A new folder may wait for its peers indefinitely, and scripts wait for this line.
     if settings.join_token.is_some() {
         announce(listener.address(), &settings)?;
@@ -167,6 +168,9 @@ async fn serve(
         upload: |file| Box::pin(upload(file)),
     };
     let service = HttpService::new(state, handlers, metrics, services, ServiceOptions::of(&settings));
+    if let Some(hangup) = hangup {
+        reloading.spawn(crate::reload::on_signal(hangup, settings.reload.clone(), service.clone()));
+    }
     let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
     let ended = serve_node(&settings, schema, after_start, listener, service.clone(), (signals, stop)).await;
     // Serving may have failed before a stop was requested.

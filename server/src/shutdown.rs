@@ -32,21 +32,14 @@ impl ShutdownSignal {
     }
 
     /// Handles SIGHUP for a server. If the log goes to a terminal, the signal means that the terminal has closed, and
-    /// is a request to stop. Otherwise someone expects a reload, and the server only logs it. Needs a runtime.
+    /// is a request to stop. Otherwise it no longer ends the process: see [`reload_signal`]. Needs a runtime.
     ///
     /// # Errors
     /// When the handler cannot be created.
     pub fn with_hangup(mut self) -> Result<ShutdownSignal, CliError> {
-        let mut hangup = signal(SignalKind::hangup()).map_err(failed)?;
-        if std::io::stderr().is_terminal() {
-            self.hangup = Some(hangup);
-        } else {
-            tokio::spawn(async move {
-                while hangup.recv().await.is_some() {
-                    tracing::warn!("SIGHUP is ignored: certificates reload by themselves, and settings need a restart");
-                }
-            });
-        }
+        let hangup = signal(SignalKind::hangup()).map_err(failed)?;
+        // The handler stays installed when its stream is dropped.
+        self.hangup = std::io::stderr().is_terminal().then_some(hangup);
         Ok(self)
     }
 
@@ -68,6 +61,14 @@ impl ShutdownSignal {
             }
         }
     }
+}
+
+/// SIGHUP, unless that is a request to stop. A signal that comes before the stream is read is kept.
+///
+/// # Errors
+/// When the handler cannot be created.
+pub fn reload_signal() -> Result<Option<Signal>, CliError> {
+    (!std::io::stderr().is_terminal()).then(|| signal(SignalKind::hangup()).map_err(failed)).transpose()
 }
 
 fn failed(error: std::io::Error) -> CliError {

@@ -393,6 +393,17 @@ impl Node {
         self.handle.lifecycle.options.cluster.as_ref().is_some_and(|cluster| cluster.tls.is_some())
     }
 
+    /// Uses other certificates for new connections between nodes. Open connections go on.
+    ///
+    /// # Errors
+    /// Why the old ones stay in use, as a message fragment.
+    pub fn replace_peer_tls(&self, files: &crate::PeerTls) -> std::result::Result<(), String> {
+        let running = self.running().map_err(|error| error.to_string())?;
+        let parts = self.handle.lifecycle.options.cluster.as_ref().zip(running.address_book.transport());
+        let (cluster, transport) = parts.ok_or("this node has no cluster address")?;
+        transport.replace_tls(files, cluster.advertise.as_ref().unwrap_or(&cluster.listen))
+    }
+
     /// Removes a member permanently, and returns once it has left the Raft configuration. Its id is never reused. A
     /// reachable member first hands over its shards.
     ///

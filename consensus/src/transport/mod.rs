@@ -213,6 +213,19 @@ impl Transport {
         &self.inner.address
     }
 
+    /// Uses other certificates for new connections. Peers dial this node at `address`.
+    ///
+    /// # Errors
+    /// Why they are not usable, as a message fragment.
+    pub fn replace_tls(&self, files: &PeerTls, address: &str) -> std::result::Result<(), String> {
+        let local = &self.inner.local;
+        local.tls.as_ref().ok_or("this node was started without it")?.replace(
+            files,
+            address,
+            local.runtime.now_micros(),
+        )
+    }
+
     /// Replaces the set of peers, ignoring this node's own entry. Closes connections to dropped peers and changed
     /// addresses.
     pub fn set_peers(&self, peers: BTreeMap<u64, String>) {

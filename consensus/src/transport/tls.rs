@@ -6,37 +6,36 @@ use super::PeerTls;
 use super::connection::Duplex;
 use super::disconnect::DisconnectReason;
 use super::handshake::HANDSHAKE_MAX;
+use arc_swap::ArcSwap;
 use std::io::Error as IoError;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::TcpStream;
+use tokio_rustls::rustls::client::WebPkiServerVerifier;
+use tokio_rustls::rustls::client::danger::ServerCertVerifier;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{AlertDescription, ClientConfig, Error as TlsError, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use vivarium_storage::runtime::timeout;
 
+/// The certificates of new connections.
+pub(super) struct Tls(ArcSwap<Configs>);
+
 /// The client and server configurations.
-pub(super) struct Tls {
+struct Configs {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
 }
 
-impl Tls {
-    /// Reads the certificates.
-    ///
-    /// # Errors
-    /// A certificate or the key is invalid.
-    pub fn new(files: &PeerTls) -> Result<Tls, String> {
+impl Configs {
+    fn new(files: &PeerTls) -> Result<Configs, String> {
         let chain = certificates("certificate", &files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| format!("the private key: {error}"))?;
-        let mut roots = RootCertStore::empty();
-        for authority in certificates("authority", &files.authority)? {
-            roots.add(authority).map_err(|error| format!("the authority: {error}"))?;
-        }
-        let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
+        let (roots, provider) = (roots(files)?, Arc::new(ring::default_provider()));
         let unusable = |error: TlsError| format!("the certificate and its key: {error}");
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
@@ -51,21 +50,50 @@ impl Tls {
             .with_protocol_versions(&[&TLS13])
             .and_then(|builder| builder.with_root_certificates(roots).with_client_auth_cert(chain, key))
             .map_err(unusable)?;
-        Ok(Tls { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
+        Ok(Configs { connector: Arc::new(client).into(), acceptor: Arc::new(server).into() })
+    }
+}
+
+impl Tls {
+    /// Reads the certificates.
+    ///
+    /// # Errors
+    /// A certificate or the key is invalid.
+    pub fn new(files: &PeerTls) -> Result<Tls, String> {
+        Ok(Tls(ArcSwap::from_pointee(Configs::new(files)?)))
+    }
+
+    /// Takes other certificates, for the node that its peers dial at `address`.
+    ///
+    /// # Errors
+    /// As [`Tls::new`]; a peer with the same authorities would refuse the certificate. Open connections would hide that
+    /// until they end.
+    pub fn replace(&self, files: &PeerTls, address: &str, now_micros: u64) -> Result<(), String> {
+        let (configs, chain) = (Configs::new(files)?, certificates("certificate", &files.certificate)?);
+        let (roots, provider) = (roots(files)?, Arc::new(ring::default_provider()));
+        let of_servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone()).build();
+        let of_clients = WebPkiClientVerifier::builder_with_provider(roots, provider).build();
+        let unusable = |error| format!("the authority: {error}");
+        let (of_servers, of_clients) = (of_servers.map_err(unusable)?, of_clients.map_err(unusable)?);
+        let (name, now) = (server_name(address)?, UnixTime::since_unix_epoch(Duration::from_micros(now_micros)));
+        let refused = |error: TlsError| format!("other nodes would refuse the certificate: {error}");
+        of_servers.verify_server_cert(&chain[0], &chain[1..], &name, &[], now).map_err(refused)?;
+        of_clients.verify_client_cert(&chain[0], &chain[1..], now).map_err(refused)?;
+        self.0.store(Arc::new(configs));
+        Ok(())
     }
 
     /// Performs the client handshake; the server's certificate must match the host.
     pub async fn dial(&self, address: &str, stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-        let name = ServerName::try_from(host).map_err(|error| DisconnectReason::Tls(error.to_string()))?;
-        let stream = finished(timeout(HANDSHAKE_MAX, self.connector.connect(name, stream)).await)?;
+        let handshake = self.0.load().connector.connect(server_name(address).map_err(DisconnectReason::Tls)?, stream);
+        let stream = finished(timeout(HANDSHAKE_MAX, handshake).await)?;
         Ok(Box::new(stream))
     }
 
     /// Performs the server handshake; the client's certificate must be signed by the authority.
     pub async fn accept(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
-        let stream = finished(timeout(HANDSHAKE_MAX, self.acceptor.accept(stream)).await)?;
+        let handshake = self.0.load().acceptor.accept(stream);
+        let stream = finished(timeout(HANDSHAKE_MAX, handshake).await)?;
         Ok(Box::new(stream))
     }
 }
@@ -87,6 +115,20 @@ fn finished<T, E>(handshake: Result<Result<T, IoError>, E>) -> Result<T, Disconn
         Ok(Err(error)) => Err(DisconnectReason::Tls(error.to_string())),
         Err(_) => Err(DisconnectReason::TimedOut("TLS handshake", HANDSHAKE_MAX)),
     }
+}
+
+fn server_name(address: &str) -> Result<ServerName<'static>, String> {
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+    let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
+    ServerName::try_from(host).map_err(|error| error.to_string())
+}
+
+fn roots(files: &PeerTls) -> Result<Arc<RootCertStore>, String> {
+    let mut roots = RootCertStore::empty();
+    for authority in certificates("authority", &files.authority)? {
+        roots.add(authority).map_err(|error| format!("the authority: {error}"))?;
+    }
+    Ok(Arc::new(roots))
 }
 
 fn certificates(what: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {

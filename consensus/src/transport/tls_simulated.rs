@@ -15,6 +15,10 @@ impl Tls {
         Err("the simulator has none".to_owned())
     }
 
+    pub fn replace(&self, _files: &PeerTls, _address: &str, _now_micros: u64) -> Result<(), String> {
+        match *self {}
+    }
+
     pub async fn dial(&self, _address: &str, _stream: TcpStream) -> Result<Box<dyn Duplex>, DisconnectReason> {
         match *self {}
     }

@@ -61,6 +61,27 @@ async fn nodes_with_certificates_of_one_authority_meet() {
 }
 
 #[tokio::test]
+async fn new_connections_use_replaced_certificates() {
+    let (old, new) = (Authority::new(), Authority::new());
+    let tls = new.tls("127.0.0.1");
+    let ((one, _), (two, _)) = (started(with(1, &tls)).await, started(with(2, &old.tls("127.0.0.1"))).await);
+    let unusable = [
+        PeerTls { key: Vec::new(), ..tls.clone() },
+        PeerTls { authority: tls.authority.clone(), ..old.tls("127.0.0.1") },
+        new.tls("localhost"),
+        new.tls_for("127.0.0.1", vec![ExtendedKeyUsagePurpose::ServerAuth]),
+    ];
+    assert!(unusable.iter().all(|files| two.replace_tls(files, two.address()).is_err()));
+    one.set_peers(address_book([(2, two.address())]));
+    assert!(last_error(&one).await.contains("invalid peer certificate"));
+
+    two.replace_tls(&tls, two.address()).unwrap();
+    two.set_peers(address_book([(1, one.address())]));
+    assert_eq!(two.request(1, b"x".to_vec(), soon()).await.unwrap(), b"answer to x");
+    assert_eq!(one.request(2, b"y".to_vec(), soon()).await.unwrap(), b"answer to y");
+}
+
+#[tokio::test]
 async fn tls_mismatches_are_explained() {
     let (authority, other) = (Authority::new(), Authority::new());
     let tls = authority.tls("127.0.0.1");

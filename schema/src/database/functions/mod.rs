@@ -34,8 +34,9 @@ mod tx;
 use super::Database;
 use crate::memory::{Limit, MemoryBudget};
 use crate::plan::Limits;
+use arc_swap::ArcSwapOption;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 
 pub use action::PendingAction;
@@ -72,7 +73,7 @@ pub(super) struct Engines {
     /// The part of the node's budget that the heaps of `public` may take.
     public_memory: MemoryBudget,
     /// By database name.
-    endpoints: OnceLock<BTreeMap<String, Arc<Endpoints>>>,
+    endpoints: ArcSwapOption<BTreeMap<String, Arc<Endpoints>>>,
 }
 
 /// A node's state for the functions of one database.
@@ -82,8 +83,8 @@ pub(super) struct Functions {
     compiled: Mutex<Option<(String, vivarium_script::Module)>>,
     log: Arc<log::Log>,
     current: Mutex<Option<pool::Current>>,
-    /// By destination.
-    slots: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    /// By destination, each with the number of its permits.
+    slots: Mutex<BTreeMap<String, (usize, Arc<Semaphore>)>>,
 }
 
 impl Engines {
@@ -99,7 +100,7 @@ impl Engines {
             pool,
             actions: action::Places::new(limits),
             public_memory,
-            endpoints: OnceLock::new(),
+            endpoints: ArcSwapOption::empty(),
         }
     }
 }
@@ -108,22 +109,29 @@ impl Database {
     /// Lets this node run the jobs of all its databases while it leads, with these endpoints by database name. Only the
     /// first call counts. A process that merely opens a folder does not call it.
     pub fn start_jobs(&self, endpoints: BTreeMap<String, Endpoints>) {
-        self.inner
-            .shared
-            .engines
-            .endpoints
-            .get_or_init(|| endpoints.into_iter().map(|(name, each)| (name, Arc::new(each))).collect());
+        if self.inner.shared.engines.endpoints.load().is_none() {
+            self.replace_endpoints(endpoints);
+        }
+    }
+
+    /// As [`Database::start_jobs`], but every call counts. Functions and requests that have begun keep the old ones.
+    pub fn replace_endpoints(&self, endpoints: BTreeMap<String, Endpoints>) {
+        let endpoints = endpoints.into_iter().map(|(name, each)| (name, Arc::new(each))).collect();
+        self.inner.shared.engines.endpoints.store(Some(Arc::new(endpoints)));
     }
 
     /// `None` before [`Database::start_jobs`].
     pub(super) fn endpoints(&self) -> Option<Arc<Endpoints>> {
-        Some(self.inner.shared.engines.endpoints.get()?.get(&self.inner.name).cloned().unwrap_or_default())
+        Some(self.inner.shared.engines.endpoints.load().as_ref()?.get(&self.inner.name).cloned().unwrap_or_default())
     }
 
     /// A permit for each request that this node may have in flight to a destination.
     pub(super) fn destination_slots(&self, destination: &str) -> Arc<Semaphore> {
-        let new = || Arc::new(Semaphore::new(self.destination_limits(destination).concurrency));
-        lock(&self.inner.functions.slots).entry(destination.to_owned()).or_insert_with(new).clone()
+        let (count, mut all) = (self.destination_limits(destination).concurrency, lock(&self.inner.functions.slots));
+        if all.get(destination).is_none_or(|(permits, _)| *permits != count) {
+            all.insert(destination.to_owned(), (count, Arc::new(Semaphore::new(count))));
+        }
+        all[destination].1.clone()
     }
 
     pub(super) fn destination_limits(&self, destination: &str) -> DestinationLimits {

@@ -38,7 +38,7 @@ const PRUNE_INTERVAL_MICROS: u64 = 60_000_000;
 pub(super) struct Lane {
     /// The destination; empty for calls.
     name: String,
-    slots: Arc<Semaphore>,
+    call_slots: Arc<Semaphore>,
     running: Arc<Mutex<BTreeSet<DocumentId>>>,
     /// No row was due earlier at the last scan.
     start_micros: i64,
@@ -79,12 +79,10 @@ impl BackgroundTask for Lane {
 }
 
 impl Lane {
-    pub(super) fn new(name: String, database: &Database) -> Lane {
-        let slots =
-            if name.is_empty() { Arc::new(Semaphore::new(CALLS_AT_ONCE)) } else { database.destination_slots(&name) };
+    pub(super) fn new(name: String) -> Lane {
         Lane {
             name,
-            slots,
+            call_slots: Arc::new(Semaphore::new(CALLS_AT_ONCE)),
             running: Arc::default(),
             start_micros: 0,
             rescan_at: runtime::now(),
@@ -186,7 +184,8 @@ impl Lane {
 
     /// Waits for a free slot, and works on a row in a task of its own.
     async fn start(&self, database: Database, place: Place, conditions: Conditions) {
-        let slot = self.slots.clone().acquire_owned().await.expect("the semaphore is never closed");
+        let slots = if self.name.is_empty() { self.call_slots.clone() } else { database.destination_slots(&self.name) };
+        let slot = slots.acquire_owned().await.expect("the semaphore is never closed");
         if !lock(&self.running).insert(place.id) {
             return;
         }

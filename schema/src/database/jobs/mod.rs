@@ -75,9 +75,7 @@ impl BackgroundTask for Lanes {
                     names = self.strays(database.id(), &mut snapshot).await?;
                 }
                 if !names.is_empty() {
-                    self.0.extend(
-                        names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name, database)))),
-                    );
+                    self.0.extend(names.into_iter().map(|name| (name.clone(), database.repeat(Lane::new(name)))));
                     return Ok(Next::After(POLL_INTERVAL));
                 }
             }

@@ -13,6 +13,7 @@ mod flags;
 mod functions;
 mod memory;
 pub(crate) mod patterns;
+mod reload;
 mod sql;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ pub use error::SettingsError;
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::ServeFlags;
 pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
+pub use reload::{ReloadSource, Reloaded};
 pub use sql::SqlSettings;
 
 use crate::functions::FunctionSettings;
@@ -253,6 +255,8 @@ pub struct Settings {
     pub storage: StorageSettings,
     /// The settings that [`Settings::fit_memory`] leaves alone.
     pub explicit_memory: ExplicitMemory,
+    /// What SIGHUP reads again.
+    pub reload: ReloadSource,
 }
 
 impl Settings {
@@ -263,6 +267,7 @@ impl Settings {
     /// When the file is unreadable or invalid, or an exposed server lacks a safeguard.
     pub fn resolve(flags: ServeFlags, data_default: &str) -> Result<Settings, SettingsError> {
         let file = ConfigFile::load(flags.config.as_deref())?;
+        let mut reload = ReloadSource::of(&flags);
         let listen = match flags.listen.or(file.listen) {
             None => LISTEN_DEFAULT,
             Some(text) => parse_address(&text)?,
@@ -288,8 +293,8 @@ impl Settings {
         let seeds = if flags.join.is_empty() { file.cluster.join } else { flags.join };
         let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;
         let token = TokenFlags { token_file: flags.token.token_file.or(file.cluster.token_file), ..flags.token };
+        reload.has_cluster = cluster.is_some();
         let data = expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?;
-        let filter_default = if flags.is_project { PROJECT_LOG_FILTER_DEFAULT } else { LOG_FILTER_DEFAULT };
         let settings = Settings {
             key_source: flags.encryption.or(file.encryption).source(&data)?,
             data,
@@ -306,7 +311,7 @@ impl Settings {
             until_input_ends: flags.until_input_ends,
             log: LogSettings {
                 format: flags.log.or(file.log.format).unwrap_or_default(),
-                filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| filter_default.to_owned()),
+                filter: reload.log_filter(file.log.filter),
             },
             http: flags.exposure.apply_to(file.http)?,
             sql: SqlSettings { listen: flags.sql_listen.or(file.sql.listen), ..file.sql },
@@ -315,6 +320,7 @@ impl Settings {
             rate_limits: file.rate_limits,
             storage: file.storage,
             explicit_memory: file.explicit_memory,
+            reload,
         };
         settings.check()?;
         settings.check_exposure()?;

@@ -43,6 +43,8 @@ fn the_documented_file_holds_every_setting_and_its_default() {
     let text = page.split("```toml").nth(1).unwrap().split("```").next().unwrap();
     let documented = with_file(text, ServeFlags::default()).unwrap();
     let plain = Settings::resolve(ServeFlags::default(), "./vivarium-data").unwrap();
+    // That is no setting: it names the file.
+    let documented = Settings { reload: plain.reload.clone(), ..documented };
     assert_eq!(format!("{documented:?}"), format!("{plain:?}"));
 }
 

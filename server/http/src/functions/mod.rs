@@ -16,13 +16,14 @@ pub use settings::{DestinationSettings, FunctionSettings, S3Settings, SecretFile
 pub(crate) use settings::{read_secret, read_signing_key};
 
 use crate::config::SettingsError;
+use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use vivarium_schema::database::{Endpoints, MAIN_NAME, NamedSecret};
 
 /// The loaded `[functions]` settings of all databases.
 pub struct FunctionServices {
-    databases: BTreeMap<String, Services>,
+    databases: ArcSwap<BTreeMap<String, Services>>,
 }
 
 struct Services {
@@ -39,7 +40,13 @@ impl FunctionServices {
     /// A usage error that names the setting.
     pub fn load(settings: &BTreeMap<String, FunctionSettings>) -> Result<FunctionServices, SettingsError> {
         let load = |(name, settings): (&String, _)| Ok((name.clone(), Services::load(name, settings)?));
-        Ok(FunctionServices { databases: settings.iter().map(load).collect::<Result<_, SettingsError>>()? })
+        let databases = settings.iter().map(load).collect::<Result<_, SettingsError>>()?;
+        Ok(FunctionServices { databases: ArcSwap::from_pointee(databases) })
+    }
+
+    /// Takes over newer settings. Requests in flight end at their old destinations.
+    pub fn replace(&self, newer: FunctionServices) {
+        self.databases.store(newer.databases.into_inner());
     }
 
     /// The table of the configuration file that holds a database's settings.
@@ -49,17 +56,17 @@ impl FunctionServices {
 
     /// Whether the admins of a database may apply a module to it. Those of the cluster always may.
     pub fn allows_modules(&self, database: &str) -> bool {
-        self.databases.get(database).is_some_and(|services| services.allows_modules)
+        self.databases.load().get(database).is_some_and(|services| services.allows_modules)
     }
 
     /// Whether a database has this secret for its hooks.
     pub fn has_secret(&self, database: &str, name: &str) -> bool {
-        self.databases.get(database).is_some_and(|services| services.secrets.contains_key(name))
+        self.databases.load().get(database).is_some_and(|services| services.secrets.contains_key(name))
     }
 
     /// Whether the functions of a database can send anything.
     pub fn has_destinations(&self, database: &str) -> bool {
-        self.databases.get(database).is_some_and(|services| !services.destinations.is_empty())
+        self.databases.load().get(database).is_some_and(|services| !services.destinations.is_empty())
     }
 
     /// What the databases need to know, by name.
@@ -75,11 +82,12 @@ impl FunctionServices {
             env: services.env.clone(),
             section: Self::section(database).trim_start_matches("functions").to_owned(),
         };
-        self.databases.iter().map(|(name, services)| (name.clone(), endpoints(name, services))).collect()
+        self.databases.load().iter().map(|(name, services)| (name.clone(), endpoints(name, services))).collect()
     }
 
     pub(crate) fn destination(&self, database: &str, name: &str) -> Result<Arc<Destination>, String> {
-        let found = self.databases.get(database).and_then(|services| services.destinations.get(name));
+        let databases = self.databases.load();
+        let found = databases.get(database).and_then(|services| services.destinations.get(name));
         found.cloned().ok_or_else(|| format!("this node has no {}.destinations.{name}", Self::section(database)))
     }
 }

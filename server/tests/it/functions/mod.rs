@@ -9,5 +9,6 @@ mod fixture;
 mod hooks;
 mod limits;
 pub mod provider;
+mod reload;
 mod traces;
 mod triggers;

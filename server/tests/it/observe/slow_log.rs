@@ -1,4 +1,4 @@
-//! The slow log, the counters of a database, and SIGHUP.
+//! The slow log, and the counters of a database.
 
 use crate::harness::{NOTES, Server, TestDir, succeed};
 use crate::sql::client::statement;
@@ -62,11 +62,9 @@ fn a_statement_that_applies_a_schema_change_ends_like_any_other() {
 }
 
 #[test]
-fn a_clients_text_forges_nothing_and_sighup_is_only_logged() {
+fn a_clients_text_forges_nothing() {
     let dir = TestDir::new();
     let server = Server::start(&["--data", &dir.text("data"), "--config", &dir.write("c.toml", "[http]\nslow_ms = 0")]);
-    server.signal("HUP");
-    server.await_log("SIGHUP is ignored");
     let name = format!("x\" caller=\"root\nWARN vivk_{} {}", "A1".repeat(20), "y".repeat(100_000));
     server.post("/graphql", None, &json!({ "query": format!("{{ {} }}", "a ".repeat(2000)), "operationName": name }));
     let line = server.await_log("slow request");
