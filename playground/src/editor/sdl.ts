@@ -37,7 +37,7 @@ export const DIRECTIVES: Directive[] = [
     name: 'index',
     on: ['type', 'field'],
     info: 'Makes filtering and sorting by it fast.',
-    args: ['fields', 'name', 'kind', 'using', ...INDEX_IN_SQL],
+    args: ['fields', 'name', 'kind', 'using', 'parameters', ...INDEX_IN_SQL],
   },
   {
     name: 'relation',

@@ -1,10 +1,11 @@
-//! Regular expressions of bounded size, for filters and for SQL. Both also share [`untrusted_json`], [`float_text`] and [`inet`].
+//! Regular expressions of bounded size, for filters and for SQL. Both also share [`untrusted_json`], [`float_text`], [`half`] and [`inet`].
 //!
 //! The `regex` crate compiles a class once for each repetition, and Unicode's `\w` takes 50 kB. A pattern like
 //! `\w{3,64}` is therefore compiled over a small alphabet, into which texts are translated. It finds the same matches.
 
 mod alphabet;
 pub mod float_text;
+pub mod half;
 pub mod inet;
 mod stepwise;
 #[cfg(test)]

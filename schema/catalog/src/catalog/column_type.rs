@@ -4,8 +4,10 @@
 //! precision, may hold a value of an earlier release that has not.
 
 use super::{Field, FieldKind, Scalar};
+use crate::search::vector;
 use crate::{Input, scalar};
 use serde::{Deserialize, Serialize};
+use vivarium_pattern::half;
 use vivarium_pattern::inet::Inet;
 use vivarium_storage::runtime::{Runtime, mutant};
 use vivarium_storage::{DocumentId, Value};
@@ -43,11 +45,13 @@ pub enum ColumnType {
     Enum,
     /// An IP address with an optional prefix length, stored as the text that PostgreSQL writes.
     Inet,
+    /// A vector whose components are rounded to floats of 16 bits.
+    HalfVec,
 }
 
 impl ColumnType {
     /// Every type, with its name in `@column(type:)` and the scalar that holds its values.
-    pub const ALL: [(ColumnType, &str, Option<Scalar>); 12] = [
+    pub const ALL: [(ColumnType, &str, Option<Scalar>); 13] = [
         (ColumnType::SmallInt, "smallint", Some(Scalar::Int)),
         (ColumnType::Real, "real", Some(Scalar::Float)),
         (ColumnType::Numeric, "numeric", Some(Scalar::Decimal)),
@@ -60,6 +64,7 @@ impl ColumnType {
         (ColumnType::Jsonb, "jsonb", Some(Scalar::Json)),
         (ColumnType::Enum, "enum", None),
         (ColumnType::Inet, "inet", Some(Scalar::String)),
+        (ColumnType::HalfVec, "halfvec", Some(Scalar::Vector)),
     ];
 
     /// Reads a type with its modifiers, such as `numeric(38,2)`. `None` if it is unknown, or does not take those.
@@ -113,7 +118,7 @@ impl ColumnType {
 
     /// Whether every stored value has passed [`Field::fit`], and not only those of newer releases.
     pub fn fits_every_value(self, modifiers: &[u32]) -> bool {
-        !modifiers.is_empty() || self == ColumnType::Inet
+        !modifiers.is_empty() || matches!(self, ColumnType::Inet | ColumnType::HalfVec)
     }
 
     fn row(self) -> (ColumnType, &'static str, Option<Scalar>) {
@@ -140,7 +145,7 @@ impl Field {
         }
     }
 
-    /// A value, or an element of a list, as the field's SQL type keeps it: a timestamp or a `real` is rounded, an
+    /// A value, or an element of a list, as the field's SQL type keeps it: a timestamp, a `real` or a `halfvec` is rounded, an
     /// address gets its usual form, and a text or a time loses the spaces or zeros at its end that do not count.
     ///
     /// # Errors
@@ -173,6 +178,14 @@ impl Field {
                 Some(inet) => Ok(Value::String(inet.to_string())),
                 None => refusal("an IP address with an optional prefix length, such as 10.0.0.1 or 2001:db8::/32"),
             },
+            (Value::Bytes(bytes), _) if ty == ColumnType::HalfVec => {
+                let Some(halves) = vector::components(&bytes).map(half::nearest).collect::<Option<Vec<f32>>>() else {
+                    return refusal("numbers of at most 65504 in size");
+                };
+                let bytes = vector::to_bytes(halves.into_iter());
+                // Small components may all have become zero.
+                self.vector.map_or(Ok(()), |space| space.check(&bytes)).map(|()| Value::Bytes(bytes))
+            }
             (value, _) if ty == ColumnType::Jsonb => outside_jsonb(&value).map_or(Ok(value), refusal),
             (Value::String(text), _) if ty != ColumnType::Json && text.contains('\0') => refusal(NO_NUL),
             (Value::String(mut text), [length]) => {

@@ -29,6 +29,9 @@ pub struct IndexMapping {
     pub include: Vec<String>,
     /// The SQL of its `WHERE`.
     pub predicate: Option<String>,
+    /// The parameters of its `WITH`, each as `name=value`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub parameters: Vec<String>,
 }
 
 /// The constraint that a `@unique` is in SQL.

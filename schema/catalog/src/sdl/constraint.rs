@@ -57,6 +57,7 @@ pub(super) fn index_mapping(directive: &str, each: DirectiveUse<'_>, report: &mu
         options: texts(each, "options"),
         include: texts(each, "include"),
         predicate: each.text("predicate").map(str::to_owned),
+        parameters: texts(each, "parameters"),
     };
     if mapping.name.is_none() && (!mapping.expressions.is_empty() || mapping.predicate.is_some()) {
         let message = format!("This @{directive} has SQL of its own, so it needs a name there: add \"sql\".");

@@ -127,6 +127,7 @@ const RULES: &[Rule] = &[
             ("name", ArgumentType::Text, false),
             ("sql", ArgumentType::Text, false),
             ("using", ArgumentType::Text, false),
+            ("parameters", ArgumentType::Texts, false),
             ("expressions", ArgumentType::Texts, false),
             ("options", ArgumentType::Texts, false),
             ("include", ArgumentType::Texts, false),

@@ -9,7 +9,7 @@ use crate::catalog::{Collection, ElementKind, Field, Scalar, Searchable};
 use crate::search::{Analyzer, Language, Spelling};
 
 /// The arguments of `@index` that describe it to SQL.
-const SQL_ARGUMENTS: [&str; 6] = ["sql", "using", "expressions", "options", "include", "predicate"];
+const SQL_ARGUMENTS: [&str; 7] = ["sql", "using", "parameters", "expressions", "options", "include", "predicate"];
 
 /// Scores saturate long before this.
 const WEIGHT_MAX: u16 = 1_000;

@@ -150,7 +150,8 @@ structs! {
     }
     SequenceMapping @ 0 { name, kind, bytes @ 5, start, min @ 5, max @ 5, cache, cycles @ 9 }
     IndexMapping @ 0 {
-        index, unique, name, constraint, deferral, method, expressions @ 5, options, include, predicate @ 5
+        index, unique, name, constraint, deferral, method, expressions @ 5, options, include, predicate @ 5,
+        parameters @ 9
     }
     ForeignKeyMapping @ 0 {
         name, on_update, restricts_deletes, deferral, is_match_full, order, types @ 5, fields @ 9, parts @ 9
@@ -217,7 +218,7 @@ enums! {
     Owner @ 0 { Collection(id), Embedded(id) }
     ColumnType @ 0 {
         SmallInt, Real, Timestamp, Time, Json, TimestampTz @ 5, Varchar @ 5, Char @ 5, Numeric @ 5, Jsonb @ 5, Enum @ 5,
-        Inet @ 9
+        Inet @ 9, HalfVec @ 9
     }
     SequenceKind @ 0 { Serial, ByDefault, Always }
     KeyConstraint @ 0 { Primary, Unique, None }

@@ -103,6 +103,18 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases cannot read a schema that has the SQL type inet.",
     },
     Feature {
+        is_used: |catalog| fields(catalog).any(|field| matches!(field.column_type(), Some((ColumnType::HalfVec, _)))),
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases cannot read a schema that has the SQL type halfvec.",
+    },
+    Feature {
+        is_used: |catalog| {
+            catalog.collections.iter().flat_map(|each| &each.index_mappings).any(|it| !it.parameters.is_empty())
+        },
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand the parameters of an index.",
+    },
+    Feature {
         is_used: |catalog| catalog.collections.iter().flat_map(|each| &each.table).any(|it| !it.comments.is_empty()),
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand a comment on a constraint.",

@@ -70,6 +70,11 @@ const BY_MEMBER: &[(&str, &str)] = &[
     ("a cron line", r#"{ } extend schema @schedule(run: "a", cron: "@daily")"#),
     ("a query with a `clock`", r#"{ } type Query { a: Int @function(role: "a", clock: "PT1M") }"#),
     ("the SQL type `inet`", r#"{ a: String @column(type: "inet") }"#),
+    ("`halfvec`", r#"{ a: Vector @column(type: "halfvec") }"#),
+    (
+        "`parameters` of an index",
+        r#"@index(sql: "b", using: "hnsw", expressions: "a", parameters: "m=8") { a: Vector }"#,
+    ),
     ("a comment on a constraint", r#"@sqlComment(constraint: "ts_pkey", text: "a") { }"#),
     ("disabled foreign keys", "@table(foreignKeysDisabled: true) { }"),
     (

@@ -20,7 +20,7 @@ pub(super) struct Rounding {
 impl Differ<'_> {
     /// Compares a field with the one whose values it takes over.
     pub(super) fn rounding(&mut self, coordinate: &str, owner: Owner, old: &Field, field: &Field) {
-        use ColumnType::{Char, Inet, Real, Time, Timestamp, TimestampTz, Varchar};
+        use ColumnType::{Char, HalfVec, Inet, Real, Time, Timestamp, TimestampTz, Varchar};
         if field.kind == FieldKind::Scalar(Scalar::Vector) && old.kind != field.kind {
             self.add(coordinate, Safety::Breaking, "Rounds the converted numbers to 32-bit floats.".to_owned());
         }
@@ -28,7 +28,7 @@ impl Differ<'_> {
             return;
         };
         let verb = match (column_type, modifiers) {
-            (Real, _) | (Timestamp | TimestampTz, [_]) => "Rounds",
+            (Real | HalfVec, _) | (Timestamp | TimestampTz, [_]) => "Rounds",
             (Char | Varchar | Time, [_]) => "Trims",
             (Inet, _) => "Normalizes",
             _ => return,
