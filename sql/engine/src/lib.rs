@@ -10,6 +10,7 @@ mod error;
 mod execute;
 mod function;
 pub mod hint;
+mod nearest;
 mod parse;
 mod plan;
 mod source;
@@ -22,16 +23,17 @@ mod value;
 pub use batch::{BatchOrder, ColumnBatch, ColumnBatches, ColumnValues, Unit};
 pub use bind::{Binder, is_default, local_name, row_fields};
 pub use error::{Error, Object, Result};
-pub use function::{is_distance, is_postgresql_function, quote_identifier};
+pub use function::{different_dimensions, is_distance, is_postgresql_function, quote_identifier};
 pub use jiff::tz::TimeZone;
+pub use nearest::{Ascent, Demand, Distance, Nearest, Surplus, Threshold};
 pub use parse::size::reserve_to_parse;
 pub use parse::{
     Block, BlockStep, Command, IndexInference, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse,
     parse_type, sequence_name,
 };
 pub use source::{
-    Column, Comparison, DataSource, Explained, Filter, Index, LockStrength, LockWait, Lookup, MemoryAccount, Nearest,
-    Order, Returns, RowLock, Scan, Scanned, Session, Signature, Table, Utc,
+    Column, Comparison, DataSource, Explained, Filter, Index, LockStrength, LockWait, Lookup, MemoryAccount, Order,
+    Returns, RowLock, Scan, Scanned, Session, Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, Supplied, prepare};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use jiff::tz::TimeZone;
 
 use crate::{
-    BatchOrder, ColumnBatches, EnumId, Error, NO_MODIFIER, Result, Row, Rows, SqlState, Summarized, Summary, TextStyle,
-    Type, Value,
+    BatchOrder, ColumnBatches, EnumId, Error, NO_MODIFIER, Nearest, Result, Row, Rows, SqlState, Summarized, Summary,
+    TextStyle, Threshold, Type, Value,
 };
 
 /// The session state that parsing, formatting and casting values depend on.
@@ -279,21 +279,8 @@ pub struct Scan {
     pub order: Vec<Order>,
     /// The source may stop after this many rows, if it applies all of `filter` exactly and honours `order`.
     pub limit: Option<u64>,
-    /// The source may return only these rows, in any order, if it applies all of `filter` exactly.
+    /// The source may return the nearest rows first, and the engine then stops when it has enough.
     pub nearest: Option<Nearest>,
-}
-
-/// The first rows in the order of a distance, with nulls last.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Nearest {
-    /// The column of positions.
-    pub column: usize,
-    /// The function that measures: see [`crate::is_distance`].
-    pub function: String,
-    /// Its other argument, which is not null.
-    pub origin: Value,
-    /// The number of rows.
-    pub count: u64,
 }
 
 /// A condition on a row. Its values are never null and are values of the column's type, though they may be longer or
@@ -321,6 +308,8 @@ pub enum Filter {
     Words(usize, String),
     /// The column's point is at most so many `meters` from this one.
     Near(usize, Value, f64),
+    /// The distance of a column's vector is within a bound.
+    Within(Box<Threshold>),
     /// All of two or more filters match.
     And(Vec<Filter>),
     /// At least one of two or more filters matches.
@@ -388,7 +377,7 @@ pub enum Returns {
 
 impl Filter {
     /// Whether a row matches the filter, given the value of each column of the table. What only the host can
-    /// tell, `Near` and `Words`, holds for any value but null.
+    /// tell, `Near`, `Within` and `Words`, holds for any value but null.
     pub fn matches<'a>(&self, column: &impl Fn(usize) -> &'a Value) -> bool {
         match self {
             Filter::Compare(at, comparison, value) => !column(*at).is_null() && comparison.holds(column(*at), value),
@@ -398,6 +387,7 @@ impl Filter {
             }
             Filter::IsNull(at) => column(*at).is_null(),
             Filter::IsNotNull(at) | Filter::Near(at, ..) | Filter::Words(at, _) => !column(*at).is_null(),
+            Filter::Within(threshold) => !column(threshold.distance.column).is_null(),
             Filter::Prefix(at, prefix) => column(*at).as_text().is_ok_and(|text| text.starts_with(prefix)),
             Filter::Contains(at, part) => column(*at).as_text().is_ok_and(|text| text.contains(part)),
             Filter::LowerContains(at, part) => {

@@ -38,10 +38,13 @@ pub enum Type {
     Interval,
     Json,
     Jsonb,
+    JsonPath,
     /// Two `float8`. A place has its longitude first.
     Point,
     /// pgvector's type: finite `float4`s.
     Vector,
+    /// The same with floats of 16 bits.
+    HalfVec,
     Oid,
     RegClass,
     RegType,
@@ -85,7 +88,7 @@ impl EnumId {
 /// A type, its OID, the OID of its arrays, its name in `pg_type`, its name in SQL, and its length in bytes or -1.
 struct Entry(Type, u32, u32, &'static str, &'static str, i16);
 
-static ENTRIES: [Entry; 37] = [
+static ENTRIES: [Entry; 39] = [
     Entry(Type::Bool, 16, 1000, "bool", "boolean", 1),
     Entry(Type::Int2, 21, 1005, "int2", "smallint", 2),
     Entry(Type::Int4, 23, 1007, "int4", "integer", 4),
@@ -108,9 +111,11 @@ static ENTRIES: [Entry; 37] = [
     Entry(Type::Interval, 1186, 1187, "interval", "interval", 16),
     Entry(Type::Json, 114, 199, "json", "json", -1),
     Entry(Type::Jsonb, 3802, 3807, "jsonb", "jsonb", -1),
+    Entry(Type::JsonPath, 4072, 4073, "jsonpath", "jsonpath", -1),
     Entry(Type::Point, 600, 1017, "point", "point", 16),
-    // An extension has no fixed OIDs. PostgreSQL keeps these free for development.
-    Entry(Type::Vector, 8100, 8101, "vector", "vector", -1),
+    // An extension has no fixed OIDs. Clients take low ones for built-in types, and no table or enum reaches these.
+    Entry(Type::Vector, 1_000_000_000, 1_000_000_001, "vector", "vector", -1),
+    Entry(Type::HalfVec, 1_000_000_002, 1_000_000_003, "halfvec", "halfvec", -1),
     Entry(Type::Oid, 26, 1028, "oid", "oid", 4),
     Entry(Type::RegClass, 2205, 2210, "regclass", "regclass", 4),
     Entry(Type::RegType, 2206, 2211, "regtype", "regtype", 4),
@@ -187,8 +192,8 @@ impl Type {
                 return Ok((element.array_or_error()?, modifier));
             }
             // An extension's type may be in any schema.
-            D::Custom(name, modifiers) if object_name(name)?.last().is_some_and(|last| last == "vector") => {
-                return Ok((Type::Vector, crate::value::spatial::vector_modifier(modifiers)?));
+            D::Custom(name, modifiers) if let Some(ty) = of_pgvector(&object_name(name)?)? => {
+                return Ok((ty, crate::value::spatial::vector_modifier(ty, modifiers)?));
             }
             D::Custom(name, modifiers) if modifiers.is_empty() => Self::from_path(&object_name(name)?)?,
             other => return Err(lacking(&other.to_string().to_lowercase())),
@@ -216,7 +221,7 @@ impl Type {
         match self {
             Type::Array(element) => format!("{}[]", element.with_modifier(modifier)),
             Type::Varchar | Type::Bpchar if modifier >= 4 => format!("{self}({})", modifier - 4),
-            Type::Vector if modifier >= 0 => format!("vector({modifier})"),
+            Type::Vector | Type::HalfVec if modifier >= 0 => format!("{self}({modifier})"),
             Type::Numeric if modifier >= 4 => format!("numeric({},{})", (modifier - 4) >> 16, (modifier - 4) & 0xffff),
             Type::Time | Type::Timestamp | Type::TimestampTz if modifier >= 0 => {
                 self.to_string().replacen(' ', &format!("({modifier}) "), 1)
@@ -238,7 +243,7 @@ impl Type {
             Type::Char => 'Z',
             Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz => 'D',
             Type::Interval => 'T',
-            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::Vector => 'U',
+            Type::Bytea | Type::Uuid | Type::Json | Type::Jsonb | Type::JsonPath | Type::Vector | Type::HalfVec => 'U',
             Type::Array(_) | Type::Int2Vector | Type::OidVector => 'A',
             Type::Record | Type::Numbered(_) | Type::Void => 'P',
             Type::Point => 'G',
@@ -310,14 +315,19 @@ impl Type {
         self.category() == 'S'
     }
 
-    /// Whether its values are positions. They are held as arrays of floats, but have no element type.
+    /// Whether it is `vector` or `halfvec`.
+    pub fn is_vector(self) -> bool {
+        matches!(self, Type::Vector | Type::HalfVec)
+    }
+
+    /// Whether its values are positions. A point is held as an array of floats, but has no element type.
     pub fn is_spatial(self) -> bool {
-        matches!(self, Type::Point | Type::Vector)
+        self == Type::Point || self.is_vector()
     }
 
     /// Whether a declared type of the same name hides it. Schemas had those names before these types were built in.
     pub fn yields_its_name(self) -> bool {
-        self.is_spatial() || self == Type::Inet
+        self.is_spatial() || matches!(self, Type::Inet | Type::JsonPath)
     }
 
     /// Whether this is `oid` or a `reg*` type.
@@ -358,7 +368,7 @@ impl Type {
 
 /// PostgreSQL's types that values can have, and that do not exist here.
 const LACKING: &str = "aclitem bit box cid cidr circle datemultirange daterange int4multirange int4range \
-    int8multirange int8range jsonpath line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn pg_snapshot \
+    int8multirange int8range line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn pg_snapshot \
     polygon refcursor regcollation regconfig regdictionary regoper regoperator regprocedure regrole tid timetz \
     tsmultirange tsquery tsrange tstzmultirange tstzrange tsvector txid_snapshot varbit xid xid8 xml";
 
@@ -368,6 +378,15 @@ impl Display for Type {
             Type::Array(element) => write!(formatter, "{element}[]"),
             _ => formatter.write_str(self.entry().4),
         }
+    }
+}
+
+fn of_pgvector(path: &[String]) -> Result<Option<Type>> {
+    match path.last().map(String::as_str) {
+        Some("vector") => Ok(Some(Type::Vector)),
+        Some("halfvec") => Ok(Some(Type::HalfVec)),
+        Some(name @ "sparsevec") => Err(lacking(name)),
+        _ => Ok(None),
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::{LazyLock, OnceLock};
 use vivarium_sql_engine::{Row, Utc, Value};
 
 /// Each has sections: `[TABLE]`, the names of some columns, and rows. Bars separate the values.
-const FILES: [&str; 2] = [include_str!("built_in.txt"), include_str!("pgvector.txt")];
+const FILES: [&str; 2] = [include_str!("built_in.txt"), include_str!("extensions.txt")];
 const NULL: &str = "\\N";
 
 /// A recorded row.

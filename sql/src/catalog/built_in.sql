@@ -11,15 +11,15 @@ CREATE TEMPORARY VIEW types AS
 WITH plain AS (
     SELECT oid, typarray FROM pg_type
     WHERE typtype = 'p' AND typcategory = 'P' AND typname !~ '^_|^pg_' OR typname = ANY (string_to_array(
-        'bit bool bpchar bytea char date float4 float8 inet int2 int2vector int4 int8 interval json jsonb name numeric '
-        'oid oidvector point regclass regcollation regnamespace regproc regprocedure regrole regtype text time '
-        'timestamp timestamptz unknown uuid varchar', ' '))
+        'bit bool bpchar bytea char date float4 float8 inet int2 int2vector int4 int8 interval json jsonb jsonpath name '
+        'numeric oid oidvector point regclass regcollation regnamespace regproc regprocedure regrole regtype '
+        'text time timestamp timestamptz unknown uuid varchar', ' '))
 )
 SELECT * FROM pg_type WHERE oid IN (SELECT unnest(ARRAY[oid, typarray]) FROM plain);
 
 CREATE TEMPORARY VIEW valued AS SELECT oid FROM types WHERE typname !~ '^_?bit$|range$';
 CREATE TEMPORARY VIEW casts AS SELECT * FROM pg_cast WHERE ARRAY[castsource, casttarget] <@ ARRAY(TABLE valued);
-CREATE TEMPORARY VIEW methods AS SELECT * FROM pg_am WHERE amname <> 'spgist';
+CREATE TEMPORARY VIEW methods AS TABLE pg_am;
 CREATE TEMPORARY VIEW classes AS
 SELECT * FROM pg_opclass
 WHERE opcmethod IN (SELECT oid FROM methods) AND opcintype IN (TABLE valued)

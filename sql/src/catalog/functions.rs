@@ -1,6 +1,7 @@
 //! The functions that describe objects. All return null for a missing object.
 
 use super::SystemCatalog;
+use super::extension::is_vector_type;
 use super::objects::{Kind, PUBLIC_OID, Relation, Rule, Shape};
 use super::pg_catalog::PUBLIC_DESCRIPTION;
 use crate::tables::quote;
@@ -148,7 +149,8 @@ impl SystemCatalog {
     }
 
     pub(super) fn format_type(&self, oid: u32, modifier: i32) -> String {
-        let known = Type::from_oid(oid).map(|ty| ty.with_modifier(modifier));
+        let qualifier = if is_vector_type(oid) { self.qualifier(self.vector_schema()) } else { String::new() };
+        let known = Type::from_oid(oid).map(|ty| qualifier + &ty.with_modifier(modifier));
         known
             .or_else(|| self.object_name(Type::RegType, oid))
             .unwrap_or_else(|| if oid == 0 { "-" } else { "???" }.into())

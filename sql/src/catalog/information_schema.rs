@@ -69,6 +69,9 @@ impl Writer<'_> {
         if let Some(host) = catalog.objects().types.get(&ty.oid()) {
             row.set("data_type", "USER-DEFINED").set("udt_schema", &*host.schema).set("udt_name", &*host.name);
         }
+        if ty.is_vector() {
+            row.set("data_type", "USER-DEFINED").set("udt_schema", catalog.vector_schema());
+        }
         if ty.element().is_some() {
             row.set("data_type", "ARRAY");
         }

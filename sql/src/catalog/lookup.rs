@@ -4,6 +4,7 @@
 
 use super::SystemCatalog;
 use super::built_in::BuiltIn;
+use super::extension::is_vector_type;
 use super::objects::{DATABASE_OWNER, HostType, Kind, Relation, Shape, USER_OID};
 use super::pg_proc::{function_name, only_function};
 use crate::tables::names::literal;
@@ -87,12 +88,12 @@ impl SystemCatalog {
         };
         let rename = |ty, name: &str| self.object_name(ty, self.resolve(&default, ty, name).ok()?);
         let cast = |name: String| {
-            // A built-in type is on every path, and its name may have further words.
+            // Another built-in type is on every path, and its name may have further words.
             let oid = self
                 .resolve(&default, Type::RegType, &name)
                 .ok()
-                .filter(|oid| self.objects().types.contains_key(oid))?;
-            Some(format!("::{}", self.object_name(Type::RegType, oid)?))
+                .filter(|oid| self.objects().types.contains_key(oid) || is_vector_type(*oid))?;
+            Some(format!("::{}", self.format_type(oid, -1)))
         };
         let (mut out, mut rest) = (String::new(), &tokens[..]);
         while let [first, others @ ..] = rest {

@@ -3,6 +3,7 @@
 //! Invariant: everything here is derived from one role's [`Tables`], so nothing is listed that the role may not read.
 
 mod built_in;
+mod extension;
 mod functions;
 mod information_schema;
 mod layout;
@@ -41,6 +42,7 @@ pub struct SystemCatalog {
     session_user: SessionUser,
     search_path: SearchPath,
     objects: OnceLock<Objects>,
+    has_vectors: OnceLock<bool>,
     /// One for each of [`Layout::all`].
     rows: Vec<OnceLock<Vec<Row>>>,
 }
@@ -49,7 +51,14 @@ impl SystemCatalog {
     /// The catalogs of a role's tables.
     pub fn new(tables: Arc<Tables>, session_user: SessionUser, search_path: SearchPath) -> SystemCatalog {
         let rows = Layout::all().iter().map(|_| OnceLock::new()).collect();
-        SystemCatalog { tables, session_user, search_path, objects: OnceLock::new(), rows }
+        SystemCatalog {
+            tables,
+            session_user,
+            search_path,
+            objects: OnceLock::new(),
+            has_vectors: OnceLock::new(),
+            rows,
+        }
     }
 
     /// A table of the catalogs.
@@ -68,7 +77,9 @@ impl SystemCatalog {
         let mut current = Rows::new(&Layout::all()[at]);
         let current = state::fill(self, &table.name, state, &mut current)?.then(|| current.finish());
         let matches = |row: &&Row| scan.filter.as_ref().is_none_or(|filter| filter.matches(&|column| &row[column]));
-        let rows = current.as_deref().unwrap_or_else(|| self.rows(at)).iter().filter(matches);
+        let rows = current.as_deref().unwrap_or_else(|| self.rows(at));
+        let alias = self.vector_alias(&Layout::all()[at], rows, scan);
+        let rows = rows.iter().chain(&alias).filter(matches);
         let batch = rows.map(|row| scan.columns.iter().map(|column| row[*column].clone()).collect()).collect();
         Ok(Scanned { ordered: scan.order.is_empty(), batches: Box::new([Ok(batch)].into_iter()) })
     }

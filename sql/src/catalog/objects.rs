@@ -26,7 +26,6 @@ const FIRST_OID: u32 = 16_384;
 const FIRST_COUNTED_OID: u32 = 1 << 30;
 /// The counted OIDs follow it.
 pub(super) const EXTENSION_OID: u32 = FIRST_COUNTED_OID;
-pub(super) const VECTOR_EXTENSION_OID: u32 = EXTENSION_OID - 1;
 /// Shown as the default of a record's id, which the server generates. ORMs then omit the column, and PostgreSQL can
 /// load a dump.
 const ID_DEFAULT: &str = "(gen_random_uuid())::text";

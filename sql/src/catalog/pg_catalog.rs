@@ -2,12 +2,10 @@
 
 use super::SystemCatalog;
 use super::built_in::BuiltIn;
+use super::extension::is_vector_type;
 use super::functions::Style;
 use super::layout::Rows;
-use super::objects::{
-    DATABASE_OID, DATABASE_OWNER, EXTENSION_OID, Kind, Objects, PG_CATALOG_OID, PUBLIC_OID, Relation, Rule, Shape,
-    USER_OID, VECTOR_EXTENSION_OID,
-};
+use super::objects::{DATABASE_OID, DATABASE_OWNER, Kind, Objects, PUBLIC_OID, Relation, Rule, Shape};
 use super::operator_class::{HEAP, method_oid};
 use super::pg_type::{self, stored_like};
 use super::{pg_depend, pg_index};
@@ -33,7 +31,12 @@ const OF_TYPE: [(&str, &str); 4] = [
 pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
     let (objects, session_user) = (catalog.objects(), &catalog.session_user);
     let (user, is_admin) = (&*session_user.name, session_user.is_admin);
-    BuiltIn::all(table).for_each(|built_in| _ = rows.add_copy(built_in.row));
+    for built_in in BuiltIn::all(table) {
+        rows.add_copy(built_in.row);
+        if table == "pg_type" && is_vector_type(built_in.oid("oid")) {
+            rows.set("typnamespace", catalog.vector_namespace());
+        }
+    }
     let mut add_named = |column: &str, named: &[(u32, &str)]| {
         named.iter().for_each(|(oid, name)| _ = rows.add().set("oid", *oid).set(column, *name));
     };
@@ -41,7 +44,7 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_database" => add_named("datname", &[(DATABASE_OID, &session_user.database)]),
         "pg_tablespace" => add_named("spcname", &[(1663, "pg_default")]),
         "pg_namespace" => namespaces(objects, rows),
-        "pg_extension" => extensions(objects, rows),
+        "pg_extension" => catalog.extensions(rows),
         "pg_roles" => {
             rows.add().set("rolname", user).set("rolsuper", is_admin).set("rolbypassrls", is_admin);
             rows.add().set("oid", DATABASE_OWNER.0).set("rolname", DATABASE_OWNER.1).set("rolcanlogin", false);
@@ -56,7 +59,10 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_description" => descriptions(catalog, rows),
         "pg_type" => pg_type::declared_types(catalog, rows),
         "pg_enum" => pg_type::labels(catalog, rows),
-        "pg_depend" => pg_depend::dependencies(objects, rows),
+        "pg_depend" => {
+            pg_depend::dependencies(objects, rows);
+            catalog.extension_members(rows);
+        }
         _ => objects.relations.values().for_each(|relation| listed(catalog, table, relation, rows)),
     }
 }
@@ -69,23 +75,6 @@ fn namespaces(objects: &Objects, rows: &mut Rows) {
             let rights = [format!("{owner}=UC/{owner}"), format!("=U/{owner}")];
             rows.set("nspowner", oid).set("nspacl", Value::array(rights.into_iter().map(Value::text)));
         }
-    }
-}
-
-/// `uuid_generate_v4` and `vector` are built in here. PostgreSQL needs extensions for them, which `pg_dump` must therefore find.
-fn extensions(objects: &Objects, rows: &mut Rows) {
-    let mut defaults = objects.tables().flat_map(Relation::columns).filter_map(|attribute| attribute.default.as_ref());
-    if defaults.any(|default| default.text.contains("uuid_generate_v4()")) {
-        rows.add().set("oid", EXTENSION_OID).set("extname", "uuid-ossp").set("extversion", "1.1");
-        rows.set("extowner", USER_OID).set("extnamespace", PG_CATALOG_OID).set("extrelocatable", true);
-    }
-    if objects
-        .tables()
-        .flat_map(Relation::columns)
-        .any(|attribute| attribute.sql.ty == vivarium_sql_engine::Type::Vector)
-    {
-        rows.add().set("oid", VECTOR_EXTENSION_OID).set("extname", "vector").set("extversion", "0.8.0");
-        rows.set("extowner", USER_OID).set("extnamespace", PG_CATALOG_OID).set("extrelocatable", true);
     }
 }
 
@@ -105,6 +94,11 @@ fn class(catalog: &SystemCatalog, relation: &Relation, rows: &mut Rows) {
     rows.add().set("oid", relation.oid).set("relname", &*relation.name);
     rows.set("relnamespace", catalog.objects().namespaces[&relation.schema]);
     rows.set("relkind", kind).set("relam", method).set("relnatts", count(relation.columns().count()));
+    if let Kind::Index { declared, .. } = &relation.kind
+        && !declared.parameters.is_empty()
+    {
+        rows.set("reloptions", Value::array(declared.parameters.iter().map(|each| Value::text(each.as_str()))));
+    }
     if let Kind::Table { at, row_type } = relation.kind {
         let table = &catalog.tables.tables[at];
         rows.set("reltype", row_type);

@@ -7,7 +7,7 @@ use super::objects::{Kind, Relation};
 use super::operator_class::class_oid;
 use super::pg_catalog::count;
 use super::pg_type::collation;
-use crate::tables::{IndexKind, quote};
+use crate::tables::{IndexKind, SCHEMA, quote};
 use vivarium_sql_engine::Value;
 
 /// The bits of `indoption`.
@@ -20,6 +20,14 @@ impl SystemCatalog {
         let Kind::Index { table, declared, .. } = &index.kind else { return None };
         let table = &self.objects().relations[table];
         let on = if style == Style::Pretty { self.reference(table) } else { table.full_name() };
+        let mut declared = declared.clone();
+        let schema = if declared.is_of_vectors() { self.vector_schema() } else { SCHEMA };
+        let is_of_extension = |class: &str| ["gin_trgm_", "vector_", "halfvec_"].iter().any(|it| class.starts_with(it));
+        for class in declared.elements.iter_mut().filter_map(|element| element.operator_class.as_mut()) {
+            if is_of_extension(class) {
+                class.insert_str(0, &self.qualifier(schema));
+            }
+        }
         Some(self.requalified(&declared.definition(&on, style == Style::Pretty)))
     }
 

@@ -94,7 +94,7 @@ impl FieldType {
             None => format!("{}{mark}", self.name),
         };
         member.remove_directive("precision");
-        let is_sized = self.ty == Type::Vector && self.modifier != NO_MODIFIER;
+        let is_sized = self.ty.is_vector() && self.modifier != NO_MODIFIER;
         if !is_sized {
             member.remove_directive("vector");
         } else if member.argument("vector", "dimensions").is_some() {
@@ -123,7 +123,7 @@ impl FieldType {
     fn modifiers(&self) -> Vec<u32> {
         let packed = (self.modifier - MODIFIER_OFFSET).cast_unsigned();
         match self.ty.element().unwrap_or(self.ty) {
-            _ if self.modifier == NO_MODIFIER => Vec::new(),
+            ty if self.modifier == NO_MODIFIER || ty.is_vector() => Vec::new(),
             Type::Numeric => vec![packed >> 16, packed & 0xffff],
             Type::Varchar | Type::Bpchar => vec![packed],
             _ => vec![self.modifier.cast_unsigned()],

@@ -2,6 +2,7 @@
 
 use super::Dropping;
 use super::constraint::{beside, deferral, deferral_argument};
+use super::index_method::{UNORDERED, is_of_vectors, parameters};
 use super::namespace::own_name;
 use super::schema::{IndexEntry, Schema, has_dependents, list, one_or_list, texts};
 use crate::tables::{Deferral, IndexKind, names};
@@ -13,8 +14,6 @@ use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 /// The SDL's limits.
 pub(super) const ELEMENTS_MAX: usize = 8;
 const INDEXES_MAX: usize = 64;
-/// An index of this method is only declared: it stores nothing, and changes no answer.
-pub(super) const GIN: &str = "gin";
 
 /// A key or an index, as a statement declares it.
 pub(super) struct NewIndex<'a> {
@@ -28,6 +27,8 @@ pub(super) struct NewIndex<'a> {
     pub(super) elements: &'a [IndexColumn],
     pub(super) include: &'a [Ident],
     pub(super) predicate: Option<&'a Expr>,
+    /// Its `WITH`, of which only that of an index of vectors is kept.
+    pub(super) with: &'a [Expr],
 }
 
 impl NewIndex<'_> {
@@ -43,6 +44,7 @@ impl NewIndex<'_> {
             elements: &[],
             include: &[],
             predicate: None,
+            with: &[],
         }
     }
 
@@ -65,9 +67,6 @@ impl Schema {
         if create.nulls_distinct == Some(false) {
             return Err(Error::unsupported("NULLS NOT DISTINCT"));
         }
-        if !is_link_table && self.create_spatial_index(&table, create)? {
-            return Ok(());
-        }
         let method = method(create)?;
         if is_link_table && !create.unique {
             self.notices.push(format!("\"{table}\" is a many-to-many relation, and indexed from both ends already"));
@@ -78,7 +77,8 @@ impl Schema {
         }
         let kind = if create.unique { IndexKind::Unique } else { IndexKind::Plain };
         let (elements, include, predicate) = (&create.columns[..], &create.include[..], create.predicate.as_ref());
-        self.add_index(&table, NewIndex { kind, method, elements, include, predicate, ..NewIndex::plain(name) })
+        let with = &create.with[..];
+        self.add_index(&table, NewIndex { kind, method, elements, include, predicate, with, ..NewIndex::plain(name) })
     }
 
     pub(super) fn add_index(&mut self, table: &str, new: NewIndex<'_>) -> Result<()> {
@@ -95,7 +95,8 @@ impl Schema {
         include.iter().try_for_each(|column| self.column(table, column).map(drop))?;
         let parts = self.index_parts(table, &new)?;
         let name = self.index_name(table, &new, &[&parts.labels[..], &include[..]].concat())?;
-        let is_stored = new.method != Some(GIN);
+        let is_stored = new.method.is_none_or(|method| !UNORDERED.contains(&method));
+        let with = new.method.filter(|it| is_of_vectors(it)).map(|it| parameters(it, new.with)).transpose()?;
         let paths = if is_stored { self.stored_paths(table, &name, &parts, new.kind)? } else { Vec::new() };
         let is_key = new.kind <= IndexKind::Unique && parts.is_over_columns();
         let kind = if is_key || new.kind == IndexKind::Plain { new.kind } else { IndexKind::UniquePartial };
@@ -120,6 +121,8 @@ impl Schema {
         directive.set("options", has_options.then(|| one_or_list(&parts.options)));
         directive.set("include", (!index.include.is_empty()).then(|| list(&index.include)));
         directive.set("predicate", parts.predicate.as_ref().map(|expr| Input::String(expr.to_string())));
+        directive.set("parameters", with.filter(|all| !all.is_empty()).map(|all| list(&all)));
+        self.add_servants(table, &directive);
         if kind == IndexKind::Primary {
             self.refuse_other_key(table)?;
             index.columns.iter().try_for_each(|column| self.require(table, column))?;
@@ -275,6 +278,7 @@ impl Schema {
         let index =
             indexes.remove(indexes.iter().position(|index| index.name == name).expect("the index was looked up"));
         let removed = self.index_directive(table, &index).map(|(directives, at)| directives.remove(at));
+        removed.iter().for_each(|removed| self.remove_servants(table, removed));
         if let Some(removed) = removed.filter(|_| index.kind == IndexKind::UniquePartial) {
             self.remove_formulas(table, &texts(removed.argument("fields")));
         }
@@ -452,7 +456,7 @@ impl Schema {
     }
 
     /// The table of an index, and the index's stored name.
-    fn find_index(&self, key: &str) -> Result<(String, String)> {
+    pub(super) fn find_index(&self, key: &str) -> Result<(String, String)> {
         let (schema, name) = names::split(key);
         let named = |name: String, is_reduced: bool| {
             let mut near = self.tables.iter().filter(|(table, _)| names::split(table).0 == schema);
@@ -491,10 +495,12 @@ fn method(create: &ast::CreateIndex) -> Result<Option<&'static str>> {
         None | Some(IndexType::BTree) => return Ok(None),
         Some(IndexType::Hash) => "hash",
         Some(IndexType::BRIN) => "brin",
-        Some(IndexType::GIN) => GIN,
         Some(other) => {
-            return Err(Error::unsupported(format_args!("an index USING {other}"))
-                .with_hint("Every index is ordered: leave USING out."));
+            let found =
+                UNORDERED.into_iter().find(|name| other.to_string().trim_matches('"').eq_ignore_ascii_case(name));
+            found.ok_or_else(|| {
+                Error::unsupported(format_args!("an index USING {other}")).with_hint("Leave USING out.")
+            })?
         }
     };
     let is_sorted = |it: &IndexColumn| it.column.options.sort.is_some() || it.column.options.nulls_first.is_some();
@@ -502,7 +508,9 @@ fn method(create: &ast::CreateIndex) -> Result<Option<&'static str>> {
         () if create.unique => "unique indexes",
         () if !create.include.is_empty() => "included columns",
         () if create.columns.iter().any(is_sorted) => "ASC/DESC options",
-        () if create.columns.len() > 1 && method == "hash" => "multicolumn indexes",
+        () if create.columns.len() > 1 && matches!(method, "hash" | "spgist" | "hnsw" | "ivfflat") => {
+            "multicolumn indexes"
+        }
         () => return Ok(Some(method)),
     };
     Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, format!("access method \"{method}\" does not support {lacking}")))

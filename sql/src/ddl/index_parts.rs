@@ -4,7 +4,8 @@
 //! predicate does not hold: nulls never collide. Another index stores its leading columns for all rows.
 
 use super::formula::Formula;
-use super::index::{ELEMENTS_MAX, GIN, NewIndex, column_names};
+use super::index::{ELEMENTS_MAX, NewIndex, column_names};
+use super::index_method::{GIN, UNORDERED, is_of_vectors, no_default_class, operator_class};
 use super::schema::{Schema, texts};
 use crate::tables::deparse::{self, Deparsed, SqlText};
 use crate::tables::{IndexElement, IndexKind};
@@ -52,8 +53,13 @@ impl Schema {
             let is_gin = new.method == Some(GIN);
             let advise = |error: Error| if is_gin { error.with_hint(hint::TEXT_SEARCH) } else { error };
             let (expr, shown) = self.index_expression(table, &element.column.expr, "expression").map_err(advise)?;
-            let options =
-                if is_gin { gin_options(element, shown.ty()).map_err(advise) } else { options(element, shown.ty()) }?;
+            let options = match new.method.filter(|method| UNORDERED.contains(method)) {
+                Some(method) => operator_class(method, class_of(element)?.as_deref(), shown.ty())?,
+                None => options(element, shown.ty())?,
+            };
+            if new.method.is_some_and(is_of_vectors) {
+                self.require_dimensions(table, &expr)?;
+            }
             if new.is_constraint && !options.is_empty() {
                 return Err(Error::syntax("a constraint has no operator class and no order"));
             }
@@ -120,13 +126,14 @@ impl Schema {
     /// Checks the SQL of an index's directive after a column has got another type.
     pub(super) fn refit_expressions(&self, table: &str, directive: &Directive) -> Result<()> {
         let refusal = || Error::unsupported("this type under an index").with_hint("Drop the index first.");
-        let is_gin = texts(directive.argument("using")) == [GIN];
+        let method = texts(directive.argument("using")).pop().filter(|it| UNORDERED.contains(&it.as_str()));
+        let classes = texts(directive.argument("options"));
         for argument in ["expressions", "predicate"] {
-            for source in texts(directive.argument(argument)) {
-                let shown = deparse::parse_expression(&source).and_then(|expr| self.deparse(table, &expr));
+            for (at, source) in texts(directive.argument(argument)).iter().enumerate() {
+                let shown = deparse::parse_expression(source).and_then(|expr| self.deparse(table, &expr));
                 let ty = shown.ok_or_else(refusal)?.ty();
-                if is_gin && argument == "expressions" && ty != Type::Jsonb && ty.element().is_none() {
-                    return Err(no_default_class(ty));
+                if let Some(method) = method.as_ref().filter(|_| argument == "expressions") {
+                    operator_class(method, classes.get(at).map(String::as_str).filter(|it| !it.is_empty()), ty)?;
                 }
             }
         }
@@ -210,21 +217,6 @@ fn options(element: &IndexColumn, ty: Type) -> Result<String> {
     Ok(shown.options().trim_start().to_owned())
 }
 
-/// As [`options`], for an index `USING gin`.
-fn gin_options(element: &IndexColumn, ty: Type) -> Result<String> {
-    match (class_of(element)?.as_deref(), ty) {
-        (None | Some("jsonb_ops"), Type::Jsonb) | (None | Some("array_ops"), Type::Array(_)) => Ok(String::new()),
-        (Some(class @ "jsonb_path_ops"), Type::Jsonb) => Ok(class.to_owned()),
-        (Some(class), _) => Err(Error::unsupported(format_args!("operator class \"{class}\" for type {ty}"))),
-        (None, _) => Err(no_default_class(ty)),
-    }
-}
-
 fn class_of(element: &IndexColumn) -> Result<Option<String>> {
     Ok(element.operator_class.as_ref().map(object_name).transpose()?.and_then(|mut path| path.pop()))
-}
-
-fn no_default_class(ty: Type) -> Error {
-    let message = format!("data type {ty} has no default operator class for this access method");
-    Error::new(SqlState::UNDEFINED_OBJECT, message)
 }

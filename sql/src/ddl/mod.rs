@@ -15,7 +15,9 @@ mod enum_type;
 mod foreign_key;
 mod formula;
 mod index;
+mod index_method;
 mod index_parts;
+mod index_servant;
 mod links;
 mod namespace;
 mod naming;
@@ -28,7 +30,6 @@ mod relabel;
 mod retype;
 mod schema;
 mod sequence;
-mod spatial;
 mod steps;
 mod table;
 
@@ -196,6 +197,8 @@ pub fn is_ddl(statement: &Statement) -> bool {
                     | Command::AlterIdentity { .. }
                     | Command::AlterTypeOwner { .. }
                     | Command::RenameIndexIfExists { .. }
+                    | Command::SetIndexParameters { .. }
+                    | Command::Reindex { .. }
                     | Command::CommentOnConstraint { .. }
             )
         )
@@ -278,7 +281,7 @@ fn create_extension(schema: &mut Schema, create: &ast::CreateExtension) -> Resul
         "vector" => schema.notices.push("the type vector and its distances are built in".to_owned()),
         "plpgsql" if create.if_not_exists => schema.notices.push(format!("{EXISTS}, skipping")),
         "plpgsql" => return Err(Error::new(SqlState::DUPLICATE_OBJECT, EXISTS)),
-        "pg_trgm" => return Err(Error::unsupported("the extension pg_trgm").with_hint(hint::TEXT_SEARCH)),
+        "pg_trgm" => schema.notices.push("of pg_trgm, the operator class gin_trgm_ops is built in".to_owned()),
         _ => return Err(Error::unsupported("CREATE EXTENSION").with_hint(hint::EXTENSIONS)),
     }
     Ok(())
@@ -295,6 +298,10 @@ fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str>
         Command::RenameIndexIfExists { name, new_name } => {
             schema.rename_index_if_exists(name, new_name).map(|()| "ALTER INDEX")
         }
+        Command::SetIndexParameters { name, if_exists, parameters } => {
+            schema.set_index_parameters((name, *if_exists), parameters).map(|()| "ALTER INDEX")
+        }
+        Command::Reindex { kind, name } => schema.reindex(kind, name).map(|()| "REINDEX"),
         Command::CommentOnConstraint { name, table, comment } => {
             schema.comment_on_constraint(table, name, comment.as_deref()).map(|()| "COMMENT")
         }

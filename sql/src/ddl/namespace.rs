@@ -141,7 +141,7 @@ impl Schema {
         check_name(split(key).1)
     }
 
-    fn require_namespace(&self, name: &str) -> Result<()> {
+    pub(super) fn require_namespace(&self, name: &str) -> Result<()> {
         if self.has_namespace(name) {
             return Ok(());
         }

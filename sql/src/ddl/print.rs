@@ -2,7 +2,7 @@
 
 use crate::tables::declaration::integer_max;
 use crate::tables::names::{self, literal, qualified};
-use crate::tables::{Column, Filled, ForeignKey, Sequence, SequenceKind, Table, Tables, quote};
+use crate::tables::{Column, Filled, ForeignKey, Index, Sequence, SequenceKind, Table, Tables, quote};
 use vivarium_schema::Catalog;
 use vivarium_sql_engine::Type;
 
@@ -11,7 +11,9 @@ use vivarium_sql_engine::Type;
 pub fn print(catalog: &Catalog) -> String {
     let tables = Tables::of(catalog);
     let schemas = tables.schemas.iter().map(|name| format!("CREATE SCHEMA {};\n", quote(name)));
-    let mut blocks = vec![schemas.collect::<String>()];
+    let has_trigrams = tables.all().flat_map(|table| &table.indexes).any(Index::has_trigrams);
+    let extension = has_trigrams.then(|| "CREATE EXTENSION IF NOT EXISTS pg_trgm;\n".to_owned());
+    let mut blocks = vec![schemas.chain(extension).collect::<String>()];
     for each in &tables.enums {
         let (name, labels) =
             (qualified(&each.schema, &each.name), Vec::from_iter(each.labels.iter().map(|label| literal(label))));

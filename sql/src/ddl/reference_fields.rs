@@ -52,6 +52,7 @@ impl Schema {
                 self.pin_index(table, &index);
             }
         }
+        fields.iter().for_each(|each| self.forget_trigrams(table, each));
         let old = self.member(table, &fields[0]);
         member.directives.extend(old.directives.iter().filter(|it| is_index(it)).cloned());
         let was_numbered = old.directive("autoIncrement").is_some();

@@ -273,6 +273,7 @@ fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) ->
         (Int2 | Int4 | Int8 | Numeric | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
         (Text | Varchar | Bpchar | Int2 | Int4 | Int8 | Numeric | Bool | Uuid | Date, Text | Varchar | Bpchar) => true,
         (Text | Varchar | Bpchar, Int2 | Int4 | Int8 | Numeric | Float8 | Bool | Uuid | Inet | Date) => true,
+        (Vector | HalfVec, Vector | HalfVec) => true,
         (Json | Jsonb, Json | Jsonb) | (Date | Timestamp, Date | Timestamp) => true,
         (Date | Timestamp | TimestampTz, Date | Timestamp | TimestampTz) => is_zone_utc,
         _ => false,

@@ -56,7 +56,7 @@ impl SourceSchema {
             }
         });
         if is_array {
-            let single = column.ty.filter(|(ty, _)| !matches!(ty, Type::Array(_) | Type::Vector));
+            let single = column.ty.filter(|(ty, _)| !matches!(ty, Type::Array(_) | Type::Vector | Type::HalfVec));
             column.ty = single.and_then(|(ty, modifier)| Some((ty.array()?, modifier)));
             (column.declared, column.not_null, column.default) = (column.declared + "[]", false, None);
         }
@@ -103,5 +103,5 @@ fn engine_type(declared: &str) -> Option<(Type, i32)> {
     let is_number = matches!(ty, T::Int2 | T::Int4 | T::Int8 | T::Float4 | T::Float8 | T::Numeric);
     let is_time = matches!(ty, T::Date | T::Time | T::Timestamp | T::TimestampTz);
     let is_other = matches!(ty, T::Bool | T::Text | T::Varchar | T::Bpchar | T::Bytea | T::Uuid | T::Json | T::Jsonb);
-    (is_number || is_time || is_other || matches!(ty, T::Inet | T::Vector)).then_some((ty, modifier))
+    (is_number || is_time || is_other || matches!(ty, T::Inet | T::Vector | T::HalfVec)).then_some((ty, modifier))
 }

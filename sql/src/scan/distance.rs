@@ -1,11 +1,13 @@
 //! Distances between positions, by the functions that the database's own scans use.
 
 use crate::tables::{Content, Start, Table};
-use vivarium_schema::interactive;
+use std::sync::Arc;
+use vivarium_schema::filter::{Criterion, Operator};
 use vivarium_schema::search::distance::Origin;
 use vivarium_schema::search::point::Point;
-use vivarium_schema::search::vector::{self, Metric, Target, VectorSpace};
-use vivarium_sql_engine::{Error, Nearest, Result, SqlState, Value};
+use vivarium_schema::search::vector::{self, Ball, Metric, Target, VectorSpace};
+use vivarium_sql_engine::{Distance, Error, Result, SqlState, Threshold, Value, different_dimensions};
+use vivarium_storage::FieldId;
 
 /// Calls a function that [`vivarium_sql_engine::is_distance`].
 pub(super) fn call(function: &str, arguments: &[Value]) -> Result<Value> {
@@ -18,24 +20,56 @@ pub(super) fn call(function: &str, arguments: &[Value]) -> Result<Value> {
         (_, Some(metric)) => Target::new(metric, stored(one)).distance(&stored(other)),
         (_, None) => Target::new(Metric::Dot, stored(one)).distance(&stored(other)).map(|negative| 0.0 - negative),
     };
-    distance.map(Value::Float).ok_or_else(|| {
-        let [one, other] = [one, other].map(|vector| vector.coordinates().count());
-        Error::new(SqlState::DATA_EXCEPTION, format!("different vector dimensions {one} and {other}"))
+    distance.map(Value::Float).ok_or_else(|| different_dimensions(one, other))
+}
+
+/// A distance that the database can measure.
+pub(super) struct Measured {
+    pub path: Vec<FieldId>,
+    pub origin: Origin,
+    /// What finds the vectors of zeros, if the field may have some and their distance is NaN.
+    pub zeros: Option<Criterion>,
+}
+
+impl Measured {
+    /// `None` for all other cases. The engine measures those itself, and reports their errors.
+    pub fn of(table: &Table, distance: &Distance) -> Option<Measured> {
+        let column = Some(&table.columns[distance.column]).filter(|it| it.is_queryable && it.steps.is_empty())?;
+        let (Start::Field(path), Content::Value(field)) = (&column.start, &column.content) else { return None };
+        if distance.function == "meters" {
+            return Some(Measured {
+                path: path.clone(),
+                origin: Origin::Place(point(&distance.origin).ok()?),
+                zeros: None,
+            });
+        }
+        let (metric, bytes) = (metric(&distance.function)?, stored(&distance.origin));
+        let dimensions = field.vector.map_or(distance.origin.components().len(), |space| space.dimensions);
+        VectorSpace { dimensions, metric, approximate: false }.check(&bytes).ok()?;
+        let has_zeros = metric == Metric::Cosine && field.vector.is_none_or(|space| space.metric != Metric::Cosine);
+        let zeros = has_zeros.then(|| ball(path, Target::new(Metric::Euclidean, vec![0; bytes.len()]), 0.0));
+        Some(Measured { path: path.clone(), origin: Origin::Vector(Target::new(metric, bytes)), zeros })
+    }
+
+    /// What finds the vectors whose distance is a number up to this one.
+    pub fn within(&self, distance_max: f64) -> Option<Criterion> {
+        let Origin::Vector(target) = &self.origin else { return None };
+        Some(ball(&self.path, target.clone(), distance_max))
+    }
+}
+
+/// What matches at least the rows that pass a threshold.
+pub(super) fn criterion(table: &Table, threshold: &Threshold) -> Option<Criterion> {
+    let measured = Measured::of(table, &threshold.distance)?;
+    let within = measured.within(threshold.distance_max)?;
+    Some(match measured.zeros.filter(|_| threshold.admits_nan) {
+        Some(zeros) => Criterion::Any(vec![within, zeros]),
+        None => within,
     })
 }
 
-/// What the database can look for. The engine measures all other cases itself, and reports their errors.
-pub(super) fn nearest(table: &Table, nearest: &Nearest) -> Option<interactive::Nearest> {
-    let column = Some(&table.columns[nearest.column]).filter(|it| it.is_queryable && it.steps.is_empty())?;
-    let (Start::Field(path), Content::Value(field)) = (&column.start, &column.content) else { return None };
-    let origin = if nearest.function == "meters" {
-        Origin::Place(point(&nearest.origin).ok()?)
-    } else {
-        let (metric, bytes) = (metric(&nearest.function)?, stored(&nearest.origin));
-        VectorSpace { metric, ..field.vector? }.check(&bytes).ok()?;
-        Origin::Vector(Target::new(metric, bytes))
-    };
-    Some(interactive::Nearest { path: path.clone(), origin, count: nearest.count.try_into().ok()? })
+fn ball(path: &[FieldId], target: Target, distance_max: f64) -> Criterion {
+    Criterion::Value(path.to_vec(), Operator::Near(Arc::new(Ball { target, distance_max })))
 }
 
 pub(super) fn point(value: &Value) -> Result<Point> {
@@ -59,5 +93,5 @@ fn metric(function: &str) -> Option<Metric> {
 }
 
 fn stored(vector: &Value) -> Vec<u8> {
-    vector::to_bytes(vector.coordinates().map(|component| component as f32))
+    vector::to_bytes(vector.components().iter().copied())
 }

@@ -129,6 +129,7 @@ fn is_shown(content: &Content, value: &Value) -> bool {
 fn bytes(filter: &Filter) -> usize {
     let values = match filter {
         Filter::Compare(_, _, value) | Filter::Near(_, value, _) => value.size(),
+        Filter::Within(threshold) => threshold.distance.origin.size(),
         Filter::In(_, values) => values.iter().map(Value::size).sum(),
         Filter::Among(_, rows) => rows.iter().flatten().map(Value::size).sum(),
         Filter::Prefix(_, text)

@@ -6,6 +6,7 @@ mod batches;
 mod distance;
 mod keys;
 mod locking;
+mod nearest;
 mod pushdown;
 mod rows;
 mod sequence;

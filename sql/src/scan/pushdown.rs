@@ -8,7 +8,7 @@ use crate::tables::{Column, Content, IndexKind, Start, Table};
 use std::collections::BTreeSet;
 use vivarium_schema::catalog::FieldKind;
 use vivarium_schema::filter::{Criterion, Operator, TextOperator};
-use vivarium_schema::interactive::{Nearest, Query, SortKey};
+use vivarium_schema::interactive::{Query, SortKey};
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::search::region::Region;
 use vivarium_schema::{Catalog, GlobalId, Input};
@@ -25,8 +25,8 @@ pub(super) struct ScanQueries {
     pub queries: Vec<Query>,
     /// Whether the queries request the scan's order, and follow each other in it.
     pub has_order: bool,
-    /// The records of each query that are enough.
-    pub nearest: Option<Nearest>,
+    /// Whether they are known to return no other row.
+    pub is_exact: bool,
 }
 
 struct Translator<'a> {
@@ -41,7 +41,7 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     let mut translator = Translator { catalog, table, is_exact: table.links.is_none() };
     let conjuncts = conjuncts(scan);
     if let Some(queries) = Keys::of(table, conjuncts).and_then(|keys| queries_of_keys(catalog, table, &keys)) {
-        return ScanQueries { queries, has_order: scan.order.is_empty(), nearest: None };
+        return ScanQueries { queries, has_order: scan.order.is_empty(), is_exact: false };
     }
     let many_keys = conjuncts.iter().enumerate().find_map(|(at, filter)| match filter {
         Filter::In(column, values) if values.len() > KEYS_MAX && is_key(table, *column) => {
@@ -57,9 +57,9 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     if let Some((_, parts)) = many_keys {
         let with = |part| Query { criteria: [&[part], &query.criteria[..]].concat(), ..query.clone() };
         let queries = parts.into_iter().map(with).collect();
-        return ScanQueries { queries, has_order: scan.order.is_empty(), nearest: None };
+        return ScanQueries { queries, has_order: scan.order.is_empty(), is_exact: false };
     }
-    let nearest = scan.nearest.as_ref().filter(|_| translator.is_exact).and_then(|it| distance::nearest(table, it));
+    let is_exact = translator.is_exact;
     let order: Option<Vec<SortKey>> = scan.order.iter().map(|order| sort_key(table, order)).collect();
     let limit = scan.limit.filter(|_| translator.is_exact && order.is_some()).and_then(|limit| limit.try_into().ok());
     let (has_order, query) = (order.is_some(), Query { order: order.unwrap_or_default(), limit, ..query });
@@ -72,14 +72,14 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     let halves =
         halves.and_then(|halves| halves.iter().map(|half| translator.criterion(half)).collect::<Option<Vec<_>>>());
     let Some(mut halves) = halves else {
-        return ScanQueries { has_order, queries: vec![query], nearest };
+        return ScanQueries { has_order, queries: vec![query], is_exact };
     };
     if scan.order[0].descending {
         halves.reverse();
     }
     ScanQueries {
         has_order,
-        nearest,
+        is_exact,
         queries: halves.into_iter().map(|half| Query { criteria: vec![half], ..query.clone() }).collect(),
     }
 }
@@ -195,6 +195,10 @@ impl Translator<'_> {
                 filters.iter().map(|each| self.criterion(each)).collect::<Option<_>>().map(Criterion::Any)
             }
             Filter::Words(at, words) => text::words_criterion(self.catalog, self.table, *at, words),
+            Filter::Within(threshold) => {
+                self.is_exact = false;
+                distance::criterion(self.table, threshold)
+            }
             Filter::LowerContains(at, _) => {
                 self.is_exact = false;
                 self.of_column(&self.table.columns[*at], filter)
@@ -276,6 +280,7 @@ impl Translator<'_> {
             Filter::Contains(_, part) => Operator::Text(TextOperator::Contains(part.clone())),
             Filter::Among(..)
             | Filter::Near(..)
+            | Filter::Within(_)
             | Filter::LowerContains(..)
             | Filter::Words(..)
             | Filter::And(_)

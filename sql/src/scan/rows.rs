@@ -1,6 +1,7 @@
 //! Reads the rows of a table in batches. The values of foreign keys are looked up once for each batch and column.
 
 use super::keys::Keys;
+use super::nearest::NearestScan;
 use super::pushdown::{conjuncts, criteria, document_id, push_down, stored};
 use super::{TableSource, UsedKeys};
 use crate::session::sqlstate::of_failure;
@@ -36,6 +37,7 @@ enum Part {
     Keys(IndexId, Vec<Stored>),
     /// The records with given values in the first columns of an index.
     Ranges(Box<interactive::KeyScan>),
+    Nearest(Box<NearestScan>),
 }
 
 /// The origin of a row: a record and, in a link table, the id at the other end.
@@ -50,8 +52,10 @@ impl TableScan {
     }
 
     pub(super) fn explain(&self) -> Result<Explained> {
-        let Some(Part::Planned(first)) = self.parts.front() else {
-            return Ok(Explained { ordered: self.is_ordered, description: "keys of an index".to_owned() });
+        let first = match self.parts.front() {
+            Some(Part::Planned(first)) => first,
+            Some(Part::Nearest(scan)) => &scan.first_round(&self.source)?,
+            _ => return Ok(Explained { ordered: self.is_ordered, description: "keys of an index".to_owned() }),
         };
         let lines = self.source.with(|transaction| transaction.explain(first).map_err(of_failure))?;
         let description = Vec::from_iter(lines.iter().map(|line| line.trim())).join("; ").replace(":;", ":");
@@ -68,6 +72,7 @@ impl TableScan {
                     let records = source.wait(async |open| open.next_with_keys(scan).await)?;
                     records.map_or((Vec::new(), true), |records| (records, false))
                 }
+                Part::Nearest(scan) => scan.next(source)?,
                 Part::Keys(index, values) => {
                     (source.wait(async |open| open.find(table.collection, *index, values).await)?, true)
                 }
@@ -130,15 +135,15 @@ impl TableSource {
             };
             return Ok((parts, scan.order.is_empty()));
         }
+        if let Some(nearest) = NearestScan::new(self, table, scan)? {
+            return Ok((VecDeque::from([Part::Nearest(Box::new(nearest))]), false));
+        }
         let pushdown = push_down(catalog, table, scan);
         let is_of_keys = conjuncts(scan).iter().any(|filter| matches!(filter, Filter::Among(..)));
         let (mut parts, mut is_ordered) = (VecDeque::new(), pushdown.has_order);
         for query in &pushdown.queries {
             self.context.check()?;
-            let mut part = self.with(|open| match &pushdown.nearest {
-                Some(nearest) => open.scan_nearest(query, nearest).map_err(of_failure),
-                None => open.scan(query).map_err(of_failure),
-            })?;
+            let mut part = self.with(|open| open.scan(query).map_err(of_failure))?;
             if is_of_keys {
                 part.read_in_pieces();
             }
@@ -306,7 +311,7 @@ fn passed_on<'e>(expression: &'e Expression, record: &Record) -> Option<&'e [Fie
     }
 }
 
-fn value_at<'r>(record: &'r Record, path: &[FieldId]) -> ValueRef<'r> {
+pub(super) fn value_at<'r>(record: &'r Record, path: &[FieldId]) -> ValueRef<'r> {
     vivarium_schema::value_at(record.document(), path)
 }
 

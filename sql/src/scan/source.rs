@@ -15,6 +15,7 @@ use vivarium_sql_engine::{
     RowLock, Rows, Scan, Scanned, Session, Signature, SqlState, Summarized, Summary, Table, TextStyle, TimeZone, Type,
     Value,
 };
+use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::mutant;
 
 /// A handle of an open transaction. Cheap to clone.
@@ -84,6 +85,16 @@ impl TableSource {
         self.context.system_catalog(&self.schema)
     }
 
+    /// About how many records a collection has.
+    pub(super) fn size(&self, collection: CollectionId) -> Option<u64> {
+        self.schema.size(collection, || self.with(|transaction| Ok(transaction.estimate(collection))).ok()?)
+    }
+
+    /// How many records and index entries the transaction may still read.
+    pub(super) fn reads_left(&self) -> u64 {
+        self.context.database.limits().rows_read_max.saturating_sub(self.rows_read())
+    }
+
     /// `pg_dump` turns `row_security` off, so that it fails rather than write a part of a table.
     fn check_row_security(&self, table: &tables::Table) -> Result<()> {
         if self.context.settings().has_row_security() || !self.with(|open| Ok(open.may_hide(table.collection)))? {
@@ -95,8 +106,8 @@ impl TableSource {
     }
 
     fn describe(&self, table: &tables::Table) -> Result<Table> {
-        let keys =
-            table.indexes.iter().map(|index| &index.columns).chain(table.foreign_keys.iter().map(|it| &it.columns));
+        let ordered = table.indexes.iter().filter(|index| matches!(index.method.as_str(), "btree" | "hash" | "brin"));
+        let keys = ordered.map(|index| &index.columns).chain(table.foreign_keys.iter().map(|it| &it.columns));
         let firsts = keys.filter_map(|columns| columns.first().copied()).chain(table.id_column);
         let mut indexed: Vec<usize> = firsts.filter(|at| table.columns[*at].is_queryable).collect();
         indexed.sort_unstable();
@@ -293,13 +304,11 @@ impl DataSource for TableSource {
     }
 
     fn estimate(&self, table: &Table) -> Option<u64> {
-        let collection = self.schema.table(&[&table.schema, &table.name]).ok()?.collection;
-        self.schema.size(collection, || self.with(|transaction| Ok(transaction.estimate(collection))).ok()?)
+        self.size(self.schema.table(&[&table.schema, &table.name]).ok()?.collection)
     }
 
     fn may_read_twice(&self, table: &Table) -> bool {
-        let rows_left = self.context.database.limits().rows_read_max.saturating_sub(self.rows_read());
-        self.estimate(table).is_some_and(|rows| rows < rows_left / 2)
+        self.estimate(table).is_some_and(|rows| rows < self.reads_left() / 2)
     }
 
     fn refuses_scans(&self) -> bool {

@@ -86,6 +86,53 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("xmloption", "content", Kind::Free),
 ];
 
+/// Those that tune the planner and the builds of indexes in PostgreSQL and pgvector, with their defaults there. They have no
+/// effect.
+const TUNING: &[(&str, &str, Kind)] = &[
+    ("cpu_index_tuple_cost", "0.005", Kind::Free),
+    ("cpu_operator_cost", "0.0025", Kind::Free),
+    ("cpu_tuple_cost", "0.01", Kind::Free),
+    ("effective_cache_size", "4GB", Kind::Free),
+    ("effective_io_concurrency", "1", Kind::Free),
+    ("enable_async_append", "on", Kind::Boolean),
+    ("enable_bitmapscan", "on", Kind::Boolean),
+    ("enable_gathermerge", "on", Kind::Boolean),
+    ("enable_hashagg", "on", Kind::Boolean),
+    ("enable_hashjoin", "on", Kind::Boolean),
+    ("enable_incremental_sort", "on", Kind::Boolean),
+    ("enable_indexonlyscan", "on", Kind::Boolean),
+    ("enable_indexscan", "on", Kind::Boolean),
+    ("enable_material", "on", Kind::Boolean),
+    ("enable_memoize", "on", Kind::Boolean),
+    ("enable_mergejoin", "on", Kind::Boolean),
+    ("enable_nestloop", "on", Kind::Boolean),
+    ("enable_parallel_append", "on", Kind::Boolean),
+    ("enable_parallel_hash", "on", Kind::Boolean),
+    ("enable_partition_pruning", "on", Kind::Boolean),
+    ("enable_partitionwise_aggregate", "off", Kind::Boolean),
+    ("enable_partitionwise_join", "off", Kind::Boolean),
+    ("enable_seqscan", "on", Kind::Boolean),
+    ("enable_sort", "on", Kind::Boolean),
+    ("enable_tidscan", "on", Kind::Boolean),
+    ("hnsw.ef_search", "40", Kind::Free),
+    ("hnsw.iterative_scan", "off", Kind::Free),
+    ("hnsw.max_scan_tuples", "20000", Kind::Free),
+    ("hnsw.scan_mem_multiplier", "1", Kind::Free),
+    ("ivfflat.iterative_scan", "off", Kind::Free),
+    ("ivfflat.max_probes", "32768", Kind::Free),
+    ("ivfflat.probes", "1", Kind::Free),
+    ("maintenance_work_mem", "64MB", Kind::Free),
+    ("max_parallel_maintenance_workers", "2", Kind::Free),
+    ("max_parallel_workers", "8", Kind::Free),
+    ("max_parallel_workers_per_gather", "2", Kind::Free),
+    ("min_parallel_table_scan_size", "8MB", Kind::Free),
+    ("parallel_setup_cost", "1000", Kind::Free),
+    ("parallel_tuple_cost", "0.1", Kind::Free),
+    ("plan_cache_mode", "auto", Kind::OneOf(&["auto", "force_generic_plan", "force_custom_plan"])),
+    ("random_page_cost", "4", Kind::Free),
+    ("seq_page_cost", "1", Kind::Free),
+];
+
 /// How long a value stays in effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
@@ -159,7 +206,9 @@ impl Settings {
 
     /// The server's own settings, by name.
     pub(crate) fn all(&self) -> Vec<(String, String)> {
-        KNOWN.iter().map(|(name, ..)| ((*name).to_owned(), self.value(name).to_owned())).collect()
+        let mut names = Vec::from_iter(KNOWN.iter().chain(TUNING).map(|(name, ..)| *name));
+        names.sort_by_cached_key(|name| name.to_ascii_lowercase());
+        names.into_iter().map(|name| (name.to_owned(), self.value(name).to_owned())).collect()
     }
 
     /// Sets a value; `None` is the initial one.
@@ -289,7 +338,7 @@ impl Settings {
 }
 
 fn known(name: &str) -> Option<&'static (&'static str, &'static str, Kind)> {
-    KNOWN.iter().find(|(known, ..)| known.eq_ignore_ascii_case(name))
+    KNOWN.iter().chain(TUNING).find(|(known, ..)| known.eq_ignore_ascii_case(name))
 }
 
 fn on_off(is_on: bool) -> &'static str {

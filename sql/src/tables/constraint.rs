@@ -34,6 +34,8 @@ pub struct Index {
     pub include: Vec<String>,
     /// Its `WHERE`.
     pub predicate: Option<SqlText>,
+    /// Its `WITH`, each as `name=value`.
+    pub parameters: Vec<String>,
 }
 
 /// What an index guarantees.
@@ -108,13 +110,27 @@ impl Index {
         self.kind != IndexKind::Plain
     }
 
+    /// Whether PostgreSQL needs the extension `pg_trgm` for it.
+    pub fn has_trigrams(&self) -> bool {
+        self.elements.iter().any(|element| element.operator_class.as_deref() == Some("gin_trgm_ops"))
+    }
+
+    /// Whether PostgreSQL needs pgvector for its method.
+    pub fn is_of_vectors(&self) -> bool {
+        matches!(self.method.as_str(), "hnsw" | "ivfflat")
+    }
+
     /// `CREATE INDEX`, as `pg_get_indexdef` returns it. `table` is quoted.
     pub fn definition(&self, table: &str, is_pretty: bool) -> String {
         let element = |element: &IndexElement| element.text.get(is_pretty).to_owned() + &element.options();
         let elements = Vec::from_iter(self.elements.iter().map(element)).join(", ");
         let predicate = self.predicate.as_ref().map(|predicate| format!(" WHERE {}", predicate.get(is_pretty)));
+        let parameters = self.parameters.iter().filter_map(|each| each.split_once('='));
+        let parameters =
+            Vec::from_iter(parameters.map(|(name, value)| format!("{}={}", quote(name), names::literal(value))));
+        let with = if parameters.is_empty() { String::new() } else { format!(" WITH ({})", parameters.join(", ")) };
         format!(
-            "CREATE {}INDEX {} ON {table} USING {} ({elements}){}{}",
+            "CREATE {}INDEX {} ON {table} USING {} ({elements}){}{with}{}",
             if self.is_unique() { "UNIQUE " } else { "" },
             quote(&self.name),
             self.method,

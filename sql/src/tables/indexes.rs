@@ -117,6 +117,7 @@ fn over(table: &Table, columns: Vec<usize>, mapping: &IndexMapping) -> Index {
         method: mapping.method.clone().unwrap_or_else(|| BTREE.to_owned()),
         include: mapping.include.clone(),
         predicate: None,
+        parameters: mapping.parameters.clone(),
     }
 }
 

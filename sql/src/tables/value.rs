@@ -166,7 +166,9 @@ impl Column {
                 let point = Point::of(stored).ok_or_else(|| self.mistyped())?;
                 Value::position([point.longitude(), point.latitude()])
             }
-            (ValueRef::Bytes(bytes), Type::Vector) => Value::position(vector::components(bytes).map(f64::from)),
+            (ValueRef::Bytes(bytes), Type::Vector | Type::HalfVec) => {
+                Value::Vector(vector::components(bytes).collect())
+            }
             (ValueRef::Bytes(bytes), _) => Value::Bytes(bytes.into()),
             (ValueRef::DateTime(micros), _) => Value::Timestamp(micros),
             (ValueRef::Date(days), _) => Value::Date(days),
@@ -234,8 +236,9 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
             let member = |(name, item): (&str, &Value)| Ok((name.to_owned(), to_input(Type::Float8, item)?));
             Input::Object(["longitude", "latitude"].into_iter().zip(&point.items).map(member).collect::<Result<_>>()?)
         }
-        Value::Array(vector) if ty == Type::Vector => {
-            Input::List(vector.items.iter().map(|item| to_input(Type::Float4, item)).collect::<Result<_>>()?)
+        Value::Vector(components) => {
+            let input = |component: &f32| to_input(Type::Float4, &Value::Float((*component).into()));
+            Input::List(components.iter().map(input).collect::<Result<_>>()?)
         }
         Value::Array(_) | Value::Record(_) => {
             return Err(Error::new(SqlState::DATATYPE_MISMATCH, "a record or an array of arrays cannot be stored"));
@@ -295,6 +298,7 @@ pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Ty
         (Some(ColumnType::Timestamp), _) => Type::Timestamp,
         (Some(ColumnType::Time), _) => Type::Time,
         (Some(ColumnType::Inet), _) => Type::Inet,
+        (Some(ColumnType::HalfVec), _) => Type::HalfVec,
         (Some(ColumnType::Json), _) => Type::Json,
         (Some(ColumnType::Varchar), _) => Type::Varchar,
         (Some(ColumnType::Char), _) => Type::Bpchar,
@@ -320,7 +324,17 @@ pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     let Content::Value(field) = content else { return (true, false) };
     match (sql_type(content).0, field.kind) {
         (Type::Array(_) | Type::Json | Type::Jsonb | Type::Float4 | Type::Time, _) => (false, false),
-        (Type::Bool | Type::Uuid | Type::Inet | Type::Bytea | Type::Bpchar | Type::Point | Type::Vector, _)
+        (
+            Type::Bool
+            | Type::Uuid
+            | Type::Inet
+            | Type::Bytea
+            | Type::Bpchar
+            | Type::Point
+            | Type::Vector
+            | Type::HalfVec,
+            _,
+        )
         | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => (true, false),
         _ => (true, true),
     }

@@ -33,11 +33,16 @@ KEYS = {
     "table_privileges": "table_name, grantee, privilege_type",
     "tables": "table_name",
 }
-# Rows that PostgreSQL has only with pgvector, hides, has in a later release, or that are Vivarium's.
+# Rows that PostgreSQL has only with extensions, hides, has in a later release, or that are Vivarium's.
 ADDED = {
-    "pg_proc": {"8102", "8103", "8104", "8105", "8106"},
-    "pg_settings": {"is_superuser", "session_authorization", "transaction_timeout", "vivarium.max_staleness"},
-    "pg_type": {"8100", "8101"},
+    "pg_am": {"8114", "8115"},
+    "pg_opclass": set(map(str, range(8120, 8135))),
+    "pg_opfamily": set(map(str, range(8140, 8155))),
+    "pg_proc": set(map(str, range(8102, 8114))),
+    "pg_settings": {"is_superuser", "session_authorization", "transaction_timeout", "vivarium.max_staleness"}
+    | {f"hnsw.{name}" for name in ["ef_search", "iterative_scan", "max_scan_tuples", "scan_mem_multiplier"]}
+    | {f"ivfflat.{name}" for name in ["iterative_scan", "max_probes", "probes"]},
+    "pg_type": set(map(str, range(1_000_000_000, 1_000_000_004))),
 }
 # Null, because the value is not known. `*` stands for all columns.
 UNKNOWN = {

@@ -34,6 +34,7 @@ mod tool_statements;
 mod transactions;
 mod undrop;
 pub mod values;
+mod vector_indexes;
 mod vectors;
 mod write_statements;
 mod writes;
@@ -67,6 +68,8 @@ fn planted_bugs_are_detected() {
         ("column-type-not-enforced", "sql::declarations::graphql_obeys_the_types_and_gets_the_defaults"),
         ("stale-spelling-is-shown", "sql::values::an_export_and_an_undrop_keep_spellings_and_both_kinds_of_null"),
         ("conflict-target-ignores-its-predicate", "sql::dialect::what_would_differ_from_postgresql_is_refused"),
+        ("nearest-forgets-nulls", "sql::vectors::a_sort_by_distance_returns_the_rows_of_a_whole_sort"),
+        ("nearest-rest-counts-as-ordered", "sql::vectors::rows_beyond_the_rounds_are_sorted"),
         ("block-outlives-a-restart", "sql::declarations::statements_have_the_answers_of_postgresql"),
         (
             "advisory-lock-is-stolen",

@@ -27,7 +27,7 @@ fn sql_finds_places_by_their_index() {
         ("WHERE NOT meters(at, point(7, 51)) < 50000", "Rome", "scan of all"),
         ("ORDER BY meters(point(12, 42), at) LIMIT 2", "Rome Bonn", "growing circles"),
         ("ORDER BY meters(at, point(12, 42)) LIMIT 2 OFFSET 2", "Cologne Atlantis", "growing circles"),
-        ("WHERE length(name) > 4 ORDER BY meters(at, point(12, 42)) LIMIT 1", "Cologne", "scan of all"),
+        ("WHERE length(name) > 4 ORDER BY meters(at, point(12, 42)) LIMIT 1", "Cologne", "growing circles"),
         ("ORDER BY meters(at, point(12, 42)) DESC LIMIT 2", "Atlantis Cologne", "scan of all"),
     ] {
         assert_eq!(session.rows(&names(tail)), expected, "{tail}");

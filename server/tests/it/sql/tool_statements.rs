@@ -174,7 +174,7 @@ fn what_stays_out_names_what_there_is_instead() {
         ("CALL p()", "@function"),
         ("DO $$ DECLARE n int; BEGIN n := 1; END $$", "@function"),
         ("CREATE INDEX ON t USING gin (to_tsvector('english', a))", "@search"),
-        ("CREATE INDEX ON t USING gin (a gin_trgm_ops)", "TRIGRAM"),
+        ("CREATE INDEX ON t USING gist (a gist_trgm_ops)", "gin_trgm_ops"),
         ("CREATE EXTENSION citext", "built in"),
         ("CREATE TABLE p PARTITION OF t DEFAULT", "the cluster places"),
         ("ALTER TABLE t DISABLE ROW LEVEL SECURITY", "@access"),

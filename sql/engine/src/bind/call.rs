@@ -98,6 +98,7 @@ impl Binder<'_> {
         match &mut self.local_name(name)?[..] {
             [name] => Ok(std::mem::take(name)),
             [schema, name] if schema == "pg_catalog" || schema == "information_schema" => Ok(std::mem::take(name)),
+            [schema, name] if schema == "public" && crate::function::is_of_extension(name) => Ok(std::mem::take(name)),
             path => {
                 Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {} does not exist", path.join("."))))
             }

@@ -32,7 +32,7 @@ pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
         None if types.iter().all(|ty| ty.is_oid()) => Ok(Type::Oid),
         Some(Type::Float4) if types.iter().any(|ty| ty.is_number() && *ty != Type::Float4) => Ok(Type::Float8),
         Some(Type::Int2Vector) if types.iter().any(|ty| matches!(ty, Type::Array(_))) => Ok(Type::Array(&Type::Int2)),
-        Some(ty) if !matches!(ty, Type::Json | Type::Point) => Ok(ty),
+        Some(ty) if !matches!(ty, Type::Json | Type::JsonPath | Type::Point) => Ok(ty),
         _ => {
             let other = types.iter().find(|ty| common_type(&[types[0], **ty]).is_none()).unwrap_or(&types[0]);
             Err(Error::new(

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Column, Comparison, Error, Result, SqlState, Type, Value,
     error::excerpt,
-    function::resolve,
+    function::{is_of_extension, resolve},
     plan::{Expr, Node, Op, Quantified, Subquery, SubqueryKind, Test},
 };
 
@@ -319,6 +319,7 @@ fn symbol(op: &BinaryOperator) -> Result<String> {
         BinaryOperator::PGCustomBinaryOperator(path) => match &path[..] {
             [symbol] => Ok(symbol.clone()),
             [schema, symbol] if schema.eq_ignore_ascii_case("pg_catalog") => Ok(symbol.clone()),
+            [schema, symbol] if schema.eq_ignore_ascii_case("public") && is_of_extension(symbol) => Ok(symbol.clone()),
             _ => Err(Error::new(
                 SqlState::UNDEFINED_FUNCTION,
                 format!("operator {} does not exist", excerpt(path.join("."))),

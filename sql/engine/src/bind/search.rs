@@ -15,6 +15,9 @@ use crate::{
 impl Binder<'_> {
     pub(super) fn has_words(&mut self, column: &Ast, text: &Ast) -> Result<Typed> {
         let (column, text) = (self.expr(column)?, self.expr(text)?);
+        if column.ty == Type::Jsonb || text.ty == Type::JsonPath {
+            return self.call("@@", vec![column, text]);
+        }
         let language = self.language(&column.expr).ok_or_else(|| {
             Error::unsupported("@@ on anything but a column with @search")
                 .with_hint("Give the field @search in the SDL. Use @@ in the query that names its table, not on a subquery's result.")

@@ -40,6 +40,7 @@ impl<'a> Binder<'a> {
             sizes,
             fields: scope.field_slots(),
             first: None,
+            measured: None,
             is_volatile: self.volatile_calls > 0,
             avoids_scans: self.has_locks,
         }
@@ -187,9 +188,9 @@ fn stack(clauses: Clauses, mut scope: Scope, mut tail: Tail, planner: Planner) -
         outputs[..returned].iter().map(|(_, typed)| (typed.ty == Type::Unknown).then(|| typed.expr.clone())).collect();
     let mut outputs: Vec<Expr> = outputs.into_iter().map(|output| output.1.expr).collect();
     let is_grouped = grouping.is_some() || having.is_some() || !scope.aggregates.is_empty();
-    let first =
-        order.first().filter(|_| tail.limit.is_some() && !is_grouped).and_then(|key| outputs[key.column].as_slot());
-    let mut plan = Planner { first, ..planner }.plan(from, conditions);
+    let key = order.first().filter(|_| tail.limit.is_some() && !is_grouped).map(|key| &outputs[key.column]);
+    let (first, measured) = (key.and_then(Expr::as_slot), key.and_then(Expr::measured_slot));
+    let mut plan = Planner { first, measured, ..planner }.plan(from, conditions);
     if is_grouped || outputs.iter().flat_map(Expr::ops).any(|op| *op == Op::Grouping) {
         plan =
             scope.group(plan, grouping, outputs.iter_mut().chain(&mut having))?.filtered(having.into_iter().collect());

@@ -167,7 +167,7 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
         (plan.aggregates.len() == 1 || is_indexed(column)).then(|| Pushdown {
             filters: Vec::new(),
             order: vec![Order { column: slot, descending, nulls_first: false }],
-            nearest: None,
+            first_key: None,
             limit: Some(1),
         })
     };

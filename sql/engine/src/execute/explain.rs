@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::atomic::Ordering::Relaxed};
 
 use super::{Env, Pushdown, aggregate::extremes};
 use crate::{
-    Filter, Result, Table, Value, deeper,
+    Distance, Filter, Result, Table, Value, deeper,
     error::excerpt,
     plan::{Expr, Join, JoinKind, JoinMethod, Node, Op, Plan},
 };
@@ -189,6 +189,11 @@ impl Explainer<'_> {
             Filter::Words(column, words) => format!("{} @@ '{}'", name(column), excerpt(words).replace('\'', "''")),
             Filter::Near(column, centre, meters) => {
                 format!("meters({}, {}) <= {meters}", name(column), text(column, centre))
+            }
+            Filter::Within(threshold) => {
+                let Distance { column, function, origin } = &threshold.distance;
+                let bound = threshold.distance_max as f32;
+                format!("{function}({}, {}) <= {bound}", name(column), text(column, origin))
             }
             Filter::And(filters) => all(filters, " AND "),
             Filter::Or(filters) => all(filters, " OR "),

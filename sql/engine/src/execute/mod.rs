@@ -4,6 +4,7 @@ mod aggregate;
 mod columnar;
 mod common;
 mod context;
+mod distance;
 mod evaluate;
 mod explain;
 mod filter;

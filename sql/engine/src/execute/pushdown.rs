@@ -1,10 +1,10 @@
 //! Pushdown: an operator passes its filter, order and limit to its input, and scans pass them to the source. Pushdown
 //! is a hint. The operator still applies its filter and limit, and sorts unless the input is ordered.
 
-use super::Env;
+use super::{Env, distance::FirstKey};
 use crate::{
-    Comparison, Filter, NO_MODIFIER, Nearest, Order, Row, Scan, Table, Type, Value,
-    function::{is_distance, like_literals},
+    Ascent, Comparison, Demand, Distance, Filter, NO_MODIFIER, Order, Row, Scan, Surplus, Table, Type, Value,
+    function::like_literals,
     plan::{Expr, Join, JoinKind, Op, Probe, Quantified, Term, equated},
     value::{
         cast::{Coercion, checked_int, fit},
@@ -29,8 +29,8 @@ pub(crate) struct Pushdown {
     pub order: Vec<Order>,
     /// The number of rows needed, after applying `filters` and `order`.
     pub limit: Option<u64>,
-    /// The rows needed, after applying `filters`. It replaces an order and a limit, and is dropped where that would be.
-    pub nearest: Option<Nearest>,
+    /// It passes only the operators that keep the order of one scan's rows.
+    pub first_key: Option<FirstKey>,
 }
 
 impl Pushdown {
@@ -40,9 +40,8 @@ impl Pushdown {
         let order: Option<Vec<Order>> =
             self.order.iter().map(|key| Some(Order { column: input(key.column)?, ..*key })).collect();
         let limit = self.limit.filter(|_| order.is_some() && filters.len() == self.filters.len());
-        let nearest = self.nearest.clone().filter(|_| filters.len() == self.filters.len());
-        let nearest = nearest.and_then(|nearest| Some(Nearest { column: input(nearest.column)?, ..nearest }));
-        Pushdown { filters, order: order.unwrap_or_default(), limit, nearest }
+        let first_key = self.first_key.clone().and_then(|key| key.mapped(&input));
+        Pushdown { filters, order: order.unwrap_or_default(), limit, first_key }.loosened_below(self.filters.len())
     }
 
     pub fn through_place(&self, places: &[(usize, usize)]) -> Pushdown {
@@ -50,32 +49,34 @@ impl Pushdown {
     }
 
     pub fn through_project(&self, outputs: &[Expr], env: &Env) -> Pushdown {
-        let mapped = self.mapped(|column| outputs.get(column)?.as_slot());
-        let nearest = match (&self.order[..], self.limit) {
-            ([Order { column, descending: false, nulls_first: false }], Some(count)) if self.filters.is_empty() => {
-                let distance = outputs.get(*column).and_then(|output| Translator { env, exact: true }.distance(output));
-                distance.map(|(column, function, origin)| Nearest { column, function, origin, count })
-            }
-            _ => None,
-        };
-        Pushdown { nearest: nearest.or(mapped.nearest), ..mapped }
+        let mut mapped = self.mapped(|column| outputs.get(column)?.as_slot());
+        mapped.filters.extend(self.filters.iter().filter_map(|filter| env.threshold_below(filter, outputs)));
+        let computed = self.first_key.as_ref().and_then(|key| key.computed(outputs, env));
+        Pushdown { first_key: computed.or(mapped.first_key), ..mapped }.loosened_below(self.filters.len())
     }
 
     pub fn through_sort(&self, order: &[Order]) -> Pushdown {
         let limit = self.limit.filter(|_| self.order.is_empty() && self.filters.is_empty());
-        Pushdown { filters: self.filters.clone(), order: order.to_vec(), limit, nearest: None }
+        let surplus = if order.len() > 1 { Surplus::Ties } else { Surplus::Nothing };
+        let first_key =
+            |(key, count): (&Order, u64)| FirstKey::Column(*key, Demand { count, surplus, ascent: Ascent::default() });
+        Pushdown {
+            filters: self.filters.clone(),
+            order: order.to_vec(),
+            limit,
+            first_key: order.first().zip(limit).map(first_key),
+        }
     }
 
     /// Returns the pushdowns for the two sides of a join. A join preserves the order of its left side.
     pub fn through_join(&self, join: &Join) -> (Pushdown, Pushdown) {
         let side = |right: bool| Pushdown {
             limit: None,
-            nearest: None,
             ..self.mapped(|slot| (join.slots.contains(&slot) == right).then_some(slot))
         };
         match join.kind {
-            JoinKind::Inner => (side(false), side(true).unordered()),
-            JoinKind::Left => (side(false), Pushdown::default()),
+            JoinKind::Inner => (side(false).loosened(), side(true).unordered()),
+            JoinKind::Left => (side(false).loosened(), Pushdown::default()),
             JoinKind::Full => Default::default(),
         }
     }
@@ -88,6 +89,11 @@ impl Pushdown {
     /// Adds conditions, or returns `None` if no row can match them.
     pub fn through_filter(mut self, conditions: &[Expr], env: &Env) -> Option<Pushdown> {
         for condition in conditions {
+            if let Some(threshold) = env.threshold(condition) {
+                self.filters.push(threshold);
+                self.limit = None;
+                continue;
+            }
             let mut translator = Translator { env, exact: true };
             match translator.filter(condition, true, 0) {
                 Some(filter) if filter == NEVER => return None,
@@ -95,21 +101,33 @@ impl Pushdown {
                 Some(filter) => self.filters.push(filter),
                 None => translator.exact = false,
             }
-            self.limit = self.limit.filter(|_| translator.exact);
-            self.nearest.take_if(|_| !translator.exact);
+            if !translator.exact {
+                self = Pushdown { limit: None, ..self.loosened() };
+            }
         }
         Some(self)
     }
 
     /// Returns the request to the source for a scan of these columns.
     pub fn scan(&self, table: &Table, columns: &[usize]) -> Scan {
-        let Pushdown { mut filters, order, limit, nearest } = self.mapped(|at| columns.get(at).copied());
-        let count = filters.len();
-        filters.retain_mut(|filter| fits(filter, table));
+        let mut mapped = self.mapped(|at| columns.get(at).copied());
+        let count = mapped.filters.len();
+        mapped.filters.retain_mut(|filter| fits(filter, table));
+        let Pushdown { mut filters, order, limit, first_key } = mapped.loosened_below(count);
         let limit = limit.filter(|_| filters.len() == count);
-        let nearest = nearest.filter(|_| filters.len() == count);
+        let nearest = if let Some(FirstKey::Distance(nearest)) = first_key { Some(nearest) } else { None };
         let filter = if filters.len() > 1 { Some(Filter::And(filters)) } else { filters.pop() };
         Scan { columns: columns.to_vec(), filter, order, limit, nearest }
+    }
+
+    fn loosened(mut self) -> Pushdown {
+        self.first_key.iter_mut().for_each(FirstKey::loosen);
+        self
+    }
+
+    /// Loosens the demand of a sort if some of so many filters are gone.
+    fn loosened_below(self, filters: usize) -> Pushdown {
+        if self.filters.len() < filters { self.loosened() } else { self }
     }
 }
 
@@ -248,7 +266,8 @@ impl Translator<'_> {
 
     /// Translates an upper bound on `meters`.
     fn near(&mut self, operand: &Expr, comparison: Comparison, bound: &Expr) -> Option<Filter> {
-        let (column, _, centre) = self.distance(operand).filter(|(_, function, _)| function == "meters")?;
+        let Distance { column, origin: centre, .. } =
+            self.env.distance(operand).filter(|it| it.function == "meters")?;
         match (comparison, self.value(bound)?) {
             (Comparison::LessOrEqual, Value::Float(meters)) => Some(Filter::Near(column, centre, meters)),
             (Comparison::Less, Value::Float(meters)) => Some(Filter::Near(column, centre, meters.next_down())),
@@ -256,17 +275,8 @@ impl Translator<'_> {
         }
     }
 
-    /// Splits the distance of a column from a fixed position into the column, the function and the position.
-    fn distance(&self, expr: &Expr) -> Option<(usize, String, Value)> {
-        let (Op::Call(callee), [left, right]) = (&expr.op, &expr.args[..]) else { return None };
-        let (column, origin) = if left.is_fixed() { (right, left) } else { (left, right) };
-        let column = column.as_slot().filter(|_| is_distance(&callee.name))?;
-        Some((column, callee.name.clone(), self.value(origin).filter(|origin| !origin.is_null())?))
-    }
-
-    /// Ignores an evaluation error: it is raised later, only if a row reaches the expression.
     fn value(&self, expr: &Expr) -> Option<Value> {
-        expr.is_fixed().then(|| self.env.evaluate(expr, &[]).ok()).flatten()
+        self.env.fixed_value(expr)
     }
 }
 
@@ -338,6 +348,11 @@ fn map_columns(filter: &Filter, input: &impl Fn(usize) -> Option<usize>) -> Opti
         Filter::LowerContains(column, part) => Filter::LowerContains(input(*column)?, part.clone()),
         Filter::Words(column, text) => Filter::Words(input(*column)?, text.clone()),
         Filter::Near(column, centre, meters) => Filter::Near(input(*column)?, centre.clone(), *meters),
+        Filter::Within(threshold) => {
+            let mut threshold = threshold.clone();
+            threshold.distance.column = input(threshold.distance.column)?;
+            Filter::Within(threshold)
+        }
         Filter::And(filters) => Filter::And(all(filters)?),
         Filter::Or(filters) => Filter::Or(all(filters)?),
     })
@@ -359,7 +374,7 @@ fn fits(filter: &mut Filter, table: &Table) -> bool {
         }
         Filter::Compare(column, _, value) => is_of(*column, value),
         Filter::In(column, values) => {
-            values.retain(|value| matches!(value, Value::Array(_)) || is_of(*column, value));
+            values.retain(|value| matches!(value, Value::Array(_) | Value::Vector(_)) || is_of(*column, value));
             values.first().is_some_and(|value| is_of(*column, value))
         }
         Filter::Among(columns, rows) => {
@@ -384,7 +399,7 @@ fn is_of_type(ty: Type, value: &Value) -> bool {
     match (value, ty) {
         (Value::Int(int), ty) => checked_int((*int).into(), ty).is_ok_and(|fitted| fitted == *value),
         (Value::Float(float), Type::Float4) => f64::from(*float as f32) == *float,
-        (Value::Array(_), _) => false,
+        (Value::Array(_) | Value::Vector(_), _) => false,
         _ => true,
     }
 }

@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use super::{Env, Pushdown, Stream};
+use super::{Env, Pushdown, Stream, distance::FirstKey};
 use crate::{
-    Error, Order, Result, Row, SqlState, Value,
+    Ascent, Error, Order, Result, Row, SqlState, Value,
     plan::{Expr, Limit, Plan},
 };
 
@@ -15,9 +15,17 @@ impl Env {
     pub(super) fn sort(&self, input: &Plan, order: &[Order], pushdown: &Pushdown) -> Result<Stream> {
         let pushdown = pushdown.through_sort(order);
         let limit = pushdown.limit.map_or(usize::MAX, |limit| limit as usize);
+        let ascent = if let Some(FirstKey::Column(_, demand)) = &pushdown.first_key {
+            Some(demand.ascent.clone())
+        } else {
+            None
+        };
         let mut input = self.open(input, &[], pushdown)?;
         if std::mem::take(&mut input.ordered) {
             return Ok(input);
+        }
+        if let Some(ascent) = ascent.filter(Ascent::holds) {
+            input = leading(input, order, limit, ascent);
         }
         self.sort_rows(input, order, limit)
     }
@@ -82,6 +90,23 @@ impl Env {
         let needed = count.filter(|_| limit.ties.is_none()).map(|count| count + offset);
         Ok((count, offset, Pushdown { limit: needed, ..Pushdown::default() }))
     }
+}
+
+/// Ends rows that come in the order of the first key, as soon as no later one can be among the first `limit`.
+fn leading(mut input: Stream, order: &[Order], limit: usize, ascent: Ascent) -> Stream {
+    let (key, has_more_keys) = (order[0], order.len() > 1);
+    let (mut count, mut last) = (0, Value::Null);
+    Stream::from_fn(move || {
+        if count >= limit && !has_more_keys && ascent.holds() {
+            return Ok(None);
+        }
+        let Some(row) = input.next().transpose()? else { return Ok(None) };
+        count += 1;
+        if count == limit {
+            last = row[key.column].clone();
+        }
+        Ok((count <= limit || !ascent.holds() || row[key.column] == last).then_some(row))
+    })
 }
 
 pub(super) fn compare_rows(order: &[Order], left: &[Value], right: &[Value]) -> Ordering {

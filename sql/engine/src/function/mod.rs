@@ -6,6 +6,7 @@ mod array;
 mod datetime;
 mod format;
 mod json;
+mod json_path;
 mod json_text;
 mod lacking;
 mod network;
@@ -19,10 +20,11 @@ mod string;
 use std::sync::Arc;
 
 pub(crate) use aggregate::{Accumulator, Fold};
+pub(crate) use lacking::is_of_extension;
 pub use lacking::is_postgresql_function;
 pub(crate) use overload::resolve;
 pub(crate) use pattern::like_literals;
-pub use spatial::is_distance;
+pub use spatial::{different_dimensions, is_distance};
 pub use string::quote_identifier;
 
 use crate::{
@@ -39,6 +41,7 @@ static TABLES: &[&[Definition]] = &[
     datetime::FUNCTIONS,
     format::FUNCTIONS,
     json::FUNCTIONS,
+    json_path::FUNCTIONS,
     json_text::FUNCTIONS,
     number::FUNCTIONS,
     pattern::FUNCTIONS,

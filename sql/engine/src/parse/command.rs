@@ -34,6 +34,10 @@ pub enum Command {
     AlterTypeOwner { name: ObjectName, owner: Owner },
     /// `ALTER INDEX IF EXISTS ... RENAME TO`.
     RenameIndexIfExists { name: ObjectName, new_name: ObjectName },
+    /// `ALTER INDEX` with `SET (...)`, or with `RESET (...)`, whose parameters have no values.
+    SetIndexParameters { name: ObjectName, if_exists: bool, parameters: Vec<(String, Option<String>)> },
+    /// `REINDEX` without options. `kind` is `index`, `table` or `schema`.
+    Reindex { kind: &'static str, name: ObjectName },
     /// `COMMENT ON CONSTRAINT`.
     CommentOnConstraint { name: Ident, table: ObjectName, comment: Option<String> },
 }
@@ -116,10 +120,14 @@ fn command(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
             return Ok(None);
         }
         Command::AlterTypeOwner { name, owner: parser.parse_owner()? }
-    } else if take(parser, "alter index if exists") {
-        let name = parser.parse_object_name(false)?;
-        expect(parser, "rename to")?;
-        Command::RenameIndexIfExists { name, new_name: parser.parse_object_name(false)? }
+    } else if take(parser, "alter index") {
+        return altered_index(parser);
+    } else if take(parser, "reindex") {
+        let Some(kind) = ["index", "table", "schema"].into_iter().find(|kind| take(parser, kind)) else {
+            return Ok(None);
+        };
+        take(parser, "concurrently");
+        Command::Reindex { kind, name: parser.parse_object_name(false)? }
     } else if take(parser, "comment on constraint") {
         constraint_comment(parser)?
     } else {
@@ -130,6 +138,28 @@ fn command(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
         }
         Command::AlterIdentity { table, if_exists, column, changes }
     }))
+}
+
+/// `None` for a form that the parser has a node for.
+fn altered_index(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
+    let (if_exists, name) = (take(parser, "if exists"), parser.parse_object_name(false)?);
+    if if_exists && take(parser, "rename to") {
+        return Ok(Some(Command::RenameIndexIfExists { name, new_name: parser.parse_object_name(false)? }));
+    }
+    let resets = take(parser, "reset");
+    if !(resets || take(parser, "set")) || !parser.consume_token(&Token::LParen) {
+        return Ok(None);
+    }
+    let parameters = parser.parse_comma_separated(|next| {
+        let name = identifier(&next.parse_identifier()?);
+        if resets {
+            return Ok((name, None));
+        }
+        let value = if next.consume_token(&Token::Eq) { option_value(next)? } else { "true".to_owned() };
+        Ok((name, Some(value)))
+    })?;
+    parser.expect_token(&Token::RParen)?;
+    Ok(Some(Command::SetIndexParameters { name, if_exists, parameters }))
 }
 
 fn constraint_comment(parser: &mut Parser) -> Result<Command, ParserError> {
@@ -152,18 +182,22 @@ fn database_options(parser: &mut Parser) -> Result<Vec<(String, String)>, Parser
         let is_limit = take(parser, "connection limit");
         let name = if is_limit { "connection_limit".to_owned() } else { identifier(&parser.parse_identifier()?) };
         let _ = parser.consume_token(&Token::Eq);
-        let sign = if parser.consume_token(&Token::Minus) { "-" } else { "" };
-        let token = &parser.peek_token_ref().token;
-        let value = match (token, string(token)) {
-            (_, Some(text)) => text.to_owned(),
-            (Token::Word(word), _) => word.value.clone(),
-            (Token::Number(digits, _), _) => format!("{sign}{digits}"),
-            _ => return parser.expected_ref("a value", parser.peek_token_ref()),
-        };
-        parser.advance_token();
-        options.push((name, value));
+        options.push((name, option_value(parser)?));
     }
     Ok(options)
+}
+
+fn option_value(parser: &mut Parser) -> Result<String, ParserError> {
+    let sign = if parser.consume_token(&Token::Minus) { "-" } else { "" };
+    let token = &parser.peek_token_ref().token;
+    let value = match (token, string(token)) {
+        (_, Some(text)) => text.to_owned(),
+        (Token::Word(word), _) => word.value.clone(),
+        (Token::Number(digits, _), _) => format!("{sign}{digits}"),
+        _ => return parser.expected_ref("a value", parser.peek_token_ref()),
+    };
+    parser.advance_token();
+    Ok(value)
 }
 
 fn language(parser: &mut Parser) -> Result<Option<String>, ParserError> {

@@ -55,6 +55,9 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             replacement
         } else if let Some(operators) = without_signs(&token.token) {
             operators
+        } else if is_taxicab(&token, rest.as_slice()) {
+            rest.nth(1);
+            vec![Token::CustomBinaryOperator("<+>".to_owned())]
         } else if is(this, "table") && begins_query(out.get(statement..).unwrap_or_default()) {
             vec![word("SELECT"), Token::Mul, word("FROM")]
         } else if is(this, "overriding")
@@ -109,6 +112,13 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
     }
     out
+}
+
+/// Whether `<+>` begins here, which the tokenizer splits.
+fn is_taxicab(token: &TokenWithSpan, rest: &[TokenWithSpan]) -> bool {
+    let ([plus, last, ..], Token::Lt) = (rest, &token.token) else { return false };
+    (&plus.token, &last.token) == (&Token::Plus, &Token::Gt)
+        && (token.span.end, plus.span.end) == (plus.span.start, last.span.start)
 }
 
 /// The operator of `OPERATOR(pg_catalog.=) ANY`. The parser takes only plain operators before a quantifier.

@@ -125,6 +125,12 @@ impl Expr {
         if self.op == Op::Cast(Type::Bpchar, Type::Text) { self.args[0].as_slot() } else { self.as_slot() }
     }
 
+    /// Returns the one slot that it reads, if it measures a distance.
+    pub fn measured_slot(&self) -> Option<usize> {
+        let measures = self.ops().any(|op| matches!(op, Op::Call(callee) if crate::is_distance(&callee.name)));
+        measures.then(|| self.slots()).filter(|slots| slots.len() == 1)?.first().copied()
+    }
+
     /// Returns its operations, itself first.
     pub fn ops(&self) -> impl Iterator<Item = &Op> {
         let mut pending = vec![self];

@@ -38,6 +38,8 @@ pub(crate) struct Planner<'a> {
     pub fields: Vec<Option<usize>>,
     /// The slot by which the rows should be ordered, if only the first rows are needed.
     pub first: Option<usize>,
+    /// The same, if they should be ordered by the distance of its positions.
+    pub measured: Option<usize>,
     /// Whether a computed relation may call a volatile function.
     pub is_volatile: bool,
     /// Whether the statement locks rows. It would conflict with every writer of a table that it scans, however small.
@@ -136,7 +138,7 @@ impl Planner<'_> {
         };
         let searched: Vec<Expr> = conditions.extract_if(.., is_search).collect();
         let graph = Graph::new(&parts, &conditions);
-        let steps = graph.order(self.first);
+        let steps = graph.order(self.first, self.measured);
         assert_eq!(steps.len(), parts.len(), "a lateral relation reads only those before it");
         let equalities: Vec<Vec<Expr>> = (0..steps.len()).map(|at| graph.implied(&steps[..=at])).collect();
         let mut after: Vec<Vec<Expr>> = vec![Vec::new(); steps.len()];

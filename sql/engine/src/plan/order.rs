@@ -116,13 +116,14 @@ impl<'a> Graph<'a> {
         graph
     }
 
-    /// Returns the cheapest order that was found. `first` is as in [`Planner`](super::Planner).
-    pub fn order(&self, first: Option<usize>) -> Vec<Step> {
+    /// Returns the cheapest order that was found. `first` and `measured` are as in [`Planner`](super::Planner).
+    pub fn order(&self, first: Option<usize>, measured: Option<usize>) -> Vec<Step> {
         let rank = |at: &usize| match &self.parts[*at] {
             // It is read anew for each outer row in any order, whereas a search can keep the other parts.
             part if part.is_correlated && part.indexed.is_empty() => 0,
             part if part.is_narrowed => 0,
             part if first.is_some_and(|slot| part.indexed.contains(&slot)) => 1,
+            part if measured.is_some_and(|slot| part.slots.contains(&slot)) => 1,
             _ => 2,
         };
         let possible = || (0..self.parts.len()).filter(|at| self.needs[*at] == 0);

@@ -2,6 +2,8 @@
 
 use std::{net::IpAddr, sync::Arc};
 
+use vivarium_pattern::half;
+
 use super::{
     Array, bounded,
     datetime::{self, DAY},
@@ -13,6 +15,7 @@ use crate::{Error, Inet, Interval, Numeric, Result, SqlState, Type, Utc, Value};
 const EPOCH_DAYS: i32 = 10_957;
 const EPOCH_MICROS: i64 = EPOCH_DAYS as i64 * DAY;
 const NEGATIVE: u16 = 0x4000;
+/// It precedes the text of a `jsonb` or a `jsonpath`.
 const JSONB_VERSION: u8 = 1;
 /// The families of addresses.
 const IPV4: u8 = 2;
@@ -47,6 +50,7 @@ impl Value {
                 out.extend(header.iter().chain(&groups).flat_map(|word| word.to_be_bytes()));
             }
             Value::Text(text) if ty == Type::Char && text.is_empty() => out.push(0),
+            Value::Text(text) if ty == Type::JsonPath => out.extend([JSONB_VERSION].iter().chain(text.as_bytes())),
             Value::Text(text) | Value::Padded(text) | Value::Enum(_, text) => out.extend(text.as_bytes()),
             Value::Bytes(bytes) => out.extend(bytes.iter()),
             Value::Uuid(bytes) => out.extend(bytes),
@@ -68,9 +72,13 @@ impl Value {
                 out.extend(json::text(value).as_bytes());
             }
             Value::Array(_) if ty == Type::Point => out.extend(self.coordinates().flat_map(f64::to_be_bytes)),
-            Value::Array(array) if ty == Type::Vector => {
-                out.extend([array.items.len() as u16, 0].into_iter().flat_map(u16::to_be_bytes));
-                out.extend(self.coordinates().flat_map(|float| (float as f32).to_be_bytes()));
+            Value::Vector(components) => {
+                out.extend([components.len() as u16, 0].into_iter().flat_map(u16::to_be_bytes));
+                if ty == Type::HalfVec {
+                    out.extend(components.iter().flat_map(|float| half::to_bits(*float).to_be_bytes()));
+                } else {
+                    out.extend(components.iter().flat_map(|float| float.to_be_bytes()));
+                }
             }
             Value::Array(array) => {
                 let element = ty.element().ok_or_else(|| Error::mistyped(ty))?;
@@ -128,8 +136,8 @@ impl Reader<'_> {
             Type::Uuid => Value::Uuid(self.take()?),
             Type::Inet => Value::Inet(self.inet()?),
             Type::Point => Value::position([self.take()?, self.take()?].map(f64::from_be_bytes)),
-            Type::Vector => match [self.take()?, self.take()?].map(u16::from_be_bytes) {
-                [length, 0] => spatial::vector((0..length).map(|_| self.take().map(f32::from_be_bytes)))?,
+            Type::Vector | Type::HalfVec => match [self.take()?, self.take()?].map(u16::from_be_bytes) {
+                [length, 0] => spatial::vector((0..length).map(|_| self.component(ty)), ty)?,
                 _ => return Err(malformed()),
             },
             Type::Date => match self.int()? {
@@ -145,7 +153,7 @@ impl Reader<'_> {
                 micros => datetime::checked(i128::from(micros) + i128::from(EPOCH_MICROS))?,
             }),
             Type::Interval => Interval { micros: self.long()?, days: self.int()?, months: self.int()? }.into(),
-            Type::Jsonb if self.take()? != [JSONB_VERSION] => return Err(malformed()),
+            Type::Jsonb | Type::JsonPath if self.take()? != [JSONB_VERSION] => return Err(malformed()),
             Type::Char if self.0 == [0] => self.take::<1>().map(|_| "".into())?,
             _ => match ty.element() {
                 Some(element) => self.array(element)?,
@@ -160,6 +168,14 @@ impl Reader<'_> {
                 },
             },
         })
+    }
+
+    fn component(&mut self, ty: Type) -> Result<f32> {
+        if ty == Type::HalfVec {
+            self.take().map(u16::from_be_bytes).map(half::from_bits)
+        } else {
+            self.take().map(f32::from_be_bytes)
+        }
     }
 
     fn numeric(&mut self) -> Result<Numeric> {

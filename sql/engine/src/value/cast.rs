@@ -76,8 +76,8 @@ pub(crate) fn coercion(from: Type, to: Type) -> Option<Coercion> {
         (TimestampTz, Timestamp) | (Timestamp | TimestampTz, Date | Time) | (Interval, Time) => Assignment,
         (Json, Jsonb) | (Jsonb, Json) | (Text | Varchar | Bpchar, Char) => Assignment,
         (Bool | Char, Int4) | (Int4, Bool | Char) | (Jsonb, Bool) => Explicit,
-        (Array(Int4 | Float4 | Float8 | Numeric), Vector) => Assignment,
-        (Vector, Array(Float4)) => Implicit,
+        (Array(Int4 | Float4 | Float8 | Numeric), Vector | HalfVec) | (HalfVec, Vector | Array(Float4)) => Assignment,
+        (Vector, Array(Float4) | HalfVec) => Implicit,
         (Jsonb, _) if to.is_number() => Explicit,
         (Array(_) | Int2Vector | OidVector, Array(element)) => coercion(from.element()?, *element)?,
         _ if to.is_string() => Assignment,
@@ -91,6 +91,7 @@ pub(crate) fn is_free(from: Type, to: Type) -> bool {
     use Type::*;
     match (from, to) {
         (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) | (Text | Varchar | Name | Char, Text | Varchar) => true,
+        (HalfVec, Vector) => true,
         (Enum(from), Enum(to)) => from.oid == to.oid,
         (Array(_) | Int2Vector | OidVector, Array(to)) => from.element().is_some_and(|from| is_free(from, *to)),
         _ => from == to || (from.is_oid() && (to.is_oid() || to == Int8)),
@@ -169,13 +170,9 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
             (_, Some(number)) if to != Type::Bool => convert(number.into(), Type::Numeric, to, session)?,
             _ => return Err(Error::invalid_argument(format!("cannot cast jsonb {} to type {to}", json::kind(&value)))),
         },
-        (vector, _) if from == Type::Vector => vector,
-        (Value::Array(array), Type::Vector) => spatial::vector(array.items.iter().map(|item| match item {
-            Value::Int(int) => Ok(*int as f32),
-            Value::Float(float) => Ok(*float as f32),
-            Value::Numeric(number) => Ok(number.to_f64() as f32),
-            _ => Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "array must not contain nulls")),
-        }))?,
+        (Value::Vector(components), Type::HalfVec) => spatial::vector(components.iter().copied().map(Ok), to)?,
+        (Value::Vector(components), _) => Value::array(components.iter().map(|it| Value::Float((*it).into()))),
+        (Value::Array(array), Type::Vector | Type::HalfVec) => spatial::vector(array.items.iter().map(component), to)?,
         (Value::Array(array), Type::Int2Vector | Type::OidVector) => {
             let invalid = |_| Error::new(SqlState::DATATYPE_MISMATCH, format!("array is not a valid {to}"));
             Value::vector(array.items.iter().map(Value::as_int).collect::<Result<Vec<_>>>().map_err(invalid)?)
@@ -197,7 +194,7 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
     };
     Ok(match (value, ty) {
         (value, _) if modifier < 0 => value,
-        (vector @ Value::Array(_), Type::Vector) => spatial::fit_vector(vector, modifier)?,
+        (vector @ Value::Vector(_), _) => spatial::fit_vector(vector, modifier)?,
         (Value::Array(array), Type::Array(element)) => {
             map_items(&array, |item| fit(item, *element, modifier, coercion))?
         }
@@ -218,6 +215,15 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
         }
         (value, _) => value,
     })
+}
+
+fn component(item: &Value) -> Result<f32> {
+    match item {
+        Value::Int(int) => Ok(*int as f32),
+        Value::Float(float) => Ok(*float as f32),
+        Value::Numeric(number) => Ok(number.to_f64() as f32),
+        _ => Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "array must not contain nulls")),
+    }
 }
 
 fn fit_text(text: Arc<str>, ty: Type, modifier: i32, coercion: Coercion) -> Result<Arc<str>> {

@@ -7,6 +7,7 @@ pub(crate) mod cast;
 pub(crate) mod datetime;
 pub(crate) mod interval;
 pub(crate) mod json;
+pub(crate) mod json_path;
 pub(crate) mod json_text;
 mod logarithm;
 mod numeric;
@@ -48,7 +49,7 @@ pub enum Value {
     Float(f64),
     /// `numeric`.
     Numeric(Numeric),
-    /// `text`, `varchar`, `name`, `"char"`, `json`, `unknown` and `void`.
+    /// `text`, `varchar`, `name`, `"char"`, `json`, `jsonpath`, `unknown` and `void`.
     Text(Arc<str>),
     /// `bpchar`, with its padding.
     Padded(Arc<str>),
@@ -70,7 +71,9 @@ pub enum Value {
     Interval(Interval),
     /// `jsonb`, as [`Value::jsonb`] makes it.
     Jsonb(Arc<serde_json::Value>),
-    /// An array, a vector, or the coordinates of a position.
+    /// `vector` and `halfvec`: finite components.
+    Vector(Arc<[f32]>),
+    /// An array, an `int2vector`, an `oidvector`, or the coordinates of a point.
     Array(Arc<Array>),
     /// `record`.
     Record(Arc<Record>),
@@ -132,6 +135,7 @@ impl Value {
                 Value::Text(text) | Value::Padded(text) | Value::Enum(_, text) => 16 + text.len(),
                 Value::Bytes(bytes) => 16 + bytes.len(),
                 Value::Jsonb(json) => json::size(json),
+                Value::Vector(components) => 16 + size_of_val(&**components),
                 Value::Array(array) => 24 + row_size(&array.items),
                 Value::Record(record) => 32 + row_size(&record.values),
                 _ => 0,
@@ -174,6 +178,9 @@ impl Value {
                 (left.months, left.days, left.micros) == (right.months, right.days, right.micros)
             }
             (Value::Jsonb(left), Value::Jsonb(right)) => left == right,
+            (Value::Vector(left), Value::Vector(right)) => {
+                left.iter().map(|it| it.to_bits()).eq(right.iter().map(|it| it.to_bits()))
+            }
             (Value::Array(left), Value::Array(right)) => {
                 left.lower == right.lower && are_identical(&left.items, &right.items)
             }
@@ -210,7 +217,8 @@ impl Value {
             Value::Record(_) => 13,
             Value::Enum(..) => 14,
             Value::Inet(_) => 15,
-            Value::Null => 16,
+            Value::Vector(_) => 16,
+            Value::Null => 17,
         }
     }
 }
@@ -237,6 +245,7 @@ impl Ord for Value {
             (Value::Date(left), Value::Date(right)) => left.cmp(right),
             (Value::Interval(left), Value::Interval(right)) => left.span().cmp(&right.span()),
             (Value::Jsonb(left), Value::Jsonb(right)) => json::compare_documents(left, right),
+            (Value::Vector(left), Value::Vector(right)) => left.partial_cmp(right).unwrap_or(Ordering::Equal),
             (Value::Array(left), Value::Array(right)) => left.cmp(right),
             (Value::Record(left), Value::Record(right)) => left.values.cmp(&right.values),
             _ => self.rank().cmp(&other.rank()),
@@ -276,6 +285,7 @@ impl Hash for Value {
             Value::Date(days) => days.hash(state),
             Value::Interval(interval) => interval.span().hash(state),
             Value::Jsonb(json) => json::hash(json, state),
+            Value::Vector(components) => components.iter().for_each(|it| (it + 0.0).to_bits().hash(state)),
             Value::Array(array) => array.items.hash(state),
             Value::Record(record) => record.values.hash(state),
         }

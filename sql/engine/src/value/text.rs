@@ -4,7 +4,7 @@ use std::{num::IntErrorKind, sync::Arc};
 
 use vivarium_pattern::float_text::{of_double, of_real};
 
-use super::{Array, cast::checked_int, check_size, datetime, json, spatial, style};
+use super::{Array, cast::checked_int, check_size, datetime, json, json_path::JsonPath, spatial, style};
 use crate::{Error, Inet, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
 impl Value {
@@ -41,8 +41,9 @@ impl Value {
             Type::Interval => Value::Interval(text.parse()?),
             Type::Json => json::parse(text).map(|_| text.into())?,
             Type::Jsonb => Value::jsonb(json::parse(text)?)?,
+            Type::JsonPath => JsonPath::parse(text)?.to_string().into(),
             Type::Point => spatial::parse_point(text)?,
-            Type::Vector => spatial::parse_vector(text)?,
+            Type::Vector | Type::HalfVec => spatial::parse_vector(text, ty)?,
             Type::Int2Vector | Type::OidVector => {
                 let element = if ty == Type::OidVector { Type::Oid } else { Type::Int2 };
                 let items = text.split_whitespace().map(|item| Value::from_text(item, element, session)?.as_int());
@@ -96,7 +97,7 @@ impl Value {
             Value::Interval(interval) => interval.to_string(),
             Value::Jsonb(value) => json::text(value),
             Value::Array(_) if ty == Type::Point => spatial::point_text(self),
-            Value::Array(_) if ty == Type::Vector => spatial::vector_text(self),
+            Value::Vector(components) => spatial::vector_text(components),
             Value::Array(array) => array_text(array, ty, session)?,
             Value::Record(record) => {
                 let fields = record.values.iter().zip(record.columns.iter()).map(|(value, column)| {
