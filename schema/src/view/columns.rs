@@ -62,7 +62,7 @@ impl<'a> View<'a> {
         let predicates = Vec::from_iter(rule.into_iter().chain(filter).map(|filter| &filter.root));
         let needs_records = self.segment_rows().is_none()
             || self.collection(collection).sealed.is_some()
-            || predicates.iter().any(|predicate| predicate.follows_relations())
+            || predicates.iter().any(|predicate| predicate.follows_relations() || predicate.has_ball())
             || policy.is_some() && filter.is_some_and(|filter| filter.requires.is_some());
         if needs_records || self.screens(collection).await? {
             return Ok(None);

@@ -33,6 +33,10 @@ mod statistics;
 mod tally;
 mod vector_bounds;
 mod vector_cache;
+mod vector_candidates;
+mod vector_generation;
+mod vector_refresh;
+mod vector_scan;
 mod visibility;
 mod write;
 
@@ -62,7 +66,9 @@ pub(crate) use referenced::document_keys;
 pub(crate) use scan::{RangeScan, ScanSource};
 pub use statistics::Statistics;
 pub(crate) use statistics::{EntryCount, Sample};
+pub(crate) use vector_bounds::{Extent, VectorBounds};
 pub(crate) use vector_cache::VectorCache;
+pub(crate) use vector_candidates::VectorCandidates;
 pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
 
 /// The version of records that the view's own transaction wrote.

@@ -4,7 +4,9 @@ use super::View;
 use super::index::{IndexEntry, IndexRef, entry_id};
 use super::metered::{DOCUMENTS_AT_ONCE, hold_documents};
 use super::record::Record;
+use super::vector_scan::NearScan;
 use crate::TransactionError;
+use crate::filter::Filter;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, KeyRange, Space, key};
@@ -26,24 +28,28 @@ pub(crate) struct RangeScan {
     range: KeyRange,
     reverse: bool,
     ended: bool,
+    /// See [`RangeScan::narrow`].
+    near: Option<Box<NearScan>>,
 }
 
 /// Rows of a scan. Their documents are only accessible as records.
 pub(crate) struct RowBatch {
     source: ScanSource,
     rows: Vec<(Bytes, Cell)>,
+    /// In place of rows: the ids of records that may exist.
+    ids: Vec<DocumentId>,
 }
 
 impl View<'_> {
     /// Opens a scan of `range`, which must lie within `source`.
     pub(crate) fn scan(&self, source: ScanSource, range: KeyRange, reverse: bool) -> RangeScan {
         self.assert_within(source, [&range].into_iter());
-        RangeScan { source, ended: range.is_empty(), range, reverse }
+        RangeScan { source, ended: range.is_empty(), range, reverse, near: None }
     }
 
     /// Opens an ascending scan of a whole index or collection.
     pub(crate) fn full_scan(&self, source: ScanSource) -> RangeScan {
-        RangeScan { source, range: source.range(self.database), reverse: false, ended: false }
+        RangeScan { source, range: source.range(self.database), reverse: false, ended: false, near: None }
     }
 
     /// Continues a scan of [`View::entries`] after its last entry.
@@ -97,20 +103,38 @@ impl ScanSource {
 impl RangeScan {
     /// The next rows, at most `limit`; none at the end.
     pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
-        let mut batch = self.next_piece(view, limit).await?;
+        let mut batch = self.next_rows(view, limit).await?;
         while !self.ended && batch.len() < limit {
             hold_documents(batch.rows.iter().map(|(_, cell)| cell.value.len()).sum()).await?;
             let left = limit - batch.len();
-            batch.rows.extend(Box::pin(self.next_piece(view, left)).await?.rows);
+            batch.rows.extend(Box::pin(self.next_rows(view, left)).await?.rows);
         }
         Ok(batch)
     }
 
     /// As [`RangeScan::next`], for a caller that reads on: long documents make the rows fewer.
     pub(crate) async fn next_piece(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
+        match &mut self.near {
+            Some(near) => Box::pin(near.next(view, limit)).await,
+            None => self.next_rows(view, limit).await,
+        }
+    }
+
+    /// Lets an ascending scan of a collection skip the records whose vectors are too far for a filter. It is then read
+    /// only by [`RangeScan::next_piece`].
+    pub(crate) async fn narrow(&mut self, view: &mut View<'_>, filter: Option<&Filter>) {
+        if let (ScanSource::Collection(collection), false) = (self.source, self.reverse || self.ended)
+            && let Some(filter) = filter.filter(|filter| filter.root.has_ball())
+        {
+            self.near = Box::pin(NearScan::open(view, collection, &self.range, filter)).await.map(Box::new);
+        }
+    }
+
+    /// As [`RangeScan::next_piece`], with every row of the range.
+    pub(super) async fn next_rows(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let source = self.source;
         if self.ended || limit == 0 {
-            return Ok(RowBatch { source, rows: Vec::new() });
+            return Ok(RowBatch { source, rows: Vec::new(), ids: Vec::new() });
         }
         let scan = self.batch(limit);
         let (rows, is_cut) = match source {
@@ -123,7 +147,7 @@ impl RangeScan {
         if let Some((last, _)) = rows.last() {
             self.advance_past(last);
         }
-        Ok(RowBatch { source, rows })
+        Ok(RowBatch { source, rows, ids: Vec::new() })
     }
 
     /// Calls `visit` with the keys of the next rows, at most `limit`, without copying them.
@@ -182,27 +206,32 @@ impl RangeScan {
 }
 
 impl RowBatch {
+    pub(super) fn of_ids(collection: CollectionId, ids: Vec<DocumentId>) -> RowBatch {
+        RowBatch { source: ScanSource::Collection(collection), rows: Vec::new(), ids }
+    }
+
     pub(crate) fn len(&self) -> usize {
-        self.rows.len()
+        self.rows.len() + self.ids.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.rows.is_empty()
+        self.len() == 0
     }
 
     pub(crate) fn truncate(&mut self, len: usize) {
         self.rows.truncate(len);
+        self.ids.truncate(len);
     }
 
     /// The id of each row's record.
     pub(crate) fn ids(&self) -> impl DoubleEndedIterator<Item = Result<DocumentId, TransactionError>> {
-        self.rows.iter().map(|(key, cell)| self.source.id(key, cell))
+        self.rows.iter().map(|(key, cell)| self.source.id(key, cell)).chain(self.ids.iter().copied().map(Ok))
     }
 
     /// The rows' records. Those of index entries are fetched in one batch.
     pub(crate) async fn records(self, view: &mut View<'_>) -> Result<Vec<Record>, TransactionError> {
         match self.source {
-            ScanSource::Collection(collection) => {
+            ScanSource::Collection(collection) if self.ids.is_empty() => {
                 let mut stored = Vec::with_capacity(self.rows.len());
                 for (key, cell) in self.rows {
                     // The store validates documents that are read by key, but not those of a scan.
@@ -212,9 +241,9 @@ impl RowBatch {
                 let collection = view.collection(collection);
                 view.unless_mutant(mutant("scan-returns-hidden-records")).admit(collection, stored).await
             }
-            ScanSource::Index(index) => {
+            ScanSource::Collection(collection) | ScanSource::Index(IndexRef { target: collection, .. }) => {
                 let ids = self.ids().collect::<Result<Vec<_>, TransactionError>>()?;
-                view.unless_mutant(mutant("scan-returns-hidden-records")).visible(index.target, &ids).await
+                view.unless_mutant(mutant("scan-returns-hidden-records")).visible(collection, &ids).await
             }
         }
     }

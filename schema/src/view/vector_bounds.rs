@@ -1,13 +1,16 @@
 //! Lower bounds of the distances of a view's records, from the vector cache.
 //!
-//! Invariant: every record in scope gets a bound that holds for the view's version and its own writes, and joins the
-//! read set as if it had been read. Ids of hidden and deleted records may be among them.
+//! Invariant: every record has a bound that holds for the view's version and its own writes, or is known to have none.
+//! Ids of hidden and deleted records may be among them.
 
-use super::View;
-use super::vector_cache::{Entry, VectorCache};
-use crate::search::code::TargetCode;
+use super::vector_cache::VectorCache;
+use super::vector_generation::{Generation, Segment};
+use super::{RangeScan, View};
+use crate::search::code::Probe;
 use crate::search::vector::Target;
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_storage::meter;
 use vivarium_storage::runtime::{buggify_setting, mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Space, Version, key};
 
@@ -17,8 +20,61 @@ const CHANGES_TO_REFRESH: usize = 128;
 const CHANGES_MAX: usize = 50_000;
 /// An older generation is refreshed too, long before its change rows are gone.
 const AGE_MICROS_MAX: u64 = 60_000_000;
-/// The bounds that are computed between two yields.
-const BATCH: usize = 4_096;
+/// What the meter is charged for a bound that is scanned, and for one that is looked up.
+const SCANNED_STEPS: usize = 16;
+pub(super) const FINE_STEPS: usize = 128;
+
+/// What the cache knows of the distances from one target.
+pub(crate) struct VectorBounds {
+    pub(super) collection: CollectionId,
+    pub(super) generation: Arc<Generation>,
+    pub(super) probe: Probe,
+    /// The records that have changed since the generation, ascending. What it has of them is void.
+    pub(super) changed: Vec<DocumentId>,
+    /// The whole collection is in the read set.
+    pub(super) is_recorded: bool,
+}
+
+/// The records that a search may look at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// All of them join the read set at once.
+    Collection,
+    /// Each joins it when it is named.
+    Listed,
+}
+
+impl VectorBounds {
+    /// The number of cached records.
+    pub(crate) fn records(&self) -> usize {
+        self.generation.records()
+    }
+
+    /// Scans of the records that are not cached.
+    pub(crate) fn uncached(&self, view: &View<'_>) -> Vec<RangeScan> {
+        let parts = self.generation.parts.iter().enumerate().filter(|(_, part)| part.segment.is_none());
+        let parts = parts.filter(|_| !mutant("uncached-vectors-are-not-read"));
+        parts.map(|(at, _)| view.scan_part(self.collection, &self.generation, at)).collect()
+    }
+
+    /// Appends the bound of each slot of a part's segment: NaN for a changed record. Returns the part's changed records.
+    pub(super) fn scan(&self, part: usize, segment: &Segment, out: &mut Vec<f32>) -> &[DocumentId] {
+        meter::charge(segment.slots() * SCANNED_STEPS);
+        let (first, changed) = (out.len(), self.generation.within(part, &self.changed));
+        self.probe.push_bounds(&segment.stored().codes, out);
+        out.extend(segment.uncoded.iter().map(|(_, bound)| *bound));
+        changed.iter().filter_map(|id| segment.slot(*id)).for_each(|slot| out[first + slot] = f32::NAN);
+        changed
+    }
+
+    /// The tightest bound of a slot; `None` if that is the one of [`VectorBounds::scan`], and takes a scan.
+    pub(super) fn fine(&self, segment: &Segment, slot: usize) -> Option<f32> {
+        match slot.checked_sub(segment.ids.len()) {
+            Some(at) => Some(segment.uncoded[at].1),
+            None => self.probe.fine_bound(&segment.stored().codes, slot),
+        }
+    }
+}
 
 impl<'a> View<'a> {
     /// The same view with the cache of its catalog.
@@ -26,13 +82,13 @@ impl<'a> View<'a> {
         View { vectors, ..self }
     }
 
-    /// A bound for each record of the collection, or for each of `scope`, which ascends. `None` if the cache cannot tell.
+    /// `None` if the cache cannot tell.
     pub(crate) async fn vector_bounds(
         &mut self,
         (collection, path): (CollectionId, &[FieldId]),
         target: &Target,
-        scope: Option<&[DocumentId]>,
-    ) -> Option<Vec<(f64, DocumentId)>> {
+        extent: Extent,
+    ) -> Option<VectorBounds> {
         if self.upgrades.is_some() || self.includes_erased() || self.collection(collection).sealed.is_some() {
             return None;
         }
@@ -43,37 +99,20 @@ impl<'a> View<'a> {
         };
         // Only a planted bug makes the generation the newer.
         let since = generation.version.min(self.version());
-        let changed = self.changed_since(collection, since, scope.is_none()).await;
+        let is_recorded = extent == Extent::Collection;
+        let changed = self.changed_since(collection, since, is_recorded).await;
         let is_old = self.version().0 - since.0 > AGE_MICROS_MAX;
         let changes_max =
             if buggify_setting("buggify: one change refreshes the vector cache") { 1 } else { CHANGES_TO_REFRESH };
-        if is_old || changed.as_ref().is_none_or(|changed| changed.len() >= changes_max) {
+        if is_old || field.may_grow() || changed.as_ref().is_none_or(|changed| changed.len() >= changes_max) {
             field.refresh(self.node, self.database, Some(generation.version));
         }
-        let unknown = BTreeSet::from_iter(changed?.into_iter().chain(self.written_ids(collection)));
-        if !unknown.is_empty() {
+        let changed = Vec::from_iter(BTreeSet::from_iter(changed?.into_iter().chain(self.written_ids(collection))));
+        if !changed.is_empty() {
             sometimes("the vector cache serves a query after a change");
         }
-        let (target, entries) = (TargetCode::of(target), generation.entries.as_slice());
-        let bound = |(_, code): &Entry| code.as_ref().map_or(f64::INFINITY, |code| target.bound(code));
-        let mut bounds = Vec::new();
-        let Some(scope) = scope else {
-            for entries in entries.chunks(BATCH) {
-                bounds.extend(entries.iter().filter(|(id, _)| !unknown.contains(id)).map(|it| (bound(it), it.0)));
-                tokio::task::yield_now().await;
-            }
-            bounds.extend(unknown.into_iter().map(|id| (f64::NEG_INFINITY, id)));
-            return Some(bounds);
-        };
-        for ids in scope.chunks(BATCH) {
-            for id in ids {
-                self.transaction.depend_on(Space::Document, &key::document(self.database, collection, *id));
-                let known = entries.binary_search_by_key(id, |(id, _)| *id).ok().filter(|_| !unknown.contains(id));
-                bounds.push((known.map_or(f64::NEG_INFINITY, |at| bound(&entries[at])), *id));
-            }
-            tokio::task::yield_now().await;
-        }
-        Some(bounds)
+        let probe = Probe::new(&generation.basis.frame, target)?;
+        Some(VectorBounds { collection, generation, probe, changed, is_recorded })
     }
 
     /// The records that commits after a version changed, ascending; `None` if they are too many or cannot be told. With

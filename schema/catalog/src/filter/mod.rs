@@ -2,6 +2,7 @@
 //!
 //! Logic is three-valued, as in SQL: a comparison with null is unknown, and only true matches.
 
+mod balls;
 mod case_fold;
 mod check;
 mod columns;

@@ -22,7 +22,7 @@ use super::order::{Order, OrderKey};
 use super::select::{Outputs, RelationPath, Select};
 use super::window::Window;
 use crate::catalog::{Catalog, Collection};
-use crate::filter::{Hop, Read, Way};
+use crate::filter::{Filter, Hop, Read, Way};
 use crate::search::distance::Origin;
 use crate::search::fusion::RANKS_MAX;
 use crate::search::{Search, TypoScope};
@@ -117,7 +117,9 @@ impl Planner<'_> {
         let mut access_path = AccessPath::of(&planner, collection, &page);
         let circles = Circles::of(&planner, collection, &page, &access_path).filter(|_| !window.backward).map(Box::new);
         // No index could serve the nearest of all vectors, so that scan is not due to a missing one.
-        let is_intended = access_path.residual.is_none() && matches!(order.nearest(), Some((_, Origin::Vector(_))));
+        let is_unfiltered = |rest: &Filter| rest.root.is_only_balls() && !self.hides(collection.id);
+        let is_intended = access_path.residual.as_ref().is_none_or(is_unfiltered)
+            && matches!(order.nearest(), Some((_, Origin::Vector(_))));
         access_path.scans &= circles.is_none() && !is_intended;
         let all = Requirements::unordered(filter, via);
         let aggregates =

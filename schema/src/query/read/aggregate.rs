@@ -321,6 +321,7 @@ impl Reader<'_> {
                 return Ok(());
             }
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
+            stream.narrow(&mut self.view, access_path.residual.as_ref()).await;
             loop {
                 let rows = stream.next_piece(&mut self.view, BATCH).await?;
                 self.record_step(access_path, rows.len(), None);

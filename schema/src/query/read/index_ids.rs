@@ -75,6 +75,7 @@ impl Reader<'_> {
     ) -> Result<Option<Vec<DocumentId>>, TransactionError> {
         if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
+            stream.narrow(&mut self.view, filter.as_ref()).await;
             let mut ids = Vec::new();
             loop {
                 let began = self.start_step();

@@ -15,6 +15,7 @@ mod index_ids;
 pub(crate) mod memory;
 pub(crate) mod merge;
 mod nearest;
+mod nearest_vectors;
 mod ordered_ids;
 mod ordered_range;
 pub(crate) mod page;

@@ -13,7 +13,6 @@ use crate::query::planner::access_path::{Access, Element, ElementBound};
 use crate::query::planner::key_ranges::key_ranges;
 use crate::query::planner::place::Circles;
 use crate::search::cell;
-use crate::search::distance::Origin;
 use crate::search::point::METERS_MAX;
 use crate::view::Record;
 use std::collections::BTreeSet;
@@ -42,6 +41,16 @@ impl<'a> Neighbours<'a> {
         Neighbours { list, top_k: TopK::new(&list.window), distances: Vec::new() }
     }
 
+    /// The records that make the page, and one more.
+    pub(super) fn needed(&self) -> usize {
+        self.top_k.wanted() + 1
+    }
+
+    /// The number of records that have matched.
+    pub(super) fn matches(&self) -> usize {
+        self.top_k.within + self.top_k.earlier + self.top_k.later
+    }
+
     /// The distance beyond which no record matters; infinite until there are enough.
     pub(super) fn reach(&self) -> f64 {
         self.distances.get(self.top_k.wanted()).copied().unwrap_or(f64::INFINITY)
@@ -56,7 +65,7 @@ impl Reader<'_> {
         circles: &Circles,
     ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
         let (mut neighbours, mut read) = (Neighbours::new(list), BTreeSet::new());
-        let wanted = neighbours.top_k.wanted() + 1;
+        let wanted = neighbours.needed();
         let mut guess = self.guessed_meters(circles, wanted).await?;
         let mut meters = guess.unwrap_or(FIRST_METERS);
         loop {
@@ -111,36 +120,6 @@ impl Reader<'_> {
         Ok(found.get(wanted - 1).map(|meters| meters + KEY_METERS))
     }
 
-    /// Reads the records of the collection, or of `scope`, by ascending bounds of their distances. `None` if the order is
-    /// not by a vector, or the cache has no bounds.
-    pub(super) async fn page_by_bounds(
-        &mut self,
-        list: &SelectPlan,
-        filter: Option<&Filter>,
-        scope: Option<&[DocumentId]>,
-    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
-        let Some((path, Origin::Vector(target))) = list.order.nearest() else { return Ok(None) };
-        let mut neighbours = Neighbours::new(list);
-        let mut batch = neighbours.top_k.wanted() + 1;
-        if list.window.backward || scope.is_some_and(|ids| ids.len() <= batch) {
-            return Ok(None);
-        }
-        let field = (list.access_path.collection, path.as_slice());
-        let Some(mut bounds) = self.view.vector_bounds(field, target, scope).await else { return Ok(None) };
-        while !bounds.is_empty() {
-            let rest = bounds.len().saturating_sub(batch);
-            bounds.select_nth_unstable_by(rest, |(one, _), (other, _)| other.total_cmp(one));
-            let mut ids = Vec::from_iter(bounds.drain(rest..).map(|(_, id)| id));
-            ids.sort_unstable();
-            self.add_neighbours(&mut neighbours, filter, &ids).await?;
-            self.record_step(&list.access_path, if scope.is_none() { ids.len() } else { 0 }, None);
-            let reach = neighbours.reach();
-            bounds.retain(|(bound, _)| *bound <= reach);
-            batch *= 2;
-        }
-        self.page_of_neighbours(neighbours).await.map(Some)
-    }
-
     /// The ids on the page of each parent, or on the single one, without those whose distance is null.
     pub(super) async fn nearest_ids(
         &mut self,
@@ -162,20 +141,30 @@ impl Reader<'_> {
         filter: Option<&Filter>,
         ids: &[DocumentId],
     ) -> Result<(), TransactionError> {
-        let Neighbours { list, top_k, distances } = neighbours;
         for ids in ids.chunks(BATCH) {
             self.check_deadline()?;
-            let found = self.records(list.access_path.collection, ids).await?;
-            let records = self.matching(filter, found).await?;
-            let keys = self.sort_keys(&list.order, &records).await?;
-            let later = keys.iter().filter(|key| list.window.after.as_ref().is_none_or(|after| **key > after.position));
-            distances.extend(later.filter_map(|key| list.order.distance(key)).filter(|distance| !distance.is_nan()));
-            distances.sort_by(f64::total_cmp);
-            distances.truncate(top_k.wanted() + 1);
-            top_k.add(records, keys);
-            self.memory.check(top_k.bytes())?;
+            let found = self.records(neighbours.list.access_path.collection, ids).await?;
+            self.offer_neighbours(neighbours, filter, found).await?;
         }
         Ok(())
+    }
+
+    /// Keeps those of the records that match.
+    pub(super) async fn offer_neighbours(
+        &mut self,
+        neighbours: &mut Neighbours<'_>,
+        filter: Option<&Filter>,
+        found: Vec<Record>,
+    ) -> Result<(), TransactionError> {
+        let Neighbours { list, top_k, distances } = neighbours;
+        let records = self.matching(filter, found).await?;
+        let keys = self.sort_keys(&list.order, &records).await?;
+        let later = keys.iter().filter(|key| list.window.after.as_ref().is_none_or(|after| **key > after.position));
+        distances.extend(later.filter_map(|key| list.order.distance(key)).filter(|distance| !distance.is_nan()));
+        distances.sort_by(f64::total_cmp);
+        distances.truncate(top_k.wanted() + 1);
+        top_k.add(records, keys);
+        Ok(self.memory.check(top_k.bytes())?)
     }
 
     /// The page, whose total counts only what was read.

@@ -246,6 +246,7 @@ impl Reader<'_> {
             records.truncate(count);
             return Ok(SliceRecords { records, skipped: offset, more });
         }
+        stream.narrow(&mut self.view, Some(filter)).await;
         loop {
             let rows = stream.next_piece(&mut self.view, batch).await?;
             self.record_step(access_path, rows.len(), None);
@@ -388,6 +389,7 @@ impl Reader<'_> {
         top_k: &mut TopK<'_>,
     ) -> Result<(), TransactionError> {
         let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
+        stream.narrow(&mut self.view, access_path.residual.as_ref()).await;
         let aggregates = order.aggregates() || access_path.residual.as_ref().is_some_and(Filter::aggregates);
         loop {
             let rows = stream.next_piece(&mut self.view, if aggregates { AGGREGATING_BATCH } else { BATCH }).await?;

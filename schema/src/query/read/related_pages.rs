@@ -167,6 +167,9 @@ impl Reader<'_> {
             ids.clear();
             streamed.push((at, records, page));
         }
+        if list.order.nearest().is_some() && !outputs.total {
+            streamed.extend(Box::pin(self.related_pages_by_bounds(list, &mut related)).await?);
+        }
         let mut pages = self.top_k_pages(list, related).await?;
         for (at, records, page) in streamed {
             pages.pages[at] = Page { start: pages.records.len(), count: records.len(), ..page };
