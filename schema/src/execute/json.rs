@@ -376,7 +376,7 @@ impl JsonWriter<'_> {
                 out.object(fields, |out, _, field| match &field.kind {
                     EdgeField::Typename(name) => out.raw(name),
                     EdgeField::Cursor => out.cursor(&out.bound.list(plan.slot).order, &level.keys[at]),
-                    EdgeField::Distance => out.distance(&out.bound.list(plan.slot).order, &level.keys[at]),
+                    EdgeField::Distance => out.edge_distance(plan, level, at),
                     EdgeField::Score => out.score(level, at),
                     EdgeField::Depth => out.depth(level, at),
                     EdgeField::Highlights { slot, fields } => out.highlights((plan, level, at), *slot, fields),

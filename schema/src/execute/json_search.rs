@@ -34,6 +34,18 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
+    /// Writes the first distance in the order of a list, or else that from the `near` of its search.
+    pub(super) fn edge_distance(&mut self, plan: &ConnectionPlan, level: &ConnectionLevel, at: usize) -> Written {
+        let list = self.bound.list(plan.slot);
+        let near = list.search.as_ref().and_then(|plan| plan.search.near.as_ref());
+        let Some((field, origin)) = near.filter(|_| !list.order.has_distance()) else {
+            return self.distance(&list.order, &level.keys[at]);
+        };
+        let distance = origin.distance(level.records[at].document().field(*field));
+        scalar::write_json(Scalar::Float, distance.map_or(ValueRef::Null, ValueRef::Float), &mut self.answer.data);
+        Ok(())
+    }
+
     /// Writes the highlights of the record at `at`. `slot` has their most words.
     pub(super) fn highlights(
         &mut self,

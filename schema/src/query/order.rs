@@ -264,6 +264,11 @@ impl Order {
         Some((key.embedded_path(*field)?, origin))
     }
 
+    /// Whether one of its keys is a distance.
+    pub(crate) fn has_distance(&self) -> bool {
+        self.keys.iter().any(|key| matches!(key.leaf, OrderLeaf::Distance(..)))
+    }
+
     /// The first distance in a sort key; `None` if it has none, or that is null.
     pub(crate) fn distance(&self, mut bytes: &[u8]) -> Option<f64> {
         for key in &self.keys {

@@ -190,7 +190,8 @@ fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
 }
 
 fn definitions(catalog: &Catalog) -> Vec<Definition> {
-    upsert::add(catalog, relatives::add(catalog, search::add(catalog, without_search(catalog))))
+    let earlier = upsert::add(catalog, relatives::add(catalog, search::add(catalog, without_search(catalog))));
+    spatial::add_vector_near(catalog, earlier)
 }
 
 fn without_search(catalog: &Catalog) -> Vec<Definition> {

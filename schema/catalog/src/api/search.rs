@@ -94,7 +94,7 @@ fn input(collection: &Collection) -> Option<Definition> {
         Member::new("operators", "Boolean").or("true").described("Quotes and a minus have their meaning."),
         Member::new("fields", "[String!]").described(format!("Some of {}. Default: all.", names.join(", "))),
     ];
-    members.extend(spatial::search_member(collection));
+    members.extend(spatial::search_members(collection));
     (!names.is_empty()).then(|| Definition::new(Form::Input, input_type(collection), members).by(&collection.name))
 }
 

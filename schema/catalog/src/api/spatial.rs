@@ -2,9 +2,10 @@
 //!
 //! Invariant: a schema without positions gets none of them, so they take no name from it.
 
-use super::definition::{Definition, Form, Member};
+use super::definition::{Definition, Form, Member, TypeNames};
 use super::filter;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
+use crate::search::fusion::DEPTH_DEFAULT;
 
 /// The filters of the positions that the catalog has, and their operands.
 pub(super) fn filters(catalog: &Catalog) -> Vec<Definition> {
@@ -23,6 +24,20 @@ pub(super) fn filters(catalog: &Catalog) -> Vec<Definition> {
     definitions
 }
 
+/// Adds `near` to the filter of vectors. Its type is named last, so that it gives way to every other name.
+pub(super) fn add_vector_near(catalog: &Catalog, mut definitions: Vec<Definition>) -> Vec<Definition> {
+    if catalog.all_fields().all(|field| field.vector.is_none()) {
+        return definitions;
+    }
+    let (name, filter) = (TypeNames::of(&definitions).unused("VectorNear"), filter::single_type(Scalar::Vector));
+    for definition in definitions.iter_mut().filter(|definition| definition.name == filter) {
+        definition.members.push(Member::new("near", &name).described("Only for a field with `@vector`."));
+    }
+    let ball = vec![Member::new("vector", "Vector!"), Member::new("distance", "Float!")];
+    definitions.push(Definition::new(Form::Input, name, ball).described("At most so far from a vector."));
+    definitions
+}
+
 /// `PostDistanceOrder`, if one of the type's fields has distances.
 pub(super) fn order(catalog: &Catalog, owner: &str, fields: &[Field]) -> Option<Definition> {
     let member = |field: &Field| Member::of_field(field, super::collection::value_type(catalog, field));
@@ -36,16 +51,26 @@ pub(super) fn order_key(owner: &str, fields: &[Field]) -> Option<Member> {
     fields.iter().any(Field::has_distances).then(key)
 }
 
-/// The member of the collection's `search`.
-pub(super) fn search_member(collection: &Collection) -> Option<Member> {
+/// The members of the collection's `search`.
+pub(super) fn search_members(collection: &Collection) -> Vec<Member> {
+    if !collection.fields.iter().any(Field::has_distances) {
+        return Vec::new();
+    }
     let near = Member::new("near", order_type(&collection.name));
-    let near = near.described("Ranks the best 100 by text and the nearest 100 in one list.");
-    collection.fields.iter().any(Field::has_distances).then_some(near)
+    let depth = Member::new("depth", "Int").or(DEPTH_DEFAULT.to_string());
+    let weight = |name: &str| Member::new(name, "Float").or("1");
+    vec![
+        near.described("Ranks the best by text and the nearest in one list."),
+        depth.described("With `near`: the records that each of the two rankings contributes."),
+        weight("textWeight").described("With `near`: the factor of the rank by text."),
+        weight("nearWeight").described("With `near`: the factor of the rank by distance."),
+    ]
 }
 
 /// The field of edges. Any list may be sorted by the distance of a related record.
 pub(super) fn edge_field(catalog: &Catalog) -> Option<Member> {
-    let description = "The value of the first `distance` in `orderBy`: metres for a place. Null without one.";
+    let description =
+        "The value of the first `distance` in `orderBy`, or else from the `near` of `search`: metres for a place.";
     catalog.has_distances().then(|| Member::new("distance", "Float").described(description))
 }
 

@@ -217,7 +217,11 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
         Representation::Vector => {
             let parsed =
                 text(input).and_then(|text| Some(Input::from_json(&mut untrusted_json::from_str(&text).ok()?)));
-            coerce(parsed.as_ref().unwrap_or(input))
+            match parsed.as_ref().unwrap_or(input) {
+                // Many words are the base64 of some floats by accident.
+                text @ Input::String(_) => Err(format!("{} is not a list of numbers.", scalar::found(text))),
+                other => coerce(other),
+            }
         }
         Representation::GeoPoint if scalar::has_height(input) => {
             Err("The point has a height, which a GeoPoint does not keep.".to_owned())

@@ -86,7 +86,7 @@ pub enum Operators {
     Json,
     /// `near` and `within`.
     Place,
-    /// Only `isNull`.
+    /// `isNull`. The API adds `near` for fields with `@vector`.
     Presence,
     /// The filter type of another scalar, whose values are the operands: a fragment of an Email is not an Email.
     SameAs(Scalar),
@@ -292,7 +292,8 @@ scalars! {
     Vector {
         name: "Vector",
         definition: Definition::Custom {
-            description: "A list of numbers, each kept as the nearest float of 32 bits.",
+            description: "A list of numbers, each kept as the nearest float of 32 bits. As input also the base64 of \
+                          such floats, little-endian.",
             specified_by: None,
         },
         representation: Representation::Vector,

@@ -4,6 +4,7 @@
 
 use super::distance::Origin;
 use super::forms::Forms;
+use super::fusion::Fusion;
 use super::query::{Grammar, Query, SEARCHED_CHARACTERS_MAX, Term, WORDS_MAX};
 use super::score::Posting;
 use super::words::{self, Analyzer, Counts, Spelling};
@@ -27,6 +28,8 @@ pub struct Search {
     pub identity: String,
     /// The field and origin whose nearest records are fused with the best by text.
     pub near: Option<(FieldId, Origin)>,
+    /// How they are.
+    pub fusion: Fusion,
     /// The records among which a word must be missing to be taken for a typo.
     pub typo_scope: TypoScope,
     pub(super) query: Query,
@@ -83,13 +86,25 @@ impl Search {
         }
         let near = input.field("near").filter(|near| **near != Input::Null);
         let near = near.map(|near| Origin::with_field(&collection.fields, near, &path("near"))).transpose()?;
+        let fusion = Fusion::compile(input)?;
         if let Some((field, origin)) = &near {
             let bytes = Vec::from_iter(origin.to_bytes().iter().map(u8::to_string)).join(",");
-            identity = format!("near {} {bytes} {identity}", field.0);
+            identity = format!("{}near {} {bytes} {identity}", fusion.identity(), field.0);
         }
         let synonyms = synonyms(collection, &query, &languages);
         let (typo_scope, first_page) = (TypoScope::Candidates, None);
-        Ok(Search { fields, identity, near, typo_scope, query, synonyms, needs_all_words, corrects_typos, first_page })
+        Ok(Search {
+            fields,
+            identity,
+            near,
+            fusion,
+            typo_scope,
+            query,
+            synonyms,
+            needs_all_words,
+            corrects_typos,
+            first_page,
+        })
     }
 
     /// The limit, as a clause, if only the beginning of the text is searched.

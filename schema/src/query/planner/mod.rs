@@ -24,7 +24,6 @@ use super::window::Window;
 use crate::catalog::{Catalog, Collection};
 use crate::filter::{Filter, Hop, Read, Way};
 use crate::search::distance::Origin;
-use crate::search::fusion::RANKS_MAX;
 use crate::search::{Search, TypoScope};
 use crate::view::{Policy, Statistics};
 use access_path::{Access, AccessPath, SemiJoinRelation};
@@ -103,7 +102,8 @@ impl Planner<'_> {
             let nearest = search.near.clone().map(|(field, origin)| {
                 let order = Order::new(collection, vec![OrderKey::distance(Vec::new(), field, origin)]);
                 let outputs = Outputs { records: true, cursors: true, ..Outputs::default() };
-                let (first, predicate) = (Select::new(collection, Window::first(RANKS_MAX)), predicate.clone());
+                let (first, predicate) =
+                    (Select::new(collection, Window::first(search.fusion.depth)), predicate.clone());
                 Arc::new(self.plan(Select { via, predicate, order, outputs, ..first }))
             });
             let typo_scope = self.typo_scope(collection, via, &search);

@@ -13,7 +13,6 @@ use super::{BATCH, Reader};
 use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::query::planner::{SearchPlan, SelectPlan};
-use crate::search::fusion::fuse;
 use crate::search::{Correction, Posting, Search, Vocabulary};
 use crate::view::Record;
 use std::collections::BTreeSet;
@@ -91,7 +90,7 @@ impl Reader<'_> {
                     self.hits(list, plan, place, &uncorrected).await?
                 };
             if let Some(nearest) = nearest.next() {
-                hits = fuse(hits, nearest);
+                hits = plan.search.fusion.fuse(hits, nearest);
             }
             let (records, page) = self.page_of_hits(list, &hits).await?;
             let score = |record: &Record| hits[hits.partition_point(|(id, _)| *id < record.id)].1;

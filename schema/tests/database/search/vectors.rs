@@ -44,16 +44,54 @@ fn bad_input_is_refused_where_it_stands() {
             ("[true, 1]", "element 0 is true"),
             ("[0, 1e-50]", "no direction"),
             (r#""[1,2]""#, "a list of numbers"),
+            (r#""AACAPwAA""#, "the base64 of 32-bit floats"),
+            (r#""AACAPw==""#, "has 1 dimensions"),
+            (r#""AACAPwAAwH8=""#, "element 1 of the base64"),
+            (r#""""#, "1 to 4096 dimensions"),
         ] {
             let create = format!(r#"mutation {{ createDoc(data: {{ name: "a", v: {vector} }}) {{ __typename }} }}"#);
             let order = format!("{{ {} }}", nearest(vector));
-            for (operation, path) in [(create, json!(["data", "v"])), (order, json!(["orderBy", 0, "distance", "v"]))] {
+            let near =
+                format!("{{ docs(where: {{ v: {{ near: {{ vector: {vector}, distance: 1 }} }} }}) {{ totalCount }} }}");
+            for (operation, path) in [
+                (create, json!(["data", "v"])),
+                (order, json!(["orderBy", 0, "distance", "v"])),
+                (near, json!(["where", "v", "near", "vector"])),
+            ] {
                 let response = ask(database, &Session::admin(), &operation).await;
                 assert_eq!(assert_error(&response, "BAD_USER_INPUT", words)["inputPath"], path);
             }
         }
         create(database, "Doc", "a", "v: [0.1, 0.123456789]").await;
         assert_eq!(read(database, "docs { nodes { v } }").await, "0.1 0.12345679");
+        update(database, "Doc", "a", r#"v: "AACAPwAAAMA=""#).await;
+        assert_eq!(read(database, "docs { nodes { v } }").await, "1.0 -2.0");
+    });
+}
+
+#[test]
+fn near_needs_a_space_and_takes_no_name_from_a_schema() {
+    run(async {
+        let schema = docs("Vector w: Vector @vector(dimensions: 1) n: VectorNear") + " type VectorNear { a: Int }";
+        let Server { database, .. } = &Server::open(&schema).await;
+        create(database, "Doc", "a", "v: [1], w: [1], n: { a: 1 }").await;
+        let near = |field: &str| {
+            format!("docs(where: {{ {field}: {{ near: {{ vector: [2], distance: 0 }} }} }}) {{ totalCount }}")
+        };
+        assert_eq!(read(database, &near("w")).await, "1");
+        let refused = ask(database, &Session::admin(), &format!("{{ {} }}", near("v"))).await;
+        assert_error(&refused, "BAD_USER_INPUT", "it needs @vector");
+    });
+}
+
+#[test]
+fn no_text_is_converted_as_base64() {
+    run(async {
+        let Server { database, .. } = &Server::open(&docs("String")).await;
+        create(database, "Doc", "a", r#"v: "characterisation""#).await;
+        let options = ApplyOptions { accept: vec!["Doc.v".to_owned()], ..ApplyOptions::default() };
+        let refusal = database.apply_schema(&docs("Vector"), options).await.map(drop).unwrap_err();
+        assert!(refusal.to_string().contains("not a list of numbers"), "{refusal}");
     });
 }
 
@@ -66,6 +104,9 @@ fn the_nearest_are_live_and_need_no_index_where_scans_are_refused() {
         let mut live = subscribe(database, &nearest("[1, 0]"), "north").await;
         create(database, "Doc", "east", "v: [5, 0]").await;
         assert_eq!(live.next().await, "east");
+        let bounded =
+            nearest("[1, 0]").replace("first: 1", "where: { v: { near: { vector: [1, 0], distance: 0.5 } } }");
+        assert_eq!(read(database, &bounded).await, "east");
         let filtered = nearest("[1, 0]").replace("first: 1", r#"where: { tag: { eq: "a" } }"#);
         let refused = ask(database, &Session::admin(), &format!("{{ {filtered} }}")).await;
         assert_error(&refused, "QUERY_TOO_COMPLEX", r#"@index(fields: ["tag"])"#);
@@ -119,5 +160,13 @@ fn a_hybrid_search_is_live_and_its_cursors_belong_to_its_vector() {
         assert_error(&refusal("[1, 1]").await, "INVALID_CURSOR", "another search");
         let extensions = assert_error(&refusal("[1]").await, "BAD_USER_INPUT", "the field has 2");
         assert_eq!(extensions["inputPath"], json!(["search", "near", "v"]));
+        let with = async |members: &str| {
+            let list = list("[1, 0]", &rest).replace("near:", &format!("{members}, near:"));
+            ask(database, admin, &format!("{{ {list} }}")).await
+        };
+        assert_error(&with("nearWeight: 2").await, "INVALID_CURSOR", "another search");
+        for members in ["depth: 0", "depth: 1001", "textWeight: 0", "nearWeight: -1"] {
+            assert_error(&with(members).await, "BAD_USER_INPUT", "more than 0 and at most 1000");
+        }
     });
 }

@@ -22,15 +22,22 @@ fn hits(list: &Json) -> Vec<(u64, f64)> {
     list["edges"].as_array().unwrap().iter().map(hit).collect()
 }
 
+fn distance(spot: &Spot, search: &Json) -> Option<f64> {
+    let position = |place: &Json| Some([place["longitude"].as_f64()?, place["latitude"].as_f64()?]);
+    Some(meters(position(&search["near"]["at"])?, position(&spot.data["at"])?))
+}
+
 /// `scope` is in the order of the ids.
-fn fused(scope: &[&Spot], by_text: &[(u64, f64)], origin: &Json) -> Vec<(u64, f64)> {
-    let position = |place: &Json| ["longitude", "latitude"].map(|axis| place[axis].as_f64().unwrap());
-    let distance = |spot: &Spot| meters(position(origin), position(&spot.data["at"]));
-    let mut nearest = Vec::from_iter(scope.iter().filter(|spot| !spot.data["at"].is_null()));
-    nearest.sort_by(|one, other| distance(one).total_cmp(&distance(other)));
-    let share = |at: Option<usize>| at.filter(|at| *at < 100).map_or(0.0, |at| 1.0 / (61.0 + at as f64));
+fn fused(scope: &[&Spot], by_text: &[(u64, f64)], search: &Json) -> Vec<(u64, f64)> {
+    let mut nearest = Vec::from_iter(scope.iter().filter_map(|spot| Some((distance(spot, search)?, spot.no as u64))));
+    nearest.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+    let share = |weight: &str, at: Option<usize>| {
+        let at = at.filter(|at| (*at as u64) < search["depth"].as_u64().unwrap_or(100));
+        at.map_or(0.0, |at| search[weight].as_f64().unwrap_or(1.0) / (61.0 + at as f64))
+    };
     let score = |no: u64| {
-        share(by_text.iter().position(|hit| hit.0 == no)) + share(nearest.iter().position(|it| it.no as u64 == no))
+        share("textWeight", by_text.iter().position(|hit| hit.0 == no))
+            + share("nearWeight", nearest.iter().position(|it| it.1 == no))
     };
     let mut all = Vec::from_iter(scope.iter().map(|spot| (spot.no as u64, score(spot.no as u64))));
     all.retain(|(_, score)| *score > 0.0);
@@ -45,7 +52,7 @@ fn scores_are_the_sums_of_reciprocal_ranks() {
           ofTeam: spots(search: $search, first: 1000, where: { team: { name: { eq: $team } } }) { ...list }
           teams(orderBy: { name: DESC }) { nodes { spots(search: $search, first: 1000) { ...list } } }
         }
-        fragment list on SpotConnection { totalCount edges { score node { no } } }";
+        fragment list on SpotConnection { totalCount edges { score distance node { no } } }";
     for seed in crate::seeds(1) {
         run(async {
             let schema = schema("", "name: String! @search at: GeoPoint @index(kind: GEO)");
@@ -56,7 +63,12 @@ fn scores_are_the_sums_of_reciprocal_ranks() {
                     let mut variables = json!({ "search": { "text": text }, "team": team });
                     let by_text = spots.ask(caller, query, variables.clone()).await;
                     variables["search"]["near"] = json!({ "at": origin });
-                    let found = spots.ask(caller, query, variables.clone()).await;
+                    if caller == Caller::User && text.len() > 3 {
+                        let search = &mut variables["search"];
+                        (search["depth"], search["textWeight"], search["nearWeight"]) =
+                            (json!(9), json!(0.5), json!(3));
+                    }
+                    let (found, search) = (spots.ask(caller, query, variables.clone()).await, &variables["search"]);
                     for (list, team) in [
                         ("/spots", None),
                         ("/ofTeam", Some(team)),
@@ -64,10 +76,14 @@ fn scores_are_the_sums_of_reciprocal_ranks() {
                         ("/teams/nodes/1/spots", Some(TEAMS[1])),
                     ] {
                         let scope = spots.visible(caller).filter(|spot| team.is_none_or(|team| team == spot.team));
-                        let expected = fused(&Vec::from_iter(scope), &hits(by_text.pointer(list).unwrap()), &origin);
+                        let expected = fused(&Vec::from_iter(scope), &hits(by_text.pointer(list).unwrap()), search);
                         let found = found.pointer(list).unwrap();
                         assert_eq!(hits(found), expected, "{caller:?} {list} {variables}");
                         assert_eq!(found["totalCount"], expected.len());
+                        for edge in found["edges"].as_array().unwrap() {
+                            let spot = spots.visible(caller).find(|spot| edge["node"]["no"] == spot.no).unwrap();
+                            assert_eq!(edge["distance"].as_f64(), distance(spot, search), "{edge}");
+                        }
                     }
                 }
                 spots.change().await;

@@ -70,6 +70,11 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand an approximate @vector.",
     },
     Feature {
+        is_used: has_wider_vectors,
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases do not understand near on a vector, or a vector as base64.",
+    },
+    Feature {
         is_used: Catalog::has_text_index,
         level: FeatureLevel::SEARCH,
         reason: "Older releases would write wrong entries into an index of words or trigrams.",
@@ -257,6 +262,15 @@ fn has_declaration(field: &Field) -> bool {
                 || key.is_some_and(|it| !it.types.is_empty() || !column.references.is_empty())
                 || key.is_some_and(|it| it.on_update == ReferentialAction::SetNull)
         })
+}
+
+fn has_wider_vectors(catalog: &Catalog) -> bool {
+    let has_near: FieldTest = |field, operators| field.vector.is_some() && operators.field("near").is_some();
+    let is_base64 = |field: &Field| {
+        field.kind == FieldKind::Scalar(Scalar::Vector)
+            && matches!(field.default, Some(Default::Value(Input::String(_))))
+    };
+    checks_have(catalog, has_near) || rules_have(catalog, has_near) || fields(catalog).any(is_base64)
 }
 
 fn measures_bytes(catalog: &Catalog) -> bool {

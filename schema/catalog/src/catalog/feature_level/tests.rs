@@ -109,6 +109,8 @@ const BY_VALUE: &[(&str, &str)] = &[
         "`GeoPoint`",
         r#"{ a: GeoPoint @check(expr: { within: { type: "Polygon", coordinates: [[[0, 0], [180, 0], [0, 1], [0, 0]]] } }) }"#,
     ),
+    ("`near` or base64", "{ a: Vector @vector(dimensions: 1) @check(expr: { near: { vector: [1], distance: 1 } }) }"),
+    ("`near` or base64", r#"{ a: Vector @default(value: "AACAPw==") }"#),
     ("a type extension", "{ } extend type T { a: Int }"),
     ("`length` in a check", "{ a: String @check(expr: { length: { gt: 1 } }) }"),
     ("the `length` of `Bytes`", "{ a: Bytes @check(expr: { length: { gt: 1 } }) }"),

@@ -49,7 +49,7 @@ struct Page<'a> {
     page_info: PageInfo,
     #[serde(skip_serializing_if = "Option::is_none")]
     total_count: Option<u64>,
-    /// The score of each node in a search, and its distance if the order has one.
+    /// The score of each node in a search, and its distance if the order or the search has one.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     edges: Option<&'a RawValue>,
 }

@@ -198,13 +198,14 @@ impl<'a> Target<'a> {
             builder.arguments.push(format!("search: {{ text: ${SEARCH} }}"));
         }
         let mut edges = Vec::from_iter(search.map(|_| "score"));
+        let near = search.and(self.request.search.as_ref()).and_then(|members| members.get("near"));
+        let mut has_distance = near.is_some_and(|near| !near.is_null());
         if let Some(text) = parameters.get("orderBy") {
             let order = filter::order(text)?;
-            if filter::has_distance(self.catalog, collection, &order) {
-                edges.push("distance");
-            }
+            has_distance |= filter::has_distance(self.catalog, collection, &order);
             builder.argument("orderBy", &format!("[{}!]", collection.order_type()), order);
         }
+        edges.extend(has_distance.then_some("distance"));
         let (number, cursor) = (Scalar::Int, Scalar::String);
         for (name, scalar) in
             [("first", number), ("after", cursor), ("last", number), ("before", cursor), ("offset", number)]
@@ -433,6 +434,8 @@ impl Builder {
                 ("prefix" | "typos" | "operators", _) => "Boolean",
                 ("fields", _) => "[String!]",
                 ("near", _) => &origin,
+                ("depth", _) => "Int",
+                ("textWeight" | "nearWeight", _) => "Float",
                 _ => return Err(invalid(SEARCH, &format!("has no member {name}."))),
             };
             self.variable(name, of, value.clone());
