@@ -47,6 +47,7 @@ pub enum Condition {
     Near([f64; 2], f64),
     NearestPlaces([f64; 2]),
     NearestVectors(Vec<f32>),
+    NearVector(Vec<f32>, f64),
     Hybrid(String, Vec<f32>),
 }
 
@@ -98,6 +99,9 @@ impl Question {
             }
             Condition::NearestPlaces(origin) => json!({ "orderBy": [{ "distance": { "at": place_json(*origin) } }] }),
             Condition::NearestVectors(origin) => json!({ "orderBy": [{ "distance": { "embedding": origin } }] }),
+            Condition::NearVector(origin, most) => {
+                json!({ "where": { "embedding": { "near": { "vector": origin, "distance": most } } } })
+            }
             Condition::Hybrid(text, origin) => json!({ "search": { "text": text, "near": { "embedding": origin } } }),
         };
         variables["first"] = json!(if self.is_counted() { 100 } else { NEAREST });
@@ -143,6 +147,9 @@ impl Question {
                 by_distance(&posts, |post| Some(meters(origin, place_of(post)?))).take(NEAREST).collect()
             }
             Condition::NearestVectors(origin) => by_vector(&posts, &origin).take(NEAREST).collect(),
+            Condition::NearVector(origin, most) => {
+                filter(&|post| vector_of(post).is_some_and(|vector| between("EUCLIDEAN", &origin, &vector) <= most))
+            }
             Condition::Hybrid(text, origin) => {
                 let condition =
                     Condition::Search { text, needs_all_words: false, prefix: false, typos: true, field: None };

@@ -38,7 +38,8 @@ pub(super) fn question(rng: &mut Rng, caller: Caller) -> Question {
         1 => Condition::TitleContains { pattern: rng.pick::<&str>(&PATTERNS), ignore_case: rng.chance(1, 3) },
         2 => Condition::Near(place(rng), rng.between(1_000, 30_000) as f64),
         3 => Condition::NearestPlaces(place(rng)),
-        4..=6 => Condition::NearestVectors(vector(rng)),
+        4 | 5 => Condition::NearestVectors(vector(rng)),
+        6 => Condition::NearVector(vector(rng), 1.25),
         7 => Condition::Hybrid(query(rng), vector(rng)),
         _ => {
             let (mut text, prefix) = (query(rng), rng.chance(1, 3));
@@ -65,7 +66,7 @@ pub(super) fn question_after(rng: &mut Rng, caller: Caller, write: &Write) -> Qu
     }
 }
 
-/// One component is so large that the cache's rounding of the others changes their order.
+/// They share one large component, and differ so little that the cache's rounding changes their order.
 pub(super) fn vector(rng: &mut Rng) -> Vec<f32> {
     [100.0].into_iter().chain((0..3).map(|_| rng.below(128) as f32 / 64.0)).collect()
 }

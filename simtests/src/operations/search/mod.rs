@@ -46,6 +46,8 @@ const SETTLE_TIME_MAX: Duration = Duration::from_secs(30);
 pub(super) struct Blog {
     nodes: Nodes,
     has_backfill: bool,
+    /// The oracle demands the exact answers of such vectors too.
+    is_approximate: bool,
     state: Rc<State>,
 }
 
@@ -71,14 +73,14 @@ impl Blog {
             watchers: RefCell::default(),
         };
         let has_backfill = plan.operations.iter().any(|scheduled| scheduled.operation == backfill);
-        Some(Blog { nodes, has_backfill, state: Rc::new(state) })
+        Some(Blog { nodes, has_backfill, is_approximate: plan.seed % 2 == 1, state: Rc::new(state) })
     }
 
     /// Applies the schema, writes the first posts, and starts the live queries: a search for each caller, and the
     /// nearest vectors.
     pub async fn open(self) -> Result<(), Violation> {
         let late = LATE_INDEXES.iter().filter(|_| self.has_backfill);
-        self.apply(late.fold(SCHEMA.to_owned(), |sdl, index| sdl.replace(index, ""))).await?;
+        self.apply(late.fold(self.schema(), |sdl, index| sdl.replace(index, ""))).await?;
         let posts = Vec::from_iter((0..FIRST_POSTS).map(|_| self.new_post()));
         self.write(Caller::Admin, Write::Create(posts)).await?;
         for caller in CALLERS {
@@ -107,7 +109,7 @@ impl Blog {
             }
             SearchStep::Backfill => {
                 let before = self.newest();
-                self.apply(SCHEMA.to_owned()).await?;
+                self.apply(self.schema()).await?;
                 if self.newest() > before {
                     sometimes("indexes of texts are built beside writes");
                 }
@@ -139,6 +141,10 @@ impl Blog {
             Some(problem) => Err(violation("inconsistent", problem.clone())),
             None => Ok(()),
         }
+    }
+
+    fn schema(&self) -> String {
+        SCHEMA.replace("EUCLIDEAN", &format!("EUCLIDEAN, approximate: {}", self.is_approximate))
     }
 
     fn watch(&self, question: Question) {
