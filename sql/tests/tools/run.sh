@@ -2,6 +2,7 @@
 # Runs ORMs, migration tools and their own test suites, unchanged, each against a new server on loopback.
 #   run.sh BINARY [TOOL...]       against Vivarium; without a TOOL, all of them
 #   run.sh --postgres [TOOL...]   against PostgreSQL 15, which shows that the flows expect the right results
+#                                 For langchain and llamaindex, POSTGRES_BIN must name a PostgreSQL with pgvector.
 # A tool is a folder with flow.js and package-lock.json, with flow.py and requirements.txt, or with flow.rb, which uses Debian's
 # packages. Its flow runs in that folder, and gets DATABASE_URL, GRAPHQL_URL (empty with PostgreSQL), POSTGRES_BIN and an empty
 # folder work/.

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { desc, eq, sql, sum } from "drizzle-orm";
+import { cosineDistance, desc, eq, gt, innerProduct, l1Distance, l2Distance, sql, sum } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { migrate } from "drizzle-orm/node-postgres/migrator";
 import { answersInGraphql, command, step, url } from "../steps.js";
@@ -10,7 +10,7 @@ import { answersInGraphql, command, step, url } from "../steps.js";
 const migrationsFolder = "work/migrations";
 const kit = (...args) => command("drizzle-kit", [...args, "--dialect=postgresql"]);
 const generate = (...args) => kit("generate", "--schema=schema.js", `--out=${migrationsFolder}`, ...args);
-const push = () => kit("push", "--schema=schema.js", `--url=${url}`, "--verbose");
+const push = (schema = "schema.js") => kit("push", `--schema=${schema}`, `--url=${url}`, "--verbose");
 
 async function open(version) {
   process.env.SCHEMA_VERSION = version;
@@ -74,6 +74,29 @@ await step("push restores what is missing, and pull reads it", async () => {
   assert.match(push(), /No changes detected/);
   kit("pull", `--url=${url}`, "--out=work/pulled");
   assert.match(readFileSync("work/pulled/schema.ts", "utf8"), /index\("books_author"\)/);
+});
+
+await step("vectors, and their indexes", async () => {
+  const isPostgres = process.env.GRAPHQL_URL === "";
+  if (isPostgres && (await db.execute(sql`SELECT FROM pg_available_extensions WHERE name = 'vector'`)).rowCount === 0) {
+    return console.log("    left out: this PostgreSQL has no pgvector");
+  }
+  const { guides } = await import("./vectors.js");
+  await db.execute(sql`CREATE EXTENSION vector; CREATE EXTENSION pg_trgm`);
+  assert.match(push("vectors.js"), /Changes applied/);
+  assert.match(push("vectors.js"), /No changes detected/);
+  const vectors = { north: [0, 2, 0], "north-east": [3, 4, 0], east: [1, 0, 0], unknown: null };
+  await db.insert(guides).values(Object.entries(vectors).map(([title, embedding]) => ({ title, embedding, small: embedding })));
+  const similarity = sql`1 - (${cosineDistance(guides.embedding, [0, 1, 0])})`;
+  const similar = db.select({ title: guides.title, similarity }).from(guides).where(gt(similarity, 0.5));
+  assert.deepEqual(await similar.orderBy((row) => desc(row.similarity)).limit(4), [
+    { title: "north", similarity: 1 },
+    { title: "north-east", similarity: 0.8 },
+  ]);
+  const first = async (distance) => (await db.select().from(guides).orderBy(distance).limit(1))[0].small;
+  assert.deepEqual(await first(l2Distance(guides.small, [1, 1, 0])), vectors.east);
+  assert.deepEqual(await first(l1Distance(guides.embedding, [0, 3, 0])), vectors.north);
+  assert.deepEqual(await first(innerProduct(guides.embedding, [1, 1, 0])), vectors["north-east"]);
 });
 
 await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { nodes { stock author { name } publisher { name } } } }`, {
