@@ -14,7 +14,7 @@ from harness.postgres import Postgres, literal, session, sql
 from harness.process import Failure, Server, on_one_core, output
 from harness.vivarium import WITH_KEY, Node
 
-from . import corpus, relevance, searches
+from . import corpus, relevance, searches, sql_vectors
 from .answers import rows
 from .load import Slice, once
 from .peers import programs_with_extensions, start_postgres
@@ -35,7 +35,8 @@ class Side:
 def measure(run: Run) -> None:
     programs, records = programs_with_extensions(), RECORDS // run.size.divisor
     postgres = start_postgres(run.cleanup, run.folder(), programs, shared_buffers="2GB", maintenance_work_mem="1GB")
-    for workload in searches.all_of(_corpus(run), records):
+    drawn = _corpus(run)
+    for workload in searches.all_of(drawn, records):
         with ExitStack() as cleanup:
             node = _filled_node(run, cleanup, workload, records)
             _fill_postgres(run, postgres, workload, records)
@@ -43,6 +44,7 @@ def measure(run: Run) -> None:
                 _beside_postgres(run, node, postgres, case)
                 if "insert" in case.title and "@search" in workload.schema:
                     _write_at_once(run, node, case)
+    sql_vectors.measure(run, drawn, records)
     if run.search_data:
         relevance.measure(run, postgres, run.search_data)
     versions = "select extname || ' ' || extversion from pg_extension where extname in ('vector', 'postgis')"
