@@ -120,11 +120,12 @@ impl RangeScan {
         }
     }
 
-    /// Lets an ascending scan of a collection skip the records whose vectors are too far for a filter. It is then read
-    /// only by [`RangeScan::next_piece`].
+    /// Lets an ascending scan of a collection skip the records whose vectors are too far for a filter, or not null
+    /// as it demands. It is then read only by [`RangeScan::next_piece`].
     pub(crate) async fn narrow(&mut self, view: &mut View<'_>, filter: Option<&Filter>) {
         if let (ScanSource::Collection(collection), false) = (self.source, self.reverse || self.ended)
-            && let Some(filter) = filter.filter(|filter| filter.root.has_ball())
+            && let Some(filter) =
+                filter.filter(|filter| filter.root.has_ball() || !filter.root.null_fields().is_empty())
         {
             self.near = Box::pin(NearScan::open(view, collection, &self.range, filter)).await.map(Box::new);
         }
@@ -185,7 +186,7 @@ impl RangeScan {
     /// Whether it has yet to read the rest of a collection, in the order of the ids.
     pub(crate) fn reads_collection_to_its_end(&self, view: &View<'_>) -> bool {
         let is_forward = matches!(self.source, ScanSource::Collection(_)) && !self.reverse;
-        is_forward && !self.ended && self.range.end == self.source.range(view.database).end
+        is_forward && self.near.is_none() && !self.ended && self.range.end == self.source.range(view.database).end
     }
 
     pub(crate) fn has_ended(&self) -> bool {

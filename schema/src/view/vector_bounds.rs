@@ -89,6 +89,17 @@ impl<'a> View<'a> {
         target: &Target,
         extent: Extent,
     ) -> Option<VectorBounds> {
+        let (generation, changed) = self.cached_vectors((collection, path), extent).await?;
+        let probe = Probe::new(&generation.basis.frame, target)?;
+        Some(VectorBounds { collection, generation, probe, changed, is_recorded: extent == Extent::Collection })
+    }
+
+    /// The generation for this view, and the records that have changed since, ascending.
+    pub(super) async fn cached_vectors(
+        &mut self,
+        (collection, path): (CollectionId, &[FieldId]),
+        extent: Extent,
+    ) -> Option<(Arc<Generation>, Vec<DocumentId>)> {
         if self.upgrades.is_some() || self.includes_erased() || self.collection(collection).sealed.is_some() {
             return None;
         }
@@ -111,8 +122,7 @@ impl<'a> View<'a> {
         if !changed.is_empty() {
             sometimes("the vector cache serves a query after a change");
         }
-        let probe = Probe::new(&generation.basis.frame, target)?;
-        Some(VectorBounds { collection, generation, probe, changed, is_recorded })
+        Some((generation, changed))
     }
 
     /// The records that commits after a version changed, ascending; `None` if they are too many or cannot be told. With

@@ -63,6 +63,11 @@ impl VectorCache {
         (memory.bytes_max() > 0).then_some(cache)
     }
 
+    /// Whether a search has asked for the field.
+    pub(super) fn has(&self, collection: CollectionId, path: &[FieldId]) -> bool {
+        self.fields.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&(collection, path.to_vec()))
+    }
+
     pub(super) fn field(&self, collection: CollectionId, path: &[FieldId]) -> Arc<CachedField> {
         let create = || {
             let state = State { generations: Vec::new(), is_refreshing: false, is_used: true, fell_short_at: None };

@@ -1,22 +1,24 @@
-//! Scans of a collection that skip the records whose vectors are too far to pass a filter.
+//! Scans of a collection that skip the records whose vectors are too far to pass a filter, or are not null as it demands.
 //!
 //! Invariant: such a scan yields every record of its range that may match, in the order of the ids.
 
 use super::scan::RowBatch;
 use super::vector_bounds::{Extent, FINE_STEPS, VectorBounds};
+use super::vector_generation::{Generation, Segment};
 use super::{RangeScan, ScanSource, View};
 use crate::TransactionError;
 use crate::filter::Filter;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use vivarium_storage::meter;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, key};
 
 /// The position of such a scan. It goes through the cache as far as its caller reads.
 pub(super) struct NearScan {
-    bounds: VectorBounds,
-    /// No bound of a matching record exceeds it.
-    limit: f32,
+    collection: CollectionId,
+    generation: Arc<Generation>,
+    wanted: Wanted,
     range: KeyRange,
     /// The first part that has not been looked at.
     next_part: usize,
@@ -25,30 +27,45 @@ pub(super) struct NearScan {
     uncached: Option<RangeScan>,
 }
 
+enum Wanted {
+    /// No bound of a matching record exceeds the number.
+    Near(VectorBounds, f32),
+    /// The nulls, and these records, which have changed.
+    Null(Vec<DocumentId>),
+}
+
 impl NearScan {
-    /// `None` if the filter bounds no distance, or the cache cannot tell.
+    /// `None` if the filter demands neither a distance nor a null, or the cache cannot tell.
     pub(super) async fn open(
         view: &mut View<'_>,
         collection: CollectionId,
         range: &KeyRange,
         filter: &Filter,
     ) -> Option<NearScan> {
-        let (path, ball) = filter.root.ball()?;
-        let bounds = view.vector_bounds((collection, &path), &ball.target, Extent::Collection).await?;
-        sometimes("the vector cache serves a bound on the distance");
-        let (limit, database) = (bounds.probe.key(ball.distance_max), view.database);
-        let parts = &bounds.generation.parts;
+        let (generation, wanted) = if let Some((path, ball)) = filter.root.ball() {
+            let bounds = view.vector_bounds((collection, &path), &ball.target, Extent::Collection).await?;
+            sometimes("the vector cache serves a bound on the distance");
+            let limit = bounds.probe.key(ball.distance_max);
+            (bounds.generation.clone(), Wanted::Near(bounds, limit))
+        } else {
+            // A search for nulls alone is no reason to fill the cache.
+            let cache = view.vectors?;
+            let field = filter.root.null_fields().into_iter().find(|field| cache.has(collection, &[*field]))?;
+            let (generation, changed) = view.cached_vectors((collection, &[field]), Extent::Collection).await?;
+            (generation, Wanted::Null(changed))
+        };
+        let (database, parts) = (view.database, &generation.parts);
         let begun = parts.partition_point(|part| key::document(database, collection, part.start) <= range.start);
         let (range, next_part) = (range.clone(), begun.saturating_sub(1));
-        Some(NearScan { bounds, limit, range, next_part, ids: VecDeque::new(), uncached: None })
+        Some(NearScan { collection, generation, wanted, range, next_part, ids: VecDeque::new(), uncached: None })
     }
 
     /// As [`RangeScan::next_piece`].
     pub(super) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
-        let (collection, database) = (self.bounds.collection, view.database);
+        let (collection, database) = (self.collection, view.database);
         loop {
             while self.ids.len() < limit && self.uncached.is_none() && self.has_parts() {
-                let (generation, part) = (&self.bounds.generation, self.next_part);
+                let (generation, part) = (&self.generation, self.next_part);
                 if generation.parts[part].segment.is_some() {
                     view.compute(|| self.add_part(database, part))?;
                     view.pause().await?;
@@ -72,26 +89,39 @@ impl NearScan {
     }
 
     fn has_parts(&self) -> bool {
-        self.next_part < self.bounds.generation.parts.len()
+        self.next_part < self.generation.parts.len()
     }
 
     fn add_part(&mut self, database: DatabaseId, part: usize) {
-        let NearScan { bounds, limit, range, .. } = &*self;
-        let Some(segment) = bounds.generation.parts[part].segment.as_deref() else { return };
-        let mut scanned = Vec::with_capacity(segment.slots());
-        let mut ids = bounds.scan(part, segment, &mut scanned).to_vec();
-        if mutant("near-scan-skips-changed-records") {
-            ids.clear();
-        }
-        for (slot, _) in scanned.iter().enumerate().filter(|(_, bound)| *bound <= limit) {
-            meter::charge(FINE_STEPS);
-            ids.extend(bounds.fine(segment, slot).is_none_or(|bound| bound <= *limit).then(|| segment.id(slot)));
-        }
+        let Some(segment) = self.generation.parts[part].segment.as_deref() else { return };
+        let mut ids = match &self.wanted {
+            Wanted::Near(bounds, limit) => near_ids(bounds, (part, segment), *limit),
+            Wanted::Null(changed) => {
+                meter::charge(segment.uncoded.len());
+                let nulls = segment.uncoded.iter().filter(|(_, bound)| *bound == f32::INFINITY).map(|(id, _)| id);
+                nulls.chain(self.generation.within(part, changed)).copied().collect()
+            }
+        };
         ids.retain(|id| {
-            let key = key::document(database, bounds.collection, *id);
-            range.start <= key && key < range.end
+            let key = key::document(database, self.collection, *id);
+            self.range.start <= key && key < self.range.end
         });
         ids.sort_unstable();
+        ids.dedup();
         self.ids.extend(ids);
     }
+}
+
+/// The records of a part whose bounds are within a limit, or that have changed.
+fn near_ids(bounds: &VectorBounds, (part, segment): (usize, &Segment), limit: f32) -> Vec<DocumentId> {
+    let mut scanned = Vec::with_capacity(segment.slots());
+    let mut ids = bounds.scan(part, segment, &mut scanned).to_vec();
+    if mutant("near-scan-skips-changed-records") {
+        ids.clear();
+    }
+    for (slot, _) in scanned.iter().enumerate().filter(|(_, bound)| **bound <= limit) {
+        meter::charge(FINE_STEPS);
+        ids.extend(bounds.fine(segment, slot).is_none_or(|bound| bound <= limit).then(|| segment.id(slot)));
+    }
+    ids
 }

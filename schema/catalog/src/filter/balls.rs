@@ -20,6 +20,19 @@ impl Predicate {
         }
     }
 
+    /// Fields of the record itself that are null in every matching record.
+    pub fn null_fields(&self) -> Vec<FieldId> {
+        match self {
+            Predicate::All(parts) => parts.iter().flat_map(Predicate::null_fields).collect(),
+            Predicate::Value { field, test }
+                if test.operators.iter().any(|it| matches!(it, Operator::IsNull(true))) =>
+            {
+                vec![*field]
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// Whether it measures a vector of the record's own document anywhere.
     pub fn has_ball(&self) -> bool {
         match self {

@@ -253,6 +253,19 @@ fn vectors_of_any_length_are_cached_and_one_of_another_length_comes_first() {
 }
 
 #[test]
+fn nulls_are_found_without_reading_the_other_records() {
+    run(async {
+        let Server { database, .. } = &Server::open(&schema()).await;
+        add(database, 0..200, |no| if no == 70.0 { "null".to_owned() } else { format!("[{no}, 0]") }).await;
+        until_cached(database).await;
+        add(database, 200..202, |no| if no == 201.0 { "null".to_owned() } else { format!("[{no}, 0]") }).await;
+        let list = "docs(where: { v: { isNull: true } }) { nodes { name } }";
+        assert_eq!(read(database, list).await, "d70 d201");
+        assert!(rows_read(database, list).await < 10);
+    });
+}
+
+#[test]
 fn cache_on_equals_cache_off() {
     run(async {
         let mut answers = Vec::new();
