@@ -39,6 +39,7 @@ from . import (
     shards,
     soak,
     tpch,
+    vectors,
     visitors,
     writes,
 )
@@ -80,7 +81,7 @@ DEFAULT_PARTS = {
     "cluster": clusters.beside_etcd,
     "scale": clusters.scale,
     "leader": leader.measure,
-    "search": search.measure,
+    "search": _in_sequence(search.measure, vectors.measure),
     "features": _in_sequence(*FEATURES.values()),
 }
 PARTS = {
@@ -90,6 +91,8 @@ PARTS = {
     "wide": wide.measure,
     "growth": large.growth,
     "search_growth": search.growth,
+    "vectors": vectors.measure,
+    "vectors_large": vectors.large,
     "large_node": large_node.measure,
     "elections": large_node.elections,
     "ddl": ddl.measure,

@@ -17,19 +17,11 @@ SYLLABLES = [consonant + vowel for consonant in "bdfgklmnprst" for vowel in "aei
 class Corpus:
     # A running text, so that common words are drawn more often.
     words: list[str]
-    # Components as text, which is all that a record needs.
-    vectors: list[list[str]]
     # Name, latitude and longitude.
     cities: list[tuple[str, float, float]]
 
     def text(self, rng: random.Random) -> str:
         return " ".join(rng.choices(self.words, k=TEXT_BYTES // 4))[:TEXT_BYTES].rpartition(" ")[0]
-
-    def vector(self, rng: random.Random) -> str:
-        """Three pieces of known vectors."""
-        first, second, third = rng.sample(self.vectors, 3)
-        start, end = sorted(rng.sample(range(DIMENSIONS), 2))
-        return f"[{','.join(first[:start] + second[start:end] + third[end:])}]"
 
     def city(self, rng: random.Random) -> tuple[str, float, float]:
         """A known name, some kilometres from its place."""
@@ -39,11 +31,9 @@ class Corpus:
 
 def read(folder: Path) -> Corpus:
     words = [word for line in lines(folder / "paragraphs.en.jsonl") for word in line["body"].split() if word.isalpha()]
-    halves = b"".join((folder / f"{name}.en.f16").read_bytes() for name in ("paragraphs", "questions"))
-    vectors = [[f"{each:.4f}" for each in vector] for vector in struct.iter_unpack(f"<{DIMENSIONS}e", halves)]
     with (folder / "cities.csv").open(encoding="utf-8") as file:
         cities = [(row["name"], float(row["latitude"]), float(row["longitude"])) for row in csv.DictReader(file)]
-    return Corpus(words, vectors, cities)
+    return Corpus(words, cities)
 
 
 def generate() -> Corpus:
@@ -54,10 +44,20 @@ def generate() -> Corpus:
 
     vocabulary = [word(rng.randint(1, 4)) for _ in range(6000)]
     words = rng.choices(vocabulary, [1 / rank for rank in range(1, len(vocabulary) + 1)], k=30_000)
-    vectors = [[f"{rng.gauss(0, 0.05):.4f}" for _ in range(DIMENSIONS)] for _ in range(1400)]
     regions = [(rng.uniform(-45, 60), rng.uniform(-170, 170)) for _ in range(100)]
     cities = [(word(4).title(), rng.gauss(north, 2), rng.gauss(east, 2)) for north, east in regions * 340]
-    return Corpus(words, vectors, cities)
+    return Corpus(words, cities)
+
+
+def embeddings(folder: Path | None) -> list[tuple[float, ...]]:
+    """Those of all files `*.f16`, shuffled: rows of little-endian 16-bit floats. Without a folder, random ones."""
+    rng = random.Random(0)
+    if not folder:
+        return [tuple(rng.gauss(0, 0.05) for _ in range(DIMENSIONS)) for _ in range(1400)]
+    halves = b"".join(file.read_bytes() for file in sorted(folder.glob("*.f16")))
+    vectors = list(struct.iter_unpack(f"<{DIMENSIONS}e", halves))
+    rng.shuffle(vectors)
+    return vectors
 
 
 def lines(file: Path) -> Iterator[Any]:

@@ -47,7 +47,7 @@ def measure(run: Run) -> None:
     sql_vectors.measure(run, drawn, records)
     if run.search_data:
         relevance.measure(run, postgres, run.search_data)
-    versions = "select extname || ' ' || extversion from pg_extension where extname in ('vector', 'postgis')"
+    versions = "select name || ' ' || default_version from pg_available_extensions where name in ('vector', 'postgis')"
     extensions, version = " and ".join(sql(postgres.url, versions)), output(programs / "postgres", "--version")
     run.notes.append(f"The peers are PostgreSQL {version.split()[2]} with {extensions}.")
 
@@ -56,7 +56,9 @@ def growth(run: Run) -> None:
     drawn, records = _corpus(run), RECORDS // run.size.divisor
     base = f"{records:,} records"
     # Tenants and rules read their words as the other searches do, and each of their collections would double the time.
-    for workload in (it for it in searches.all_of(drawn, GROWTH * records) if "per:" not in it.schema and not it.has_rules):
+    for workload in (
+        it for it in searches.all_of(drawn, GROWTH * records) if "per:" not in it.schema and not it.has_rules
+    ):
         with ExitStack() as cleanup:
             sizes = {base: records, NEW: GROWTH * records}
             nodes = {side: _filled_node(run, cleanup, workload, size) for side, size in sizes.items()}
@@ -103,13 +105,9 @@ def _beside_postgres(run: Run, node: Node, postgres: Postgres, case: Case) -> No
         targets = {peer: target for peer, (_, target) in case.peers.items()}
         run.report(case.title, Unit.CPU_MS, _in_turns(run, case, sides), targets)
         questions = _questions(case, COMPARED, seed=-1)
-        found = [rows(node, body(case.graphql, **values)) for values in questions] if case.equal_to else []
-        for peer in asks if found else []:
-            theirs = list(map(asks[peer], questions))
-            if peer != case.equal_to:
-                recall = sum(len({*one} & {*other}) for one, other in zip(found, theirs)) / sum(map(len, found))
-                run.notes.append(f"The recall of {peer} is {recall:.2f}.")
-            elif theirs != found or not any(found):
+        if peer := case.equal_to:
+            found = [rows(node, body(case.graphql, **values)) for values in questions]
+            if (theirs := list(map(asks[peer], questions))) != found or not any(found):
                 raise Failure(f"{case.title}: {peer} finds {theirs}, and Vivarium {found}")
 
 

@@ -1,17 +1,16 @@
 """The collections and requests of the search's parts, for Vivarium and for PostgreSQL with its extensions."""
 
-import json
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .corpus import DIMENSIONS, Corpus
+from .corpus import Corpus
 
 TEAMS = 100
 # Words that no text has otherwise, each with the share of the posts that get it. Every side then finds as many.
 PLANTED = {f"zq{size}{variant}": share for size, share in (("x", 0.01), ("y", 0.05), ("z", 0.2)) for variant in "bcf"}
-GIN, TRIGRAMS, SCAN, HNSW, POSTGIS = "GIN", "pg_trgm", "pgvector", "pgvector, HNSW", "PostGIS"
+GIN, TRIGRAMS, POSTGIS = "GIN", "pg_trgm", "PostGIS"
 
 Values = Mapping[str, Any]
 
@@ -48,7 +47,7 @@ class Workload:
 
 
 def all_of(corpus: Corpus, records: int) -> list[Workload]:
-    return [_texts(corpus, records), _ruled(corpus, records), _tenants(corpus, records), _vectors(corpus), _places(corpus)]
+    return [_texts(corpus, records), _ruled(corpus, records), _tenants(corpus, records), _places(corpus)]
 
 
 TEXTS = """create table items (no int, team int, body text,
@@ -130,49 +129,6 @@ def _tenants(corpus: Corpus, records: int) -> Workload:
         TEXTS,
         "create extension if not exists btree_gin; create index on items using gin (team, words)",
         [best],
-    )
-
-
-def _vectors(corpus: Corpus) -> Workload:
-    def vector(rng: random.Random) -> Values:
-        return {"vector": json.loads(corpus.vector(rng))}
-
-    nearest = "items({}orderBy:{{distance:{{embedding:$vector}}}},first:10){{nodes{{no}}}}"
-    # With `+ 0` no index serves the order, so the answer is exact.
-    exact = "select no from items {} order by (embedding <=> $1) + 0 limit 10"
-    cases = [
-        Case(
-            "nearest 10 of all vectors",
-            f"query($vector:Vector!){{{nearest.format('')}}}",
-            vector,
-            {SCAN: (exact.format(""), 1 / 0.3), HNSW: ("select no from items order by embedding <=> $1 limit 10", 0.1)},
-            requests=20,
-            equal_to=SCAN,
-        ),
-        Case(
-            "nearest 10 of an indexed 1 %",
-            f"query($vector:Vector!,$team:Int!){{{nearest.format('where:{team:{eq:$team}},')}}}",
-            lambda rng: {**vector(rng), "team": rng.randrange(TEAMS)},
-            {SCAN: (exact.format("where team = $2"), 1)},
-            requests=300,
-            equal_to=SCAN,
-        ),
-        Case(
-            "insert of a vector",
-            "mutation($vector:Vector!){createItem(data:{no:0,team:0,embedding:$vector}){item{no}}}",
-            vector,
-            {HNSW: ("insert into items values (0, 0, $1) returning no", 1 / 0.2)},
-            requests=200,
-            growth=1,
-        ),
-    ]
-    return Workload(
-        "Item",
-        f"type Item @collection {{ id: ID! no: Int! team: Int! @index embedding: Vector! @vector(dimensions: {DIMENSIONS}) }}",
-        lambda rng: {"team": rng.randrange(TEAMS), "embedding": vector(rng)["vector"]},
-        f"create extension vector; create table items (no int, team int, embedding vector({DIMENSIONS}))",
-        "create index on items (team); create index on items using hnsw (embedding vector_cosine_ops)",
-        cases,
     )
 
 
