@@ -22,6 +22,8 @@ const SAMPLE_MIN: usize = 1_024;
 const SAMPLE_GROWTH: usize = 4;
 /// A fill leaves this share of the budget free, for the copies of changed segments.
 const HEADROOM_SHARE: usize = 16;
+/// Or this share of its own field, if that is less. So a small field finds room beside one that takes all it can.
+const OWN_HEADROOM_SHARE: usize = 4;
 
 /// A field, and the budget for its codes.
 #[derive(Clone, Copy)]
@@ -123,7 +125,8 @@ impl Builder<'_> {
             for record in &records {
                 draft.push(&self.basis.frame, record.id, value_at(record.document(), self.of.path));
             }
-            self.is_full = !self.push(start, draft, self.of.headroom());
+            let own = base.parts.len().max(self.parts.len()) * draft.bytes() / OWN_HEADROOM_SHARE;
+            self.is_full = !self.push(start, draft, self.of.headroom().min(own));
             tokio::task::yield_now().await;
         }
         Ok(())
