@@ -14,7 +14,7 @@ from harness.postgres import Postgres, literal, session, sql
 from harness.process import Failure, Server, on_one_core, output
 from harness.vivarium import WITH_KEY, Node
 
-from . import corpus, relevance, searches, sql_vectors
+from . import corpus, relevance, searches
 from .answers import rows
 from .load import Slice, once
 from .peers import programs_with_extensions, start_postgres
@@ -44,7 +44,6 @@ def measure(run: Run) -> None:
                 _beside_postgres(run, node, postgres, case)
                 if "insert" in case.title and "@search" in workload.schema:
                     _write_at_once(run, node, case)
-    sql_vectors.measure(run, drawn, records)
     if run.search_data:
         relevance.measure(run, postgres, run.search_data)
     versions = "select name || ' ' || default_version from pg_available_extensions where name in ('vector', 'postgis')"
@@ -105,10 +104,10 @@ def _beside_postgres(run: Run, node: Node, postgres: Postgres, case: Case) -> No
         targets = {peer: target for peer, (_, target) in case.peers.items()}
         run.report(case.title, Unit.CPU_MS, _in_turns(run, case, sides), targets)
         questions = _questions(case, COMPARED, seed=-1)
-        if peer := case.equal_to:
+        if exact := case.equal_to:
             found = [rows(node, body(case.graphql, **values)) for values in questions]
-            if (theirs := list(map(asks[peer], questions))) != found or not any(found):
-                raise Failure(f"{case.title}: {peer} finds {theirs}, and Vivarium {found}")
+            if (theirs := list(map(asks[exact], questions))) != found or not any(found):
+                raise Failure(f"{case.title}: {exact} finds {theirs}, and Vivarium {found}")
 
 
 def _side(cleanup: ExitStack, node: Node, case: Case) -> Side:
