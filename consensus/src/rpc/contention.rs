@@ -7,8 +7,9 @@ use crate::conflict_check::HolderId;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use vivarium_storage::Key;
+use vivarium_storage::key::document_owner;
 use vivarium_storage::runtime::{Instant, now};
+use vivarium_storage::{CollectionId, DatabaseId, Key};
 
 /// How long a collection counts as contended after a conflict or a wait.
 const CONTENTION_TIME: Duration = Duration::from_secs(60);
@@ -20,8 +21,8 @@ pub(crate) struct Contention(Mutex<Seen>);
 
 #[derive(Default)]
 struct Seen {
-    /// Until when each collection is contended, by the prefix of its keys.
-    collections: BTreeMap<[u8; 8], Instant>,
+    /// Until when each collection is contended.
+    collections: BTreeMap<(DatabaseId, CollectionId), Instant>,
     /// The rows that open transactions of this node have written without a lock.
     unlocked: BTreeMap<Key, (HolderId, Weak<RowLocks>)>,
 }
@@ -32,9 +33,9 @@ pub(super) type UnlockedWriters = BTreeMap<HolderId, (Weak<RowLocks>, Vec<Key>)>
 impl Contention {
     /// Notes that transactions have met at a row.
     pub fn note(&self, row: &[u8]) {
-        let Some(collection) = row.first_chunk() else { return };
+        let Some(collection) = collection_of(row) else { return };
         let collections = &mut self.seen().collections;
-        collections.insert(*collection, now() + CONTENTION_TIME);
+        collections.insert(collection, now() + CONTENTION_TIME);
         if collections.len() > CONTENDED_MAX
             && let Some(oldest) = collections.iter().min_by_key(|(_, until)| **until).map(|(collection, _)| *collection)
         {
@@ -45,7 +46,7 @@ impl Contention {
     /// Lists rows of one collection as written without a lock. False, and it lists none, if there is contention.
     pub(super) fn admit(&self, rows: &[Key], id: HolderId, writer: &Weak<RowLocks>) -> bool {
         let mut seen = self.seen();
-        let until = rows.first().and_then(|row| seen.collections.get(row.first_chunk::<8>()?));
+        let until = rows.first().and_then(|row| seen.collections.get(&collection_of(row)?));
         let has_rival = |row: &Key| seen.unlocked.get(row).is_some_and(|(other, _)| *other != id);
         if until.is_some_and(|until| now() < *until) || rows.iter().any(has_rival) {
             return false;
@@ -81,4 +82,8 @@ impl Contention {
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn collection_of(row: &[u8]) -> Option<(DatabaseId, CollectionId)> {
+    document_owner(row).map(|owner| (owner.database, owner.collection))
 }
