@@ -41,9 +41,9 @@ impl Schema {
         self.refuse_type_of_read_key(table, column, data_type)?;
         if self.tables[table].foreign_key(column).is_some() {
             let from = self.column(table, column)?.sql.ty;
-            let has_other_constants =
+            let shows_casts =
                 Type::from_ast(data_type).is_ok_and(|(to, _)| to != from && matches!(from.category(), 'N' | 'D'));
-            self.spell_out_types(table, column, |typed| has_other_constants || has_list(typed));
+            self.spell_out_types(table, column, |typed| shows_casts || has_list(typed));
             return self.retype_reference(table, column, data_type);
         }
         let (new, old) = (self.field_type((table, column), data_type)?, self.column(table, column)?.clone());
