@@ -140,17 +140,21 @@ pub(super) fn restricted(
     let records: Vec<String> = by.iter().take(NAMED_MAX).map(|id| global(others, *id)).collect();
     let has_more = by.len() > records.len();
     let need = if has_more { "and others need" } else { "needs" };
+    let sources = owner.field_named(relation).and_then(|field| key_sources(owner, field));
+    let remedy = match &sources {
+        Some(names) => format!("the key in {}: delete or change that first", names.join(" and ")),
+        None => format!("{}.{relation}: delete or disconnect that first", owner.name),
+    };
     let message = format!(
-        "{} {} cannot be deleted while {} {} {need} it for {}.{relation}: delete or disconnect that first, or declare another onDelete.",
+        "{} {} cannot be deleted while {} {} {need} it for {remedy}, or declare another onDelete.",
         target.name,
         global(target, id),
         others.name,
-        records.join(", "),
-        owner.name
+        records.join(", ")
     );
     let failure = ApiError::new(Code::ReferenceViolation, message)
         .with("constraint", format!("{}.{relation}", owner.name))
-        .with("fields", vec![relation.to_owned()])
+        .with("fields", sources.unwrap_or_else(|| vec![relation.to_owned()]))
         .with("records", records);
     if has_more { failure.with("hasMoreRecords", true) } else { failure }
 }
@@ -170,10 +174,21 @@ pub(super) fn key_in_use(target: &Collection, by: Option<(&Collection, &Field)>)
         return ApiError::new(Code::ReferenceViolation, format!("{refused} other records refer to it."));
     };
     let coordinate = format!("{}.{}", owner.name, field.name);
-    let message = format!("{refused} {coordinate} refers to it: disconnect that first, or declare another onUpdate.");
-    ApiError::new(Code::ReferenceViolation, message)
-        .with("constraint", coordinate)
-        .with("fields", vec![field.name.clone()])
+    let (cause, fields) = match key_sources(owner, field) {
+        Some(names) => (format!("{} holds it in {}: change", a(&owner.name), names.join(" and ")), names),
+        None => (format!("{coordinate} refers to it: disconnect"), vec![field.name.clone()]),
+    };
+    let advice = if field.is_by_value() { "" } else { ", or declare another onUpdate" };
+    let message = format!("{refused} {cause} that first{advice}.");
+    ApiError::new(Code::ReferenceViolation, message).with("constraint", coordinate).with("fields", fields)
+}
+
+/// The fields that stand for a reference by value, which is in no API; `None` for any other field.
+fn key_sources(owner: &Collection, field: &Field) -> Option<Vec<String>> {
+    let sources = field.key_sources().into_iter().filter_map(|(id, _)| owner.field(id));
+    let mut names = Vec::from_iter(sources.map(|source| source.name.clone()));
+    names.dedup();
+    field.is_by_value().then_some(names)
 }
 
 /// The key of a record changes, and a reference by value would have to follow it.
@@ -191,9 +206,7 @@ pub(super) fn key_awaited(target: &Collection) -> ApiError {
 
 /// No record has the values of a reference by value.
 pub(super) fn absent_key(owner: &Collection, field: &Field, target: &Collection) -> ApiError {
-    let sources = field.key_sources().into_iter().filter_map(|(id, _)| owner.field(id));
-    let mut names = Vec::from_iter(sources.map(|source| source.name.clone()));
-    names.dedup();
+    let names = key_sources(owner, field).unwrap_or_default();
     let message = format!("No {} has the key that this {} holds in {}.", target.name, owner.name, names.join(" and "));
     ApiError::new(Code::ReferenceViolation, message)
         .with("constraint", format!("{}.{}", owner.name, field.name))

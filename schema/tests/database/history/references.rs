@@ -50,4 +50,11 @@ async fn a_restore_looks_a_reference_by_value_up_again() {
     create(db, "Member", "ann", "").await;
     write(db, &restore).await;
     assert_eq!(values(&ask(db, admin, "{ notes { nodes { author } } }").await), "ann");
+    for (write, words) in [
+        (r#"deleteMember(by: { name: "ann" })"#, "needs it for the key in author: delete or change that first"),
+        (r#"updateMember(by: { name: "ann" }, data: { name: "bo" })"#, "while a Note holds it in author: change"),
+    ] {
+        let refused = ask(db, admin, &format!("mutation {{ {write} {{ __typename }} }}")).await;
+        assert_eq!(assert_error(&refused, "REFERENCE_VIOLATION", words)["fields"][0], "author");
+    }
 }

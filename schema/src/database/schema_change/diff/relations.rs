@@ -146,9 +146,9 @@ impl RelationDiff<'_> {
 
     /// A new relation in the opposite direction of the removed one.
     pub(super) fn opposite(&self, owner: CollectionId, old: &Field) -> Option<String> {
-        let (target, _) = old.relation()?;
+        let (target, _) = old.relation().filter(|_| !old.is_by_value())?;
         let (known, other) = (self.previous.collection(target)?, self.next.collection(target)?);
-        let leads_back = |field: &&Field| field.relation().is_some_and(|(target, _)| target == owner);
+        let leads_back = |it: &&Field| !it.is_by_value() && it.relation().is_some_and(|(target, _)| target == owner);
         let field = other.fields.iter().filter(leads_back).find(|field| known.field_named(&field.name).is_none())?;
         Some(format!("{}.{}", other.name, field.name))
     }

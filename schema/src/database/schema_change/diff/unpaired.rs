@@ -6,6 +6,8 @@ use crate::catalog::{Catalog, Collection, Field};
 /// One warning for each such field that has a counterpart later in the catalog.
 pub(super) fn warnings(catalog: &Catalog) -> Vec<String> {
     let fields = catalog.collections.iter().flat_map(|owner| owner.fields.iter().map(move |field| (owner, field)));
+    // A reference by value cannot have another side.
+    let fields = fields.filter(|(_, field)| !field.is_by_value());
     let unpaired = Vec::from_iter(fields.filter(|(_, field)| matches!(field.relation(), Some((_, None)))));
     let warning = |(at, &(owner, field)): (usize, &(&Collection, &Field))| {
         let (far, other) = unpaired[at + 1..].iter().find(|other| could_be_one((owner, field), **other))?;
