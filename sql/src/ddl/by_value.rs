@@ -13,11 +13,11 @@ use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result, Type};
 
 impl Schema {
-    /// A dump gets none: its import writes the rows in the order of their references.
+    /// A dump gets one only where its import can write the rows in an order that satisfies it.
     pub(super) fn needs_key_by_value(&self, table: &str, key: &ReferenceEntry) -> bool {
         let required = Vec::from_iter(self.members(table, &key.columns).into_iter().map(is_required));
         let fits = |key: ReferenceEntry| self.obstacle_to_reference(table, &key).is_none();
-        self.database.is_some()
+        (self.database.is_some() || self.makes_keys_by_value)
             && (required.contains(&true) && required.contains(&false)
                 || !self.in_table_order(table, key.clone()).is_ok_and(fits))
     }

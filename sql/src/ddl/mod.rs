@@ -116,6 +116,14 @@ impl Draft {
         self
     }
 
+    /// Runs `edit` with foreign keys by value, which a draft without a database refuses otherwise.
+    pub fn with_keys_by_value<T>(&mut self, edit: impl FnOnce(&mut Draft) -> T) -> T {
+        self.schema.makes_keys_by_value = true;
+        let result = edit(self);
+        self.schema.makes_keys_by_value = false;
+        result
+    }
+
     /// Sets the time zone of the statements that follow.
     pub fn set_zone(&mut self, zone: &TimeZone) {
         self.schema.zone = Some(zone.clone()).filter(|zone| !zone.to_fixed_offset().is_ok_and(|it| it.is_zero()));

@@ -53,6 +53,8 @@ pub(super) struct Schema {
     pub(super) restart: Option<super::Restart>,
     pub(super) protections: Protections,
     pub(super) makes_links: bool,
+    /// See [`super::Draft::with_keys_by_value`].
+    pub(super) makes_keys_by_value: bool,
     /// Its steps are applied in one transaction, so any of them may fail.
     pub(super) is_atomic: bool,
 }

@@ -18,7 +18,16 @@ impl Translator<'_> {
         let (plain, others): (Vec<&Index>, Vec<&Index>) =
             table.indexes.iter().partition(|index| index.columns.is_some());
         plain.into_iter().for_each(|index| self.add_index(place, index));
-        table.foreign_keys.iter().for_each(|key| self.add_foreign_key(place, key));
+        // The first key of a column becomes its relation. Checks can read a narrow one in more cases.
+        let yields = |key: &&ForeignKey| {
+            let mut narrower = table.foreign_keys.iter().filter(|other| other.columns.len() < key.columns.len());
+            narrower.any(|other| other.columns.iter().any(|name| key.columns.contains(name)))
+        };
+        let (wide, narrow): (Vec<&ForeignKey>, Vec<&ForeignKey>) = table.foreign_keys.iter().partition(yields);
+        for key in narrow.into_iter().chain(wide) {
+            let can_wait = !self.is_circular(place, key) || !self.waiting_columns(place, key).is_empty();
+            self.add_foreign_key(place, key, if can_wait { Translator::apply_key } else { Translator::apply });
+        }
         others.into_iter().for_each(|index| self.add_index(place, index));
         for (own, check) in &table.checks {
             let object = format!("{own} of {}", table.name);
@@ -43,15 +52,20 @@ impl Translator<'_> {
         }
     }
 
-    pub(super) fn add_foreign_key(&mut self, place: usize, key: &ForeignKey) {
+    pub(super) fn add_foreign_key(
+        &mut self,
+        place: usize,
+        key: &ForeignKey,
+        apply: fn(&mut Self, &str) -> Result<(), String>,
+    ) {
         let table = quote(&self.tables[place].1);
         let outcome = self.foreign_key(place, key).and_then(|clause| {
             let Err(reason) =
-                self.apply(&format!("ALTER TABLE {table} ADD {}{clause} {}", named(&key.name), key.options))
+                apply(self, &format!("ALTER TABLE {table} ADD {}{clause} {}", named(&key.name), key.options))
             else {
                 return Ok(None);
             };
-            self.apply(&format!("ALTER TABLE {table} ADD {clause} ON DELETE {}", key.plain_on_delete()))?;
+            apply(self, &format!("ALTER TABLE {table} ADD {clause} ON DELETE {}", key.plain_on_delete()))?;
             Ok(Some(format!("keeps only ON DELETE {}: {reason}", key.plain_on_delete())))
         });
         if let Some(outcome) = outcome.unwrap_or_else(|reason| Some(format!("its columns are plain values: {reason}")))
@@ -63,7 +77,8 @@ impl Translator<'_> {
     /// The clause of a foreign key without its name and options, or why it has none.
     pub(super) fn foreign_key(&self, place: usize, key: &ForeignKey) -> Result<String, String> {
         let target = self.target(key).ok_or("it does not refer to the primary key of an imported table")?;
-        if target >= place && key.columns.iter().any(|name| self.table(place).key.contains(name)) {
+        let is_in_key = key.columns.iter().any(|name| self.table(place).key.contains(name));
+        if target >= place && is_in_key && self.waiting_columns(place, key).is_empty() {
             return Err("it is part of the primary key, and of a reference cycle".to_owned());
         }
         let is_respelled = |(own, other): (&String, &String)| {

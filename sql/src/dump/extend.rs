@@ -56,7 +56,8 @@ impl Translator<'_> {
         for place in BTreeSet::from_iter(columns.iter().map(|(place, _)| *place)) {
             let is_new = |name: &String| columns.iter().any(|(at, column)| *at == place && column.name == *name);
             for key in self.table(place).foreign_keys.iter().filter(|key| key.columns.iter().all(is_new)) {
-                self.add_foreign_key(place, key);
+                // A foreign key by value over new columns would need a second schema change.
+                self.add_foreign_key(place, key, Translator::apply);
             }
         }
         Ok(())

@@ -85,11 +85,14 @@ enum Conversion {
 }
 
 pub(super) struct Reference {
+    /// By value: a field that frees the row from its target while it is null, if there is one.
     pub(super) field: String,
     /// The index of its table in [`Mapping::tables`].
     pub(super) target: usize,
     /// The cell for each column of the target's key.
     cells: Vec<usize>,
+    /// The server looks it up. A plan has only to keep its order.
+    is_by_value: bool,
 }
 
 /// The inputs for building the tables of one mapping.
@@ -160,7 +163,7 @@ impl Mapping {
             }
         }
         fields.extend((!texts.is_empty()).then(|| (spelling::MEMBER.to_owned(), Json::Object(texts))));
-        for (number, reference) in table.references.iter().enumerate() {
+        for (number, reference) in table.references.iter().enumerate().filter(|(_, it)| !it.is_by_value) {
             let all = |datum: Datum| reference.cells.iter().all(|cell| cells[*cell] == datum);
             let value = match self.target_id(at, number, cells) {
                 Some(id) => self.tables[reference.target].global_id(id).to_string().into(),
@@ -233,7 +236,17 @@ impl TableMapping {
 
     /// The fields of its references; for a link table, the first is that of the relation.
     pub fn reference_fields(&self) -> impl Iterator<Item = &String> {
-        self.references.iter().map(|reference| &reference.field)
+        self.references.iter().filter(|reference| !reference.is_by_value).map(|reference| &reference.field)
+    }
+
+    /// Whether a field can be written only once the targets of its row are there: a reference, or a value of a foreign
+    /// key by value.
+    pub fn needs_targets(&self, field: &str) -> bool {
+        let reads = |reference: &Reference| {
+            let mut sources = reference.cells.iter().filter_map(|cell| self.columns[*cell].field.as_ref());
+            reference.field == field || sources.any(|source| source == field)
+        };
+        self.references.iter().any(reads)
     }
 
     /// The fields that its rows fill.
@@ -271,7 +284,7 @@ impl Builder<'_> {
         let (source, table) = (self.source, &self.source.tables[at]);
         let collection = self.catalog.collection(here.collection).expect("a table is of a collection");
         let references = here.foreign_keys.iter().filter_map(|key| self.reference(table, here, key).transpose());
-        let references: Vec<Reference> = references.collect::<Result<_, _>>()?;
+        let mut references: Vec<Reference> = references.collect::<Result<_, _>>()?;
         let column = |(cell, column): (usize, &Column)| {
             let ty = column.ty.map_or(Type::Text, |(ty, _)| ty);
             let mut mapped = ColumnMapping { name: column.name.clone(), ty, field: None, conversion: Conversion::Text };
@@ -294,6 +307,7 @@ impl Builder<'_> {
                 ));
             }
         };
+        references.extend(here.keys_by_value.iter().filter_map(|(name, key)| self.by_value(at, here, name, key)));
         let is_leaf = |own: usize| source.tables.iter().all(|other| other.parent != Some(own));
         let partitions = (0..source.tables.len()).filter(|own| *own != at && source.root(*own) == at && is_leaf(*own));
         let sequence = |column: &Column| {
@@ -334,20 +348,43 @@ impl Builder<'_> {
             (_, links) => links.map(|links| links.field),
         };
         let field = field.and_then(|field| self.catalog.collection(here.collection)?.field(field));
-        let matching = |own: &source::ForeignKey| {
-            let target = self.source.target(own)?;
-            let place = self.place(target).filter(|place| self.pairs[*place].1.name == key.target_table)?;
-            let cell = |name| table.cell(&own.columns[own.target_columns.iter().position(|other| other == name)?]);
-            let cells = self.source.tables[target].key.iter().map(cell).collect::<Option<_>>()?;
-            let is_same = own.columns.len() == names.len() && names.iter().all(|name| own.columns.contains(name));
-            Some(Reference { field: field.filter(|_| is_same)?.name.clone(), target: place, cells })
+        let reference = |(field, (target, cells)): (&Field, _)| {
+            Some(Reference { field: field.name.clone(), target, cells, is_by_value: false })
         };
-        table.foreign_keys.iter().find_map(matching).map(Some).ok_or_else(|| {
+        field.zip(self.source_key(table, here, key)).map(reference).ok_or_else(|| {
             let (columns, target) = (here.column_list(&key.columns), &key.target_table);
             format!(
                 "Its {}({columns}) is a relation, but not a foreign key to the primary key of {target} at the source.",
                 here.name
             )
+        })
+    }
+
+    /// `None` if the source lacks the key, or if it is on a cycle and none of its fields can wait.
+    fn by_value(&self, at: usize, here: &tables::Table, name: &str, key: &tables::ForeignKey) -> Option<Reference> {
+        let (target, cells) = self.source_key(&self.source.tables[at], here, key)?;
+        let collection = self.catalog.collection(here.collection)?;
+        let hidden = collection.field_named(name)?;
+        let waiting = collection.optional_sources(self.catalog, hidden).first().copied();
+        let field = waiting.or((target < self.place(at)?).then_some(hidden))?;
+        Some(Reference { field: field.name.clone(), target, cells, is_by_value: true })
+    }
+
+    /// The target and the cells of the source's foreign key that matches a destination key.
+    fn source_key(
+        &self,
+        table: &source::Table,
+        here: &tables::Table,
+        key: &tables::ForeignKey,
+    ) -> Option<(usize, Vec<usize>)> {
+        let names: Vec<&String> = key.columns.iter().map(|column| &here.columns[*column].sql.name).collect();
+        table.foreign_keys.iter().find_map(|own| {
+            let target = self.source.target(own)?;
+            let place = self.place(target).filter(|place| self.pairs[*place].1.name == key.target_table)?;
+            let cell = |name| table.cell(&own.columns[own.target_columns.iter().position(|other| other == name)?]);
+            let cells = self.source.tables[target].key.iter().map(cell).collect::<Option<Vec<usize>>>()?;
+            let is_same = own.columns.len() == names.len() && names.iter().all(|name| own.columns.contains(name));
+            is_same.then_some((place, cells))
         })
     }
 

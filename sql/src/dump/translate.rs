@@ -184,9 +184,28 @@ impl<'s> Translator<'s> {
 
     /// The columns of the references that lead to the table itself, or to a later one. They are null for a while.
     pub(super) fn circular(&self, place: usize) -> Vec<&'s String> {
-        let keys =
-            self.table(place).foreign_keys.iter().filter(|key| self.target(key).is_some_and(|target| target >= place));
-        keys.flat_map(|key| &key.columns).collect()
+        let keys = self.table(place).foreign_keys.iter().filter(|key| self.is_circular(place, key));
+        let columns = |key: &'s ForeignKey| match self.waiting_columns(place, key) {
+            waiting if waiting.is_empty() => Vec::from_iter(&key.columns),
+            waiting => waiting,
+        };
+        keys.flat_map(columns).collect()
+    }
+
+    /// Whether a foreign key leads to its own table, or to a later one.
+    pub(super) fn is_circular(&self, place: usize, key: &ForeignKey) -> bool {
+        self.target(key).is_some_and(|target| target >= place)
+    }
+
+    /// For a foreign key that is `NOT NULL` in part, and so by value: its other columns that no other key has. While
+    /// one of them is null, a row needs no target.
+    pub(super) fn waiting_columns<'k>(&self, place: usize, key: &'k ForeignKey) -> Vec<&'k String> {
+        let table = self.table(place);
+        let is_required = |name: &String| table.column(name).is_some_and(|column| column.not_null);
+        let is_shared = |name: &String| table.foreign_keys.iter().filter(|it| it.columns.contains(name)).count() > 1;
+        let needs_reference = ["SET NULL", "MATCH FULL"].into_iter().any(|option| key.options.contains(option));
+        let is_by_value = key.columns.iter().any(is_required) && !needs_reference;
+        key.columns.iter().filter(|name| is_by_value && !is_required(name) && !is_shared(name)).collect()
     }
 
     /// The start value of a column that uses a sequence. Larger imported keys advance it.
@@ -250,17 +269,22 @@ impl<'s> Translator<'s> {
     }
 
     pub(super) fn apply(&mut self, statement: &str) -> Result<(), String> {
-        let parsed = parse(statement).map_err(reason)?;
-        let [parsed] = parsed.as_slice() else { return Err("it is not one statement".to_owned()) };
-        // An enum comes before the first collection, without which no SDL is valid.
-        if self.checks_each && !statement.starts_with("CREATE TYPE") {
-            let mut trial = self.draft.clone();
-            trial.apply(parsed).and_then(|_| trial.finish()).map_err(reason)?;
-        }
-        for notice in self.draft.apply(parsed).map_err(reason)?.notices {
+        let notices = edit(&mut self.draft, statement, self.checks_each)?;
+        self.note(statement, notices);
+        Ok(())
+    }
+
+    /// As [`Translator::apply`], for a foreign key that may be one by value.
+    pub(super) fn apply_key(&mut self, statement: &str) -> Result<(), String> {
+        let notices = self.draft.with_keys_by_value(|draft| edit(draft, statement, self.checks_each))?;
+        self.note(statement, notices);
+        Ok(())
+    }
+
+    fn note(&mut self, statement: &str, notices: Vec<String>) {
+        for notice in notices {
             self.remark("declaration", excerpt(statement), notice);
         }
-        Ok(())
     }
 
     pub(super) fn remark(&mut self, kind: &str, object: impl ToString, outcome: impl Into<String>) {
@@ -276,6 +300,18 @@ impl<'s> Translator<'s> {
         let target = self.source.target(key)?;
         self.tables.iter().position(|(at, _)| *at == target)
     }
+}
+
+/// Applies a statement, and returns its notices. See [`Translator::checks_each`].
+fn edit(draft: &mut Draft, statement: &str, is_checked: bool) -> Result<Vec<String>, String> {
+    let parsed = parse(statement).map_err(reason)?;
+    let [parsed] = parsed.as_slice() else { return Err("it is not one statement".to_owned()) };
+    // An enum comes before the first collection, without which no SDL is valid.
+    if is_checked && !statement.starts_with("CREATE TYPE") {
+        let mut trial = draft.clone();
+        trial.apply(parsed).and_then(|_| trial.finish()).map_err(reason)?;
+    }
+    Ok(draft.apply(parsed).map_err(reason)?.notices)
 }
 
 /// Whether a field can keep the length or the precision of a type: it cannot have a negative scale.

@@ -67,7 +67,7 @@ impl<'a> Kept<'a> {
             }
         }
         kept.release()?;
-        kept.update(spool, |table, field| table.reference_fields().all(|reference| reference != field))?;
+        kept.update(spool, |table, field| !table.needs_targets(field))?;
         Ok(kept)
     }
 
@@ -81,7 +81,7 @@ impl<'a> Kept<'a> {
     /// # Errors
     /// When the server fails.
     pub fn finish(mut self, spool: &mut Spool) -> Result<(), CliError> {
-        self.update(spool, |table, field| table.reference_fields().any(|reference| reference == field))?;
+        self.update(spool, |table, field| table.needs_targets(field))?;
         self.release()?;
         for ((table, current), stale) in self.mapping.tables.iter().zip(&self.current).zip(&self.stale) {
             if !current.is_empty() {

@@ -117,3 +117,32 @@ fn long_more_references_than_one_step_clears_are_truncated_and_replaced() {
     await_that("the tables are empty", || target.sql(counts) == "0\n0|0\n");
     follower.stop();
 }
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn overlapping_foreign_keys_are_imported_followed_and_restarted() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run(
+        "CREATE TABLE orgs (id int PRIMARY KEY);
+         CREATE TABLE members (org int NOT NULL REFERENCES orgs CHECK (org > 0), no int, boss int, PRIMARY KEY (org, no),
+             FOREIGN KEY (org, boss) REFERENCES members);
+         CREATE TABLE docs (id int PRIMARY KEY, org int NOT NULL REFERENCES orgs, owner int CHECK (owner > 0),
+             FOREIGN KEY (org, owner) REFERENCES members ON DELETE CASCADE);
+         INSERT INTO orgs VALUES (1), (2); INSERT INTO members VALUES (1, 1, 2), (1, 2, 1), (2, 1, NULL), (2, 2, 1);
+         INSERT INTO docs VALUES (1, 1, 1), (2, 2, 1), (3, 2, NULL);",
+    );
+    let all = "SELECT * FROM members ORDER BY org, no; SELECT * FROM docs ORDER BY id;
+        SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid IN ('docs'::regclass, 'members'::regclass) ORDER BY conname;";
+    let follower = Follower::following(&postgres, &target, &["--strict"]);
+    assert_eq!(target.sql(all), postgres.run(all));
+    postgres.run(
+        "BEGIN; INSERT INTO members VALUES (1, 3, 4), (1, 4, 3); UPDATE docs SET owner = 3 WHERE id = 1;
+         DELETE FROM members WHERE org = 1 AND no < 3; COMMIT;",
+    );
+    await_that("the rows are equal", || target.sql(all) == postgres.run(all));
+    follower.stop();
+    target.sql("CREATE TABLE notes (doc int NOT NULL REFERENCES docs); INSERT INTO notes VALUES (1);");
+    postgres.run("INSERT INTO members VALUES (2, 7, 2); UPDATE docs SET org = 2, owner = 7 WHERE id = 1;");
+    Follower::following(&postgres, &target, &["--restart"]).stop();
+    assert_eq!(target.sql(all), postgres.run(all));
+}

@@ -4,6 +4,7 @@ mod replay;
 
 use super::*;
 use insta::assert_snapshot;
+use vivarium_schema::bulk::Action;
 use vivarium_schema::{Catalog, sdl};
 use vivarium_sql_engine::TimeZone;
 
@@ -222,4 +223,54 @@ fn an_edited_schema_takes_the_rows_or_says_what_it_lacks() {
     assert_eq!(fields(1)["author"], mapping.tables[0].global_id(mapping.id(0, &cells(0))).to_string());
     let lacking = mapped(&source, &sdl.replace("age: String", "")).err().unwrap();
     assert_eq!(lacking, "Its table users has no field for the column age.");
+}
+
+#[test]
+fn overlapping_foreign_keys_are_kept_and_order_the_changes() {
+    let (source, _) = read(
+        "CREATE TABLE docs (id integer NOT NULL, org integer NOT NULL, owner integer, CONSTRAINT c CHECK ((owner > 0)));
+         CREATE TABLE members (org integer NOT NULL, no integer NOT NULL, boss integer, CONSTRAINT d CHECK ((org > 0)));
+         CREATE TABLE orgs (id integer NOT NULL);
+         ALTER TABLE docs ADD CONSTRAINT p PRIMARY KEY (id);
+         ALTER TABLE members ADD CONSTRAINT q PRIMARY KEY (org, no);
+         ALTER TABLE orgs ADD CONSTRAINT r PRIMARY KEY (id);
+         ALTER TABLE docs ADD CONSTRAINT e FOREIGN KEY (org, owner) REFERENCES members(org, no) ON DELETE CASCADE;
+         ALTER TABLE docs ADD CONSTRAINT f FOREIGN KEY (org) REFERENCES orgs(id);
+         ALTER TABLE members ADD CONSTRAINT g FOREIGN KEY (org, boss) REFERENCES members(org, no);
+         ALTER TABLE members ADD CONSTRAINT h FOREIGN KEY (org) REFERENCES orgs(id);",
+    )
+    .unwrap();
+    let translation = translate(&source, &Catalog::default(), Timestamps::Unzoned).unwrap();
+    assert!(translation.remarks.is_empty(), "{}", translation.sdl);
+    let mapping = mapped(&source, &translation.sdl).unwrap();
+    let mut changes = NetChanges::new(&mapping);
+    for message in [
+        "table public.members: INSERT: org[integer]:1 no[integer]:2 boss[integer]:3",
+        "table public.members: INSERT: org[integer]:1 no[integer]:3 boss[integer]:null",
+        "table public.docs: UPDATE: id[integer]:1 org[integer]:1 owner[integer]:2",
+        "table public.members: DELETE: org[integer]:1 no[integer]:1",
+    ] {
+        changes.add(Message::parse(message).unwrap()).unwrap();
+    }
+    let plan = Plan::of(changes);
+    let shown = |number: usize| {
+        let step = plan.step(number).unwrap();
+        match step.action {
+            Action::Put { fields, .. } => {
+                format!("put {} {}", step.collection, fields.get("boss").or(fields.get("owner")).unwrap())
+            }
+            Action::Update { fields, .. } => format!("update {}", serde_json::Value::Object(fields)),
+            Action::Delete { .. } => format!("delete {}", step.collection),
+            other => panic!("{other:?}"),
+        }
+    };
+    // The cascade of an earlier delete would take the document along.
+    assert_snapshot!(Vec::from_iter((0..plan.count()).map(shown)).join("\n"), @r#"
+    put Member null
+    put Member null
+    put Doc 2
+    update {"boss":3}
+    update {"boss":null}
+    delete Member
+    "#);
 }
