@@ -28,7 +28,7 @@ pub(crate) fn unlock(transaction: &Transaction, database: DatabaseId, collection
 /// # Errors
 /// Node errors.
 pub(crate) fn unlock_available(transaction: &Transaction, database: DatabaseId, catalog: &Catalog) -> Result<bool> {
-    for collection in &catalog.collections {
+    for collection in sealed(catalog) {
         match unlock(transaction, database, collection) {
             Ok(()) | Err(Error::KeyMissing(_)) => {}
             Err(error) => return Err(error),
@@ -44,7 +44,12 @@ pub(crate) fn unlock_for_trial(collection: &Collection, key: &DataKey) {
 
 /// Whether any index lacks its key.
 pub(crate) fn is_locked(catalog: &Catalog) -> bool {
-    catalog.collections.iter().any(|collection| locked(collection).next().is_some())
+    sealed(catalog).any(|collection| locked(collection).next().is_some())
+}
+
+/// No other collection has an encrypted field.
+fn sealed(catalog: &Catalog) -> impl Iterator<Item = &Collection> {
+    catalog.collections.iter().filter(|collection| collection.sealed.is_some())
 }
 
 /// Each element has a key of its own, so that equal values in two fields do not show.

@@ -6,6 +6,7 @@ use crate::auth::account::Account;
 use crate::auth::audit::{self, Event};
 use crate::catalog::{FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::meta::{self, Marker};
+use crate::stored_catalog::StoredCatalog;
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -142,8 +143,8 @@ pub(crate) async fn visit_archived(
     let range = KeyRange::prefix(&meta::key(MetaKind::CatalogHistory, database, &[]));
     let mut scan = Scan { range, reverse: false, limit: 1 };
     while let Some((key, cell)) = transaction.scan_rows(Space::Meta, &scan).await?.pop() {
-        let first = Version(key.last_chunk().copied().map_or(0, u64::from_be_bytes));
-        visit(first..=cell.version, &meta::decode(&cell.value)?);
+        let served = Version(key.last_chunk().copied().map_or(0, u64::from_be_bytes))..=cell.version;
+        visit(served, &StoredCatalog::of(transaction, database, cell)?.decode()?);
         scan.range.start = successor(&key);
         tokio::task::yield_now().await;
     }

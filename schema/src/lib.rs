@@ -31,6 +31,7 @@ mod resume_token;
 mod running_sum;
 pub mod s3;
 mod sequence;
+mod stored_catalog;
 pub mod surrogate;
 mod transaction_error;
 pub mod view;

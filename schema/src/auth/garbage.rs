@@ -5,8 +5,9 @@ use super::api_key::{ApiKey, RevokedKey};
 use super::cells::CellKind;
 use super::time::DAY;
 use super::{Digest, sign_in_mails};
+use crate::GlobalId;
 use crate::meta::{self, CLUSTER};
-use crate::{Catalog, GlobalId};
+use crate::stored_catalog::StoredCatalog;
 use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::{DatabaseId, Space};
@@ -74,8 +75,8 @@ async fn may_be_undropped(transaction: &mut Transaction, database: DatabaseId, u
     if transaction.versions(database, collection, document, newest, 1).await?.is_empty() {
         return Ok(false);
     }
-    let catalog = meta::peek::<Catalog>(transaction, &catalog_key(database))?;
-    Ok(catalog.is_some_and(|catalog| catalog.collection(collection).is_none()))
+    let Some(cell) = transaction.peek(&catalog_key(database))? else { return Ok(false) };
+    Ok(StoredCatalog::of(transaction, database, cell)?.decode()?.collection(collection).is_none())
 }
 
 /// Removes a cell if it is still obsolete.

@@ -8,10 +8,10 @@ use super::{Bulk, accounts, sql_texts};
 use crate::auth::user::User;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys, natural_key};
 use crate::commit::OpenTransaction;
-use crate::database::read_catalog;
 use crate::database::request::response;
 use crate::field_path::referenced_ids;
 use crate::file::{Content, File};
+use crate::stored_catalog::read_catalog;
 use crate::view::{View, relation_prefix};
 use crate::{ApiError, Code, GlobalId, TransactionError, commit, scalar, spelling};
 use base64::Engine;
@@ -109,7 +109,8 @@ impl<'f> Bulk<'f> {
         transaction.read_only();
         // The catalog at the exported version, which may be older than the current one.
         let cell = transaction.get_many(Space::Meta, &[catalog_key(self.database.id())]).await?.pop().flatten();
-        let catalog = Arc::new(cell.map_or_else(|| Ok(Catalog::default()), |cell| read_catalog(&cell.value))?);
+        let catalog = cell.map(|cell| read_catalog(&transaction, self.database.id(), cell)).transpose()?;
+        let catalog: Arc<Catalog> = Arc::new(catalog.unwrap_or_default());
         let Some(found) = catalog.collection_named(collection) else {
             let message = format!("There is no collection {collection}.");
             return Err(ApiError::new(Code::BadUserInput, message).into());

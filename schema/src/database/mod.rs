@@ -35,10 +35,11 @@ mod verify;
 mod witness;
 
 use crate::auth::Authenticator;
-use crate::catalog::EncodedCatalog;
+use crate::catalog::{DeltaLink, EncodedCatalog};
 use crate::memory::MemoryBudget;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
+use crate::stored_catalog::{apply_delta, read_catalog};
 use crate::view::VectorCache;
 use crate::write::Sequences;
 use crate::{ApiError, Catalog, Session, TransactionError, blind_keys, commit};
@@ -48,7 +49,6 @@ use index_usage::IndexUsage;
 use registry::Registration;
 use request::{operation, response};
 use schema_change::ActiveChanges;
-use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
@@ -56,7 +56,7 @@ use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
 use vivarium_storage::meter::{Claim, RequestMemory};
 use vivarium_storage::runtime::{BoxFuture, Task};
-use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
+use vivarium_storage::{Cell, DatabaseId, Space, Version, runtime};
 
 pub use access_report::AccessReport;
 pub use counters::Counters;
@@ -389,7 +389,7 @@ impl Database {
         let cells = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?;
         let (version, catalog) = match cells.into_iter().next().flatten() {
             None => (version, Arc::default()),
-            Some(cell) => (cell.version, self.decode_catalog(&cell.value)?),
+            Some(cell) => (cell.version, self.decode_catalog(transaction, &current, cell)?),
         };
         blind_keys::unlock_available(transaction, self.id(), &catalog)?;
         let mut compiled_schema = CompiledSchema::new(version, catalog, &self.inner.limits);
@@ -413,15 +413,17 @@ impl Database {
         *self.inner.expected_catalog.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(encoded);
     }
 
-    fn decode_catalog(&self, bytes: &[u8]) -> vivarium_consensus::Result<Arc<Catalog>> {
+    fn decode_catalog(
+        &self,
+        transaction: &Transaction,
+        current: &CompiledSchema,
+        cell: Cell,
+    ) -> vivarium_consensus::Result<Arc<Catalog>> {
+        if DeltaLink::of(&cell.value).is_some_and(|link| link.after == current.version) {
+            return apply_delta(&cell.value, Catalog::clone(&current.catalog)).map(Arc::new);
+        }
         let expected = self.inner.expected_catalog.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
-        expected.and_then(|expected| expected.decoded(bytes)).map_or_else(|| read_catalog(bytes).map(Arc::new), Ok)
+        let known = expected.and_then(|expected| expected.decoded(&cell.value));
+        known.map_or_else(|| read_catalog(transaction, self.id(), cell).map(Arc::new), Ok)
     }
-}
-
-pub(crate) fn read_catalog(bytes: &[u8]) -> vivarium_consensus::Result<Catalog> {
-    serde_json::from_slice(bytes).map(crate::sdl::with_sql_names).map_err(|error| {
-        let corrupt = StorageError::Corrupt { what: "catalog", path: PathBuf::new(), detail: error.to_string() };
-        vivarium_consensus::Error::Storage(corrupt)
-    })
 }

@@ -6,6 +6,7 @@ use super::{Database, Error};
 use crate::catalog::{Catalog, Collection, ElementKind, Index, foreign_keys};
 use crate::commit::OpenTransaction;
 use crate::field_path::collect;
+use crate::stored_catalog::StoredCatalog;
 use crate::write::conformance::fits;
 use crate::write::delete::{LinkSide, link_sides};
 use crate::write::entries::{of_document, of_link};
@@ -119,7 +120,7 @@ impl Database {
         Box::pin(async move {
             let mut transaction = begin(self.node(), Consistency::Strong).await?;
             let catalog = catalog(&mut transaction, self.id()).await?;
-            Ok(catalog.collections.into_iter().map(|collection| (collection.id, collection.name)).collect())
+            Ok(catalog.collections.iter().map(|collection| (collection.id, collection.name.clone())).collect())
         })
     }
 }
@@ -166,11 +167,7 @@ async fn catalog(transaction: &mut Transaction, database: DatabaseId) -> Result<
     let cells = transaction.get_many(Space::Meta, &[catalog_key(database)]).await?;
     match cells.into_iter().next().flatten() {
         None => Ok(Catalog::default()),
-        Some(cell) => serde_json::from_slice(&cell.value).map_err(|error| {
-            let path = std::path::PathBuf::new();
-            let corrupt = StorageError::Corrupt { what: "catalog", path, detail: error.to_string() };
-            Error::Consensus(corrupt.into())
-        }),
+        Some(cell) => Ok(StoredCatalog::of(transaction, database, cell)?.decode()?),
     }
 }
 

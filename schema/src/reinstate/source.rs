@@ -5,10 +5,10 @@
 use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::commit::OpenTransaction;
-use crate::database::read_catalog;
 use crate::database::schema_change::{Archived, schema_version};
 use crate::file::chunks::Chunks;
 use crate::file::{FILE_BYTES_MAX, File};
+use crate::stored_catalog::read_catalog;
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, commit, sdl};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -145,7 +145,7 @@ impl Source {
                 let archived = Archived::at(&mut self.newest, database, version).await?;
                 archived.map(|archived| archived.catalog().map(sdl::with_sql_names))
             } else {
-                self.newest.peek(&catalog_key(database))?.map(|cell| read_catalog(&cell.value))
+                self.newest.peek(&catalog_key(database))?.map(|cell| read_catalog(&self.newest, database, cell))
             };
             let missing = || ApiError::new(Code::NotFound, "Nothing was restored. There is no schema of that time.");
             let catalog = Catalog { pending: None, ..catalog.transpose()?.ok_or_else(missing)? };

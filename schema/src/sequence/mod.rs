@@ -113,6 +113,11 @@ impl Sequences {
         self.uncommitted.as_ref().is_some_and(|uncommitted| uncommitted.fields.contains(&(collection, field)))
     }
 
+    /// The fields whose sequences the open transaction has created.
+    pub(crate) fn uncommitted_fields(&self) -> impl Iterator<Item = (CollectionId, FieldId)> {
+        self.uncommitted.iter().flat_map(|uncommitted| uncommitted.fields.iter().copied())
+    }
+
     /// Writes the next numbers of the sequences that `transaction` has created.
     pub(crate) async fn store_uncommitted(&self, transaction: &mut Transaction) {
         let Some(uncommitted) = &self.uncommitted else { return };

@@ -16,7 +16,7 @@ const SCHEMA: &[&str] = &[
     "erasure file s3 sequence record_key",
     "auth",
     "commit",
-    "running_sum",
+    "running_sum stored_catalog",
     "blind_keys cache exact_sum feature_level hex login meta percent_encode resume_token surrogate",
     "transaction_error",
 ];

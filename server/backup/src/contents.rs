@@ -9,11 +9,12 @@ use std::io::Read;
 use std::path::Path;
 use vivarium_consensus::StoredKeyring;
 use vivarium_schema::auth::KeyInfo;
+use vivarium_schema::catalog::DeltaLink;
 use vivarium_schema::counted;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
 use vivarium_storage::engine::{Chunk, Chunks, Position, catalog_key};
 use vivarium_storage::key::{DocumentKind, document_owner};
-use vivarium_storage::{CollectionId, DatabaseId, Space, Version};
+use vivarium_storage::{CollectionId, DatabaseId, MetaKind, Space, Version};
 
 /// A backup's summary. Counts come from the data, not from the header.
 #[derive(Debug, Serialize)]
@@ -80,6 +81,8 @@ pub struct ContentsBuilder {
     head: Header,
     chunks: Chunks,
     catalogs: BTreeMap<DatabaseId, CatalogNames>,
+    /// The served catalogs that are deltas, until the archived ones that they follow have come.
+    deltas: BTreeMap<DatabaseId, (DeltaLink, DeltaNames)>,
     databases: BTreeMap<DatabaseId, DatabaseInfo>,
     keys: Vec<KeyInfo>,
     master_keys: BTreeSet<String>,
@@ -88,17 +91,34 @@ pub struct ContentsBuilder {
 }
 
 /// The subset of a catalog that every release writes the same way.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct CatalogNames {
     collections: Vec<NamedCollection>,
     /// Present only with a module.
     logic: Option<IgnoredAny>,
 }
 
+/// The same subset of a catalog's delta.
+#[derive(Deserialize)]
+struct DeltaNames {
+    removed: Vec<CollectionId>,
+    catalog: CatalogNames,
+}
+
 #[derive(Deserialize)]
 struct NamedCollection {
     id: CollectionId,
     name: String,
+}
+
+impl CatalogNames {
+    fn apply(&mut self, DeltaNames { removed, catalog }: DeltaNames) {
+        let is_replaced = |id: CollectionId| catalog.collections.iter().any(|changed| changed.id == id);
+        self.collections.retain(|each| !removed.contains(&each.id) && !is_replaced(each.id));
+        self.collections.extend(catalog.collections);
+        // A delta keeps the module.
+        self.logic = self.logic.or(catalog.logic);
+    }
 }
 
 impl Contents {
@@ -134,6 +154,7 @@ impl Contents {
             head,
             chunks,
             catalogs: BTreeMap::new(),
+            deltas: BTreeMap::new(),
             databases: BTreeMap::new(),
             keys: Vec::new(),
             master_keys: BTreeSet::new(),
@@ -186,10 +207,7 @@ impl ContentsBuilder {
                 Some(Space::Meta) => {
                     // Version markers share the key range of catalogs, and have no value.
                     for (key, value) in rows.cells().filter(|(_, value)| !value.is_empty()) {
-                        if let Some(database) = number(key, 1).map(DatabaseId).filter(|id| *catalog_key(*id) == *key) {
-                            self.catalogs
-                                .insert(database, serde_json::from_slice(value).map_err(|error| damaged(&error))?);
-                        }
+                        self.take_catalog(key, value).map_err(|error| damaged(&error))?;
                         self.databases.extend(DatabaseInfo::from_cell(key, value).map(|info| (info.id, info)));
                         self.keys.extend(KeyInfo::from_cell(key, value));
                         if let Some((_, keyring)) =
@@ -213,6 +231,10 @@ impl ContentsBuilder {
         let Some(position) = self.chunks.position().filter(|_| self.chunks.is_complete()) else {
             return Err(DecodeError::Truncated { bytes: self.bytes });
         };
+        if let Some(database) = self.deltas.keys().next() {
+            let detail = format!("the catalog of {} is incomplete", self.database_name(*database));
+            return Err(DecodeError::Damaged { at: self.bytes, detail });
+        }
         let mut collections = Vec::new();
         for (database, catalog) in &self.catalogs {
             collections.extend(catalog.collections.iter().map(|collection| CollectionCount {
@@ -248,6 +270,35 @@ impl ContentsBuilder {
             collections,
             bytes: self.bytes,
         })
+    }
+
+    /// Notes a cell if it is a served catalog, or one that a served delta follows. They come in the order of their keys.
+    fn take_catalog(&mut self, key: &[u8], value: &[u8]) -> serde_json::Result<()> {
+        let Some(database) = number(key, 1).map(DatabaseId) else { return Ok(()) };
+        if *catalog_key(database) == *key {
+            if let Some(link) = DeltaLink::of(value) {
+                self.deltas.insert(database, (link, serde_json::from_slice(value)?));
+            } else {
+                self.catalogs.insert(database, serde_json::from_slice(value)?);
+            }
+        } else if MetaKind::of(key) == Some(MetaKind::CatalogHistory)
+            && let Some(link) = self.deltas.get(&database).map(|(link, _)| *link)
+            && let Some(from) = key.last_chunk().map(|bytes| Version(u64::from_be_bytes(*bytes)))
+            && (link.base..=link.after).contains(&from)
+        {
+            let names = self.catalogs.entry(database).or_default();
+            if from == link.base {
+                *names = serde_json::from_slice(value)?;
+            } else {
+                names.apply(serde_json::from_slice(value)?);
+            }
+            if from == link.after
+                && let Some((_, served)) = self.deltas.remove(&database)
+            {
+                names.apply(served);
+            }
+        }
+        Ok(())
     }
 
     fn database_name(&self, id: DatabaseId) -> String {

@@ -23,10 +23,18 @@ def measure(run: Run) -> None:
     for tables in map(run.scaled, TABLE_COUNTS):
         sides.fill("".join(map(TABLE.format, range(created, tables))))
         created = tables
-        for case, statement in CASES.items():
-            numbers = {side: count(tables * 1000) for side in sides.servers}
-            slices = in_turns(list(sides.servers), partial(_send, sides, statement, tables, numbers), run.size.rounds)
-            run.report(f"{case}, with {tables} tables", Unit.CPU_MS, slices, {POSTGRES: None})
+        _compare(sides, tables, tables * 1000, "")
+    # Only a store of format 9 takes catalogs as deltas, and this type gives it that.
+    sides.fill("create table hosts (address inet);")
+    _compare(sides, created, created * 2000, ", in format 9")
+
+
+def _compare(sides: Sides, tables: int, first_number: int, note: str) -> None:
+    run = sides.run
+    for case, statement in CASES.items():
+        numbers = {side: count(first_number) for side in sides.servers}
+        slices = in_turns(list(sides.servers), partial(_send, sides, statement, tables, numbers), run.size.rounds)
+        run.report(f"{case}, with {tables} tables{note}", Unit.CPU_MS, slices, {POSTGRES: None})
 
 
 def _send(sides: Sides, statement: str, tables: int, numbers: Mapping[str, Iterator[int]], side: str) -> Slice:

@@ -18,28 +18,40 @@ const COLUMN_BYTES: usize = 256;
 pub struct DraftCache {
     /// The compiler for the drafts' steps.
     pub compiler: Compiler,
-    /// By [`names::key`].
-    entries: BTreeMap<String, (Weak<Table>, Arc<Entry>)>,
+    /// In the order of [`Tables::all`], each with its [`names::key`].
+    sources: Vec<(Weak<Table>, String)>,
+    /// By that key.
+    entries: BTreeMap<String, Arc<Entry>>,
 }
 
 impl DraftCache {
     /// The estimated memory of what it keeps.
     pub fn memory_bytes(&self) -> usize {
-        let columns: usize = self.entries.values().map(|(_, entry)| entry.columns.len()).sum();
+        let columns: usize = self.entries.values().map(|entry| entry.columns.len()).sum();
         self.compiler.memory_bytes() + columns * COLUMN_BYTES
     }
 
     /// The entries of a catalog's tables, by [`names::key`].
     pub(super) fn entries(&mut self, catalog: &Catalog, tables: &Tables) -> BTreeMap<String, Arc<Entry>> {
-        let earlier = std::mem::take(&mut self.entries);
-        let with_entry = |table: &Arc<Table>| {
-            let key = names::key(&table.schema, &table.name);
-            let source = Arc::downgrade(table);
-            let known = earlier.get(&key).filter(|(old, _)| old.ptr_eq(&source) || mutant("draft-keeps-an-old-table"));
-            let entry = known.map_or_else(|| Arc::new(Entry::of(catalog, table)), |(_, entry)| entry.clone());
-            (key, (source, entry))
+        let is_same = |((source, key), table): &(&(Weak<Table>, String), &Arc<Table>)| {
+            source.as_ptr() == Arc::as_ptr(*table) || *key == table.name && mutant("draft-keeps-an-old-table")
         };
-        self.entries = tables.tables.iter().map(with_entry).collect();
-        self.entries.iter().map(|(key, (_, entry))| (key.clone(), entry.clone())).collect()
+        let start = self.sources.iter().zip(&tables.tables).take_while(is_same).count();
+        let (old, new) = (&self.sources[start..], &tables.tables[start..]);
+        let end = old.iter().rev().zip(new.iter().rev()).take_while(is_same).count();
+        let (old, new) = (&old[..old.len() - end], &new[..new.len() - end]);
+        let mut earlier = BTreeMap::new();
+        for (source, key) in old {
+            earlier.extend(self.entries.remove(key).map(|entry| (source.as_ptr(), entry)));
+        }
+        let (replaced, mut sources) = (start..start + old.len(), Vec::new());
+        for table in new {
+            let key = names::key(&table.schema, &table.name);
+            let entry = earlier.remove(&Arc::as_ptr(table)).unwrap_or_else(|| Arc::new(Entry::of(catalog, table)));
+            self.entries.insert(key.clone(), entry);
+            sources.push((Arc::downgrade(table), key));
+        }
+        self.sources.splice(replaced, sources);
+        self.entries.clone()
     }
 }

@@ -25,9 +25,12 @@ struct Protection {
 }
 
 impl Draft {
-    /// The protections that its tables have now.
+    /// The protections that its tables have before its first statement.
     pub fn protections(&self) -> Protections {
-        let tables = self.schema.tables.iter().filter(|(_, entry)| entry.links.is_none());
+        let tables = self.schema.tables.iter().filter(|(_, entry)| entry.is_protected && entry.links.is_none());
+        if tables.clone().next().is_none() {
+            return Protections::default();
+        }
         let items = BTreeMap::from_iter(self.schema.outline.items().map(|item| (&item.name, item)));
         let found =
             tables.filter_map(|(table, entry)| Some(protections_of(table, entry, items.get(&entry.type_name)?)));

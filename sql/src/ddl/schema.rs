@@ -67,6 +67,8 @@ pub(super) struct Entry {
     pub(super) links: Option<String>,
     /// `None` for a table that this draft has created, and that therefore has no rows.
     pub(super) stored: Option<CollectionId>,
+    /// Its stored collection has `@history`, `@hidden` or `@readOnly`.
+    pub(super) is_protected: bool,
     pub(super) columns: Vec<Slot>,
     pub(super) indexes: Vec<IndexEntry>,
     pub(super) foreign_keys: Vec<ReferenceEntry>,
@@ -241,8 +243,10 @@ impl Schema {
     /// Tables, indexes and sequences share one namespace.
     pub(super) fn has_relation(&self, name: &str) -> bool {
         let (schema, own) = names::split(name);
-        let mut beside = self.tables.iter().filter(|(table, _)| names::split(table).0 == schema);
-        self.tables.contains_key(name) || self.has_sequence(name) || beside.any(|(_, entry)| entry.index(own).is_some())
+        let mut with_index = self.tables.iter().filter(|(_, entry)| entry.index(own).is_some());
+        self.tables.contains_key(name)
+            || with_index.any(|(table, _)| names::split(table).0 == schema)
+            || self.has_sequence(name)
     }
 
     pub(super) fn refuse_taken(&self, name: &str) -> Result<()> {
@@ -343,6 +347,9 @@ impl Entry {
             type_name: collection.name.clone(),
             links: table.links.and_then(|links| collection.field(links.field)).map(|field| field.name.clone()),
             stored: Some(collection.id),
+            is_protected: collection.history.is_some()
+                || collection.read_only_id
+                || collection.all_fields().any(|field| field.hidden || field.read_only),
             columns: table.columns.iter().map(slot).collect(),
             indexes: table.indexes.iter().map(index).collect(),
             foreign_keys: table

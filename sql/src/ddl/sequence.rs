@@ -222,11 +222,12 @@ impl Schema {
     fn sequence(&self, key: &str) -> Result<(Holder, Numbering)> {
         let (schema, name) = names::split(key);
         let is_named = |item: &Item| matches!(item.argument("sequence", "name"), Some(Input::String(it)) if it == name);
-        let may_be_derived = |item: &Item| name.ends_with("_seq") && item.argument("sequence", "name").is_none();
+        let has_suffix = name.ends_with("_seq");
+        let may_be_derived = |item: &Item| has_suffix && item.argument("sequence", "name").is_none();
         for (at, item) in self.outline.items().enumerate() {
-            let own_schema = texts(item.argument("sequence", "schema")).pop();
-            if let Some(numbering) =
-                Numbering::of(item).filter(|_| is_named(item) && own_schema.as_deref().unwrap_or(SCHEMA) == schema)
+            if is_named(item)
+                && texts(item.argument("sequence", "schema")).pop().as_deref().unwrap_or(SCHEMA) == schema
+                && let Some(numbering) = Numbering::of(item)
             {
                 return Ok((Holder::Nobody(at), numbering));
             }

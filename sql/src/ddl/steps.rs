@@ -31,6 +31,10 @@ impl Draft {
     #[must_use]
     pub fn atomic(mut self, earlier: Option<&Draft>) -> Draft {
         self.schema.is_atomic = true;
+        let own = &self.schema.tables;
+        if earlier.is_some_and(|it| own.values().map(Arc::as_ptr).eq(it.schema.tables.values().map(Arc::as_ptr))) {
+            return self;
+        }
         let has_empty = |entry: &Entry| entry.columns.iter().any(|slot| slot.is_empty);
         for (name, entry) in &mut self.schema.tables {
             let Some(known) = earlier.and_then(|earlier| earlier.schema.tables.get(name)) else { continue };

@@ -47,12 +47,10 @@ impl Tables {
 
     /// The collections that were added, changed or removed, and those with a table that shows a key of one of them.
     fn outdated(&self, earlier: &Catalog, catalog: &Catalog) -> BTreeSet<CollectionId> {
-        let edited = catalog.collections.iter().filter(|each| earlier.collection(each.id) != Some(*each));
-        let removed = earlier.collections.iter().filter(|each| catalog.collection(each.id).is_none());
-        let changed = BTreeSet::from_iter(edited.chain(removed).map(|each| each.id));
-        let shows_changed = |table: &&Table| {
-            shown_collections(table).any(|id| changed.contains(&id)) && !mutant("tables-keep-an-old-key")
-        };
+        let edited = catalog.collections.not_in(&earlier.collections);
+        let replaced = earlier.collections.not_in(&catalog.collections);
+        let changed = BTreeSet::from_iter(edited.iter().chain(&replaced).map(|each| each.id));
+        let shows_changed = |table: &&Table| shows_other(table, &changed) && !mutant("tables-keep-an-old-key");
         let shown = BTreeSet::from_iter(self.all().filter(shows_changed).map(|table| table.collection));
         let mut outdated = &changed | &shown;
         // A foreign key by value has the names of its target's columns.
@@ -70,11 +68,12 @@ fn has_same_column_names(one: &Tables, other: &Tables, collection: CollectionId)
     one.eq(other)
 }
 
-/// The collections that the columns of a table lead through.
-fn shown_collections(table: &Table) -> impl Iterator<Item = CollectionId> {
-    table.columns.iter().flat_map(|column| {
-        let end = if let Content::Id(collection) = &column.content { Some(*collection) } else { None };
-        column.steps.iter().map(|step| step.collection).chain(end)
+/// Whether the columns of a table lead through one of these collections, other than its own.
+fn shows_other(table: &Table, collections: &BTreeSet<CollectionId>) -> bool {
+    let is_among = |id: CollectionId| id != table.collection && collections.contains(&id);
+    table.columns.iter().any(|column| {
+        matches!(&column.content, Content::Id(id) if is_among(*id))
+            || column.steps.iter().any(|step| is_among(step.collection))
     })
 }
 

@@ -3,10 +3,12 @@
 use super::declare;
 use super::migrations::{COLUMNS, STATEMENTS};
 use std::sync::Arc;
+use vivarium_schema::catalog::{CatalogDelta, DeltaLink};
 use vivarium_schema::{Catalog, sdl};
 use vivarium_sql::ddl::{Draft, DraftCache};
 use vivarium_sql::tables::Tables;
 use vivarium_sql_engine::parse;
+use vivarium_storage::Version;
 use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 
 const DRAWS: u64 = 40;
@@ -61,7 +63,18 @@ impl Session {
 
     fn serve(&mut self, mut next: Catalog) {
         next.conversions.clear();
-        next.collections.iter_mut().flat_map(|each| &mut each.indexes).for_each(|index| index.ready = true);
+        for at in 0..next.collections.len() {
+            if next.collections[at].indexes.iter().any(|index| !index.ready) {
+                next.collections[at].indexes.iter_mut().for_each(|index| index.ready = true);
+            }
+        }
+        let link = DeltaLink::following(Version(1), b"{}");
+        if let Some(delta) = CatalogDelta::between(link, &self.catalog, &next) {
+            let stored = serde_json::to_vec(&delta).expect("it has a JSON form");
+            let read: CatalogDelta = serde_json::from_slice(&stored).expect("it was just encoded");
+            assert_eq!(DeltaLink::of(&stored), Some(link));
+            assert_eq!(read.apply(Catalog::clone(&self.catalog)).as_ref(), Some(&next));
+        }
         self.tables = self.tables.updated(&self.catalog, &next);
         self.catalog = Arc::new(next);
     }

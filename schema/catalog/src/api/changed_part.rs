@@ -11,14 +11,17 @@ use vivarium_storage::runtime::mutant;
 
 /// A catalog that has a collision of names if `catalog` has one and `previous` had none.
 pub(crate) fn changed_part(previous: &Catalog, catalog: &Catalog) -> Catalog {
+    let changed = catalog.collections.not_in(&previous.collections);
+    let replaced = previous.collections.not_in(&catalog.collections);
+    let has_positions = changed.iter().chain(&replaced).flat_map(|each| &each.fields).any(Field::is_spatial);
     let kept = (&previous.embedded, &previous.abstract_types) == (&catalog.embedded, &catalog.abstract_types)
-        && spatial::filters(previous) == spatial::filters(catalog);
-    let changed = catalog.collections.iter().filter(|each| !kept || previous.collection(each.id) != Some(*each));
-    let changed = Vec::from_iter(changed);
+        && (!has_positions || spatial::filters(previous) == spatial::filters(catalog));
+    let changed = if kept { changed } else { Vec::from_iter(&catalog.collections) };
     let enums = catalog.enums.iter().filter(|each| previous.enum_type(each.id) != Some(*each));
     let names = Vec::from_iter(changed.iter().flat_map(|each| stems(each)).chain(enums.map(|each| each.name.clone())));
     let is_near = |each: &&Collection| {
-        stems(each).iter().any(|stem| names.iter().any(|name| continues(stem, name) || continues(name, stem)))
+        let is_related = |stem: &&String| names.iter().any(|name| are_related(stem, name));
+        [&each.name, &each.singular, &each.plural].iter().any(is_related)
             && !mutant("unchanged-types-escape-the-name-check")
     };
     let whole = catalog.collections.iter().filter(is_near).chain(changed);
@@ -42,9 +45,22 @@ fn stems(collection: &Collection) -> [String; 3] {
     [collection.name.clone(), capitalize(&collection.singular), capitalize(&collection.plural)]
 }
 
-/// Whether a name is a stem, or the stem and further words.
-fn continues(name: &str, stem: &str) -> bool {
-    name.strip_prefix(stem).is_some_and(|rest| rest.chars().next().is_none_or(|next| next.is_ascii_uppercase()))
+/// Whether one stem is the other, or the other and further words. The case of their first letters does not matter.
+fn are_related(one: &str, other: &str) -> bool {
+    let (mut one, mut other) = (one.as_bytes(), other.as_bytes());
+    if let ([first, rest @ ..], [other_first, other_rest @ ..]) = (one, other)
+        && first.eq_ignore_ascii_case(other_first)
+    {
+        (one, other) = (rest, other_rest);
+    }
+    loop {
+        match (one, other) {
+            ([next, rest @ ..], [same, other_rest @ ..]) if *next == *same => (one, other) = (rest, other_rest),
+            ([], []) => return true,
+            ([], [next, ..]) | ([next, ..], []) => return next.is_ascii_uppercase(),
+            _ => return false,
+        }
+    }
 }
 
 /// What the API of another collection needs of the target of its relation.

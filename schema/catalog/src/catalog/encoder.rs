@@ -2,7 +2,7 @@
 //!
 //! Invariant: the JSON of a catalog is what `serde_json` makes of it.
 
-use super::{Catalog, Collection};
+use super::{Catalog, Collection, Collections};
 use serde::Serialize;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -59,7 +59,7 @@ impl EncodedCatalog {
     }
 
     fn new(catalog: &Arc<Catalog>, earlier: Option<&EncodedCatalog>) -> EncodedCatalog {
-        let rest = to_json(&without_collections(catalog));
+        let rest = to_json(&Catalog { sdl: catalog.sdl.clone(), ..without_tables(catalog) });
         let (before, after) = rest.split_once(COLLECTIONS_START).expect("a catalog has its collections");
         let mut json = Vec::with_capacity(earlier.map_or(rest.len(), |earlier| earlier.json.len()) + GROWTH_BYTES);
         json.extend_from_slice(before.as_bytes());
@@ -83,15 +83,18 @@ impl EncodedCatalog {
     /// The JSON of a collection, if it has an equal one.
     fn json_of(&self, collection: &Collection) -> Option<&[u8]> {
         let at = self.catalog.collections.binary_search_by_key(&collection.id, |each| each.id).ok()?;
-        let is_equal = self.catalog.collections[at] == *collection || mutant("changed-collection-keeps-its-json");
+        let known = &self.catalog.collections[at];
+        let is_equal =
+            std::ptr::eq(known, collection) || known == collection || mutant("changed-collection-keeps-its-json");
         is_equal.then(|| &self.json[self.places[at].clone()])
     }
 }
 
-fn without_collections(catalog: &Catalog) -> Catalog {
+/// A catalog without its text and its collections.
+pub(super) fn without_tables(catalog: &Catalog) -> Catalog {
     Catalog {
-        sdl: catalog.sdl.clone(),
-        collections: Vec::new(),
+        sdl: String::new(),
+        collections: Collections::default(),
         embedded: catalog.embedded.clone(),
         enums: catalog.enums.clone(),
         abstract_types: catalog.abstract_types.clone(),

@@ -5,10 +5,12 @@
 
 mod access;
 mod aggregation;
+mod collections;
 mod column_type;
 mod constraint;
 mod conversion;
 mod cron;
+mod delta;
 mod derived;
 mod encoder;
 mod encryption;
@@ -27,14 +29,17 @@ mod search;
 mod sign_in;
 mod spatial;
 mod table;
+mod text_delta;
 
 pub use crate::scalar::{Precision, Scalar};
 pub use access::{AccessOperation, Account, BucketRule, ME, Restrictions, Rule};
 pub use aggregation::{AGGREGATE_KEY_SUFFIX, Aggregation, KeyForm, Statistic};
+pub use collections::{CollectionIter, CollectionIterMut, Collections};
 pub use column_type::{ColumnType, DECIMAL_DIGITS_MAX};
 pub use constraint::{Deferral, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction};
 pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, PendingCatalog};
 pub(crate) use cron::Cron;
+pub use delta::{CatalogDelta, DeltaLink};
 pub use derived::{Branch, ComputedRelation, Path, Related};
 pub(crate) use derived::{owner_below, visit_names};
 pub use encoder::{CatalogEncoder, EncodedCatalog};
@@ -54,6 +59,7 @@ pub use schedule::{Run, Schedule, Times};
 pub use search::{ElementKind, Searchable};
 pub use sign_in::{ACCOUNT_MEMBERS, BLOCKED_MEMBER, IDENTITIES_MEMBER, SignInMethod, SignInMethods};
 pub use table::{ColumnMapping, ConstraintComment, SequenceKind, SequenceMapping, TableMapping};
+pub use text_delta::TextDelta;
 
 use crate::Input;
 use crate::search::vector::VectorSpace;
@@ -73,7 +79,7 @@ pub struct Catalog {
     /// The SDL as it was applied, for `schema print` and history.
     pub sdl: String,
     /// Collections, ascending by id.
-    pub collections: Vec<Collection>,
+    pub collections: Collections,
     /// Embedded object types, ascending by id.
     pub embedded: Vec<Embedded>,
     /// Enums, ascending by id.

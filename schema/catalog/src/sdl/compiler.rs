@@ -8,8 +8,8 @@ use super::outline::Outline;
 use super::{Origin, SchemaError, compile_parsed, declare, document, editable_text, extension, without_extensions};
 use crate::catalog::CatalogEncoder;
 use crate::{Catalog, api};
-use apollo_compiler::ast;
-use std::collections::{BTreeMap, BTreeSet};
+use apollo_compiler::{Name, ast};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The estimated memory of a parsed or compiled schema, for each byte of its SDL.
@@ -20,7 +20,8 @@ const DEFINITION_END: &str = "\n}";
 /// Keeps the parsed definitions of the last text, and the stored form of the last catalog.
 #[derive(Default)]
 pub struct Compiler {
-    /// In the order of the text.
+    text: String,
+    /// All of that text, in its order.
     parts: Vec<Arc<Part>>,
     /// It has compiled that text itself. An earlier release may have made another catalog of it.
     is_declared: bool,
@@ -46,6 +47,16 @@ struct Part {
     outline: Outline,
     /// See [`excerpt::is_local`].
     is_local: bool,
+    /// See [`excerpt::targets`].
+    targets: Vec<Name>,
+}
+
+/// A text, beside the last one.
+#[derive(Default)]
+struct Parsed {
+    parts: Vec<Arc<Part>>,
+    /// Those that only one of the two texts has in its place.
+    changed: Vec<Arc<Part>>,
 }
 
 impl Compiler {
@@ -55,11 +66,11 @@ impl Compiler {
     /// As [`Outline::parse`].
     pub fn outline(&mut self, catalog: &Catalog) -> Result<Outline, Vec<SchemaError>> {
         let text = editable_text(catalog);
-        if !self.has_text(&text) {
-            self.parts = self.parse(&text).unwrap_or_default();
+        if self.text != text {
+            (self.text, self.parts) = self.parse(&text).map(|it| (text.clone(), it.parts)).unwrap_or_default();
             self.is_declared = false;
         }
-        if !self.has_text(&text) || definitions(&self.parts).any(extension::is_extension) {
+        if self.text != text || definitions(&self.parts).any(extension::is_extension) {
             self.work.parsed_bytes += text.len();
             return Outline::parse(&without_extensions(&text));
         }
@@ -93,33 +104,35 @@ impl Compiler {
 
     /// The estimated memory of what it keeps.
     pub fn memory_bytes(&self) -> usize {
-        self.parts.iter().map(|part| part.text.len()).sum::<usize>() * BYTES_PER_SDL_BYTE + self.encoder.memory_bytes()
+        self.text.len() * BYTES_PER_SDL_BYTE + self.encoder.memory_bytes()
     }
 
     /// `None` if the text may have an error. The parts do not know their places in it.
     fn declare_edit(&mut self, sdl: &str, previous: &Catalog) -> Option<Catalog> {
-        let parts = self.parse(sdl)?;
-        let catalog =
-            self.compile_excerpt(sdl, &parts, previous).or_else(|| self.compile_whole(sdl, &parts, previous))?;
+        let parsed = self.parse(sdl)?;
+        let catalog = self
+            .compile_excerpt(sdl, &parsed, previous)
+            .or_else(|| self.compile_whole(sdl, &parsed.parts, previous))?;
         let part = api::changed_part(previous, &catalog);
         self.work.generated_collections += part.collections.len();
         if !api::clashes(&part).is_empty() {
             return None;
         }
-        self.parts = parts;
+        (self.text, self.parts) = (sdl.to_owned(), parsed.parts);
         self.is_declared = true;
         Some(catalog)
     }
 
-    fn compile_excerpt(&mut self, sdl: &str, parts: &[Arc<Part>], previous: &Catalog) -> Option<Catalog> {
-        let both = || self.parts.iter().chain(parts);
-        if !self.is_declared || !self.has_text(&previous.sdl) || !both().all(|part| part.is_local) {
+    fn compile_excerpt(&mut self, sdl: &str, parsed: &Parsed, previous: &Catalog) -> Option<Catalog> {
+        let Parsed { parts, changed } = parsed;
+        if !self.is_declared || self.text != previous.sdl || !parts.iter().chain(changed).all(|part| part.is_local) {
             return None;
         }
-        let [before, after] = [&self.parts[..], parts].map(|all| BTreeSet::from_iter(all.iter().map(Arc::as_ptr)));
-        let changed = both().filter(|part| before.contains(&Arc::as_ptr(part)) != after.contains(&Arc::as_ptr(part)));
-        let names = changed.flat_map(|part| &part.definitions).filter_map(|each| Some(each.name()?.as_str()));
-        let excerpt = Excerpt::of(&Vec::from_iter(definitions(parts)), names.collect());
+        let names = BTreeSet::from_iter(definitions(changed).filter_map(|each| Some(each.name()?.as_str())));
+        let is_any = names.iter().any(|name| excerpt::is_scalar(name));
+        let may_refer = |part: &&Arc<Part>| is_any || part.targets.iter().any(|name| names.contains(name.as_str()));
+        let near = Vec::from_iter(parts.iter().filter(may_refer).flat_map(|part| &part.definitions));
+        let excerpt = Excerpt::of(&Vec::from_iter(definitions(parts)), &near, names);
         self.work.compiled_definitions += excerpt.definition_count();
         excerpt.compile(sdl, previous)
     }
@@ -131,27 +144,33 @@ impl Compiler {
         compile_parsed((sdl, whole), Some(previous), Origin::Edit).ok().map(|(catalog, _)| catalog)
     }
 
-    fn has_text(&self, sdl: &str) -> bool {
-        self.parts.iter().try_fold(sdl, |rest, part| rest.strip_prefix(part.text.as_str())) == Some("")
-    }
-
-    /// The parts of a text, in their order; `None` if one does not parse. One that it repeats is parsed again.
-    fn parse(&mut self, sdl: &str) -> Option<Vec<Arc<Part>>> {
+    /// `None` if a part does not parse. One that the text repeats or has moved forward is parsed again.
+    fn parse(&mut self, sdl: &str) -> Option<Parsed> {
         if sdl.len() > document::SDL_BYTES_MAX {
             return None;
         }
-        let mut earlier = BTreeMap::from_iter(self.parts.iter().map(|part| (part.text.as_str(), part)));
-        let mut parts = Vec::new();
-        for text in sdl.split_inclusive(DEFINITION_END) {
-            parts.push(match earlier.remove(text) {
-                Some(known) => known.clone(),
-                None => {
-                    self.work.parsed_bytes += text.len();
-                    Arc::new(Part::parse(text)?)
-                }
-            });
+        let (mut parsed, mut rest, mut earlier) = (Parsed::default(), sdl, &self.parts[..]);
+        while !rest.is_empty() {
+            let length = match earlier {
+                // Only the last part may lack its end.
+                [next, _, ..] if rest.starts_with(next.text.as_str()) => next.text.len(),
+                _ => rest.find(DEFINITION_END).map_or(rest.len(), |at| at + DEFINITION_END.len()),
+            };
+            let text;
+            (text, rest) = rest.split_at(length);
+            if let Some(at) = earlier.iter().position(|part| part.text == text) {
+                parsed.changed.extend_from_slice(&earlier[..at]);
+                parsed.parts.push(earlier[at].clone());
+                earlier = &earlier[at + 1..];
+            } else {
+                self.work.parsed_bytes += text.len();
+                let part = Arc::new(Part::parse(text)?);
+                parsed.changed.push(part.clone());
+                parsed.parts.push(part);
+            }
         }
-        Some(parts)
+        parsed.changed.extend_from_slice(earlier);
+        Some(parsed)
     }
 }
 
@@ -162,6 +181,7 @@ impl Part {
             text: text.to_owned(),
             outline: Outline::of_parsed(text, &parsed),
             is_local: parsed.definitions.iter().all(excerpt::is_local),
+            targets: parsed.definitions.iter().flat_map(excerpt::targets).collect(),
             definitions: parsed.definitions,
         })
     }

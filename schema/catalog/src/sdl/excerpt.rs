@@ -5,9 +5,10 @@
 
 use super::document::TYPES_MAX;
 use super::{Origin, compile_parsed, table};
-use crate::catalog::{Catalog, Collection, Field, key_values};
-use apollo_compiler::ast::{self, Definition, DirectiveList};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::catalog::{Catalog, Collection, Collections, Field, Scalar, key_values};
+use apollo_compiler::Name;
+use apollo_compiler::ast::{self, Definition, DirectiveList, ObjectTypeDefinition};
+use std::collections::BTreeSet;
 use vivarium_storage::runtime::mutant;
 
 /// The directives that read only their own type and the keys that its references lead to. DDL writes no others.
@@ -59,20 +60,32 @@ pub(super) fn is_local(definition: &Definition) -> bool {
     has_local_parts && are_local(definition.directives())
 }
 
+/// The types of a definition's fields, without those that have the name of a scalar.
+pub(super) fn targets(definition: &Definition) -> Vec<Name> {
+    let fields = definition.as_object_type_definition().into_iter().flat_map(|object| &object.fields);
+    fields.map(|field| field.ty.inner_named_type()).filter(|name| !is_scalar(name)).cloned().collect()
+}
+
+pub(super) fn is_scalar(name: &str) -> bool {
+    Scalar::named(name).is_some()
+}
+
 impl<'a> Excerpt<'a> {
-    /// The definitions of both texts must be local. All that are no collections stay in the excerpt.
-    pub(super) fn of(definitions: &[&Definition], changed: BTreeSet<&'a str>) -> Excerpt<'a> {
-        let outside = left_out(definitions, &changed);
+    /// The definitions of both texts must be local. All that are no collections stay in the excerpt. `near` must have
+    /// those with a field of a changed type.
+    pub(super) fn of(definitions: &[&Definition], near: &[&Definition], changed: BTreeSet<&'a str>) -> Excerpt<'a> {
+        let inside = needed(definitions, near, &changed);
+        let is_outside = |name: &Name| !inside.contains(name.as_str()) && collection(definitions, name).is_some();
         let mut document = ast::Document::new();
         for definition in definitions {
             let Definition::ObjectTypeDefinition(object) = definition else {
                 document.definitions.push((*definition).clone());
                 continue;
             };
-            if !outside.contains(object.name.as_str()) {
+            if inside.contains(object.name.as_str()) {
                 // Only lists can lead outside, and no index, key or check names those.
                 let mut object = object.clone();
-                object.make_mut().fields.retain(|field| !outside.contains(field.ty.inner_named_type().as_str()));
+                object.make_mut().fields.retain(|it| !it.ty.is_list() || !is_outside(it.ty.inner_named_type()));
                 document.definitions.push(Definition::ObjectTypeDefinition(object));
             }
         }
@@ -97,39 +110,52 @@ impl<'a> Excerpt<'a> {
             return None;
         }
         catalog.collections.retain(is_changed);
-        let kept = Vec::from_iter(previous.collections.iter().filter(|each| !is_changed(each)));
-        if takes_name(&catalog, &kept) && !mutant("edit-takes-a-name-twice") {
+        let mut kept = previous.collections.clone();
+        kept.retain(|each| !is_changed(each));
+        if takes_name(previous, &catalog, &kept) && !mutant("edit-takes-a-name-twice") {
             return None;
         }
-        catalog.collections.extend(kept.iter().copied().cloned());
-        catalog.collections.sort_by_key(|each| each.id);
+        kept.merge(std::mem::take(&mut catalog.collections));
+        catalog.collections = kept;
+        let mut unchanged = catalog.collections.iter().filter(|each| !is_changed(each));
         let fits = catalog.collections.len() + catalog.enums.len() <= TYPES_MAX
-            && kept.iter().all(|each| is_still_valid(each, previous, &catalog));
+            && (only_adds(previous, &catalog) || unchanged.all(|each| is_still_valid(each, previous, &catalog)));
         fits.then_some(catalog)
     }
 }
 
-/// The names of the collections that the excerpt does not need.
-fn left_out<'d>(definitions: &[&'d Definition], changed: &BTreeSet<&str>) -> BTreeSet<&'d str> {
-    let mut outside = BTreeMap::new();
-    let mut needed = Vec::new();
+/// The names of the collections that the excerpt needs.
+fn needed<'d>(definitions: &[&'d Definition], near: &[&'d Definition], changed: &BTreeSet<&str>) -> BTreeSet<&'d str> {
+    let is_changed = |name: &Name| changed.contains(name.as_str());
+    let mut ahead: Vec<&'d Name> = Vec::new();
     for object in definitions.iter().copied().filter_map(Definition::as_object_type_definition) {
-        let name = object.name.as_str();
-        let mut types = object.fields.iter().map(|field| field.ty.inner_named_type().as_str());
-        outside.insert(name, object);
-        if changed.contains(name) {
-            needed.push(name);
-            needed.extend(types);
-        } else if types.any(|each| changed.contains(each)) && !mutant("edit-forgets-its-referrers") {
-            needed.push(name);
+        if is_changed(&object.name) {
+            ahead.push(&object.name);
+            ahead.extend(object.fields.iter().map(|field| field.ty.inner_named_type()));
         }
     }
-    while let Some(name) = needed.pop() {
-        let Some(object) = outside.remove(name) else { continue };
-        let single = object.fields.iter().filter(|field| !field.ty.is_list());
-        needed.extend(single.map(|field| field.ty.inner_named_type().as_str()));
+    for object in near.iter().copied().filter_map(Definition::as_object_type_definition) {
+        if object.fields.iter().any(|it| is_changed(it.ty.inner_named_type())) && !mutant("edit-forgets-its-referrers")
+        {
+            ahead.push(&object.name);
+        }
     }
-    outside.into_keys().collect()
+    let (mut seen, mut inside) = (BTreeSet::new(), BTreeSet::new());
+    while let Some(name) = ahead.pop() {
+        if seen.insert(name.as_str())
+            && let Some(object) = collection(definitions, name)
+        {
+            inside.insert(name.as_str());
+            let single = object.fields.iter().filter(|field| !field.ty.is_list());
+            ahead.extend(single.map(|field| field.ty.inner_named_type()));
+        }
+    }
+    inside
+}
+
+fn collection<'d>(definitions: &[&'d Definition], name: &Name) -> Option<&'d ObjectTypeDefinition> {
+    let mut objects = definitions.iter().copied().filter_map(Definition::as_object_type_definition);
+    objects.find(|object| object.name == *name).map(|object| &**object)
 }
 
 /// A `File` adds a type, and a derived field reads the fields of other collections.
@@ -145,16 +171,32 @@ fn is_as_before(collection: &Collection, previous: &Catalog, excerpt: &Catalog) 
     })
 }
 
-/// Whether a changed collection, or a sequence without a column, may have a name in SQL that one of `kept` has.
-fn takes_name(edited: &Catalog, kept: &[&Collection]) -> bool {
+/// Whether a changed collection, or a sequence without a column, may have a new name in SQL that one of `kept` has.
+fn takes_name(previous: &Catalog, edited: &Catalog, kept: &Collections) -> bool {
     let mut names = BTreeSet::new();
     for collection in &edited.collections {
-        names.extend(table::given_names(collection).map(|name| (collection.table_schema(), name)));
+        let known = previous.collection(collection.id).filter(|it| it.table_schema() == collection.table_schema());
+        let is_new = |name: &&String| known.is_none_or(|known| table::given_names(known).all(|old| old != *name));
+        names.extend(table::given_names(collection).filter(is_new).map(|name| (collection.table_schema(), name)));
+    }
+    if names.is_empty() && edited.unowned_sequences.is_empty() {
+        return false;
     }
     kept.iter().any(|each| {
         let is_taken = |name| names.contains(&(each.table_schema(), name)) || edited.unowned_sequences.contains(name);
         table::given_names(each).any(is_taken)
     })
+}
+
+/// Whether an edit has kept all schemas, keys and fields, which is all that [`is_still_valid`] reads.
+fn only_adds(previous: &Catalog, catalog: &Catalog) -> bool {
+    let is_kept = |old: &Collection| {
+        catalog.collection(old.id).is_some_and(|new| {
+            new.table_key() == old.table_key() && old.fields.iter().all(|field| new.field(field.id) == Some(field))
+        })
+    };
+    previous.sql_schemas.iter().all(|name| catalog.sql_schemas.contains(name))
+        && previous.collections.not_in(&catalog.collections).into_iter().all(is_kept)
 }
 
 /// Whether an unchanged collection still has its schema, keys of the same widths, and the same

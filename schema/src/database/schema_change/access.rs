@@ -15,13 +15,29 @@ pub(super) async fn check_applicable(
     transaction: &mut Transaction,
     target: &Catalog,
 ) -> Result<(), Error> {
-    let refused = |abort| match abort {
-        TransactionError::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
-        TransactionError::Consensus(error) => error.into(),
-    };
     Registration::new(database).check_live(transaction).map_err(refused)?;
     require_level(node, transaction, target).await.map_err(refused)?;
     sealing::prepare((node, database), transaction, target).await.map_err(refused)
+}
+
+/// As [`check_applicable`], for one of many edits. Once the data requires the newest level, no catalog needs a higher one.
+pub(super) async fn check_edit(
+    (node, database): (&Node, DatabaseId),
+    transaction: &mut Transaction,
+    target: &Catalog,
+) -> Result<(), Error> {
+    if transaction.required_level()? < FeatureLevel::CURRENT || target.is_sealed() {
+        return check_applicable((node, database), transaction, target).await;
+    }
+    Registration::new(database).check_live(transaction).map_err(refused)?;
+    Ok(())
+}
+
+fn refused(abort: TransactionError) -> Error {
+    match abort {
+        TransactionError::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
+        TransactionError::Consensus(error) => error.into(),
+    }
 }
 
 /// Fails while a member would misread `target`. Once the transaction commits, no such node can join.

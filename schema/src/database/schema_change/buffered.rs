@@ -148,14 +148,13 @@ impl BufferedChange {
     ) -> Result<(), SchemaRefusal> {
         let (id, previous) = (database.id(), self.schema.catalog.clone());
         gate::check_step(&previous, &target)?;
-        let is_created = |(collection, field): &(CollectionId, FieldId)| {
-            self.sequences.is_uncommitted(*collection, *field) || !is_numbered(&previous, (*collection, *field))
-        };
-        let created: BTreeSet<_> = numbered_fields(&target).filter(is_created).collect();
+        let changed = target.collections.not_in(&previous.collections).into_iter().flat_map(numbered_fields);
+        let mut created = BTreeSet::from_iter(changed.filter(|field| !is_numbered(&previous, *field)));
+        created.extend(self.sequences.uncommitted_fields().filter(|field| is_numbered(&target, *field)));
         // Nodes discard their blocks of numbers when they miss a version, in which clients may have taken some.
         let skips_version = created.iter().any(|field| is_numbered(&self.base.catalog, *field));
         target.version = previous.version.max(self.base.catalog.version + 1 + u32::from(skips_version));
-        access::check_applicable((database.node(), id), transaction, &target).await?;
+        access::check_edit((database.node(), id), transaction, &target).await?;
         let migration = Migration { previous: &previous, target: &target, lossy: false };
         let to_migrate = transition::tightened(&previous, &target);
         self.sequences.store_uncommitted(transaction).await;
@@ -205,15 +204,23 @@ impl BufferedChange {
         let (node, id, base, catalog) = (database.node(), database.id(), &*self.base.catalog, &*self.schema.catalog);
         sometimes("a transaction commits a schema change");
         self.sequences.store_uncommitted(transaction).await;
-        let encoded = self.encoder.encode(&self.schema.catalog);
-        database.expect_catalog(&encoded);
-        catalog_store::put_encoded_catalog(transaction, id, catalog, encoded.json().to_vec()).await?;
+        let delta = catalog_store::delta(transaction, id, (base, catalog))?;
+        let encoded = match &delta {
+            Some(delta) => catalog_store::json(delta),
+            None => {
+                let encoded = self.encoder.encode(&self.schema.catalog);
+                database.expect_catalog(&encoded);
+                encoded.json().to_vec()
+            }
+        };
+        catalog_store::put_edited_catalog(transaction, id, (base, catalog), encoded).await?;
         if !self.migrations.is_empty() && !mutant("transaction-forgets-its-migrations") {
-            let migrations = self.migrations.iter().map(|migration| &**migration).collect();
-            catalog_history::add_migrations(transaction, id, (self.base.version, base), migrations);
+            let migrations = Vec::from_iter(self.migrations.iter().map(|migration| &**migration));
+            catalog_history::add_migrations(transaction, id, self.base.version, &migrations)?;
         }
         access::activate((node, id), transaction, (base, catalog), actor)?;
-        catalog_store::put_history(transaction, id, catalog, node.runtime().now_micros())?;
+        let text = delta.map(|delta| (base.version, delta.sdl().clone()));
+        catalog_store::put_history_as(transaction, id, (catalog, text), node.runtime().now_micros())?;
         if self.has_drops() {
             let mut pending = PendingChange {
                 build: None,
@@ -324,7 +331,7 @@ impl Migrator<'_> {
         let is_read = |collection: &&Collection| {
             self.to_migrate.contains(&collection.id) || collection.indexes.iter().any(|index| !index.ready)
         };
-        self.migration.target.collections.iter().filter(is_read).collect()
+        self.migration.target.differing_from(self.migration.previous).into_iter().filter(is_read).collect()
     }
 
     /// Refuses a large collection before any work is done. The count joins no read set.
@@ -404,11 +411,9 @@ fn peek_pending(transaction: &Transaction, database: DatabaseId) -> Result<Optio
 }
 
 /// The fields with `@autoIncrement`.
-fn numbered_fields(catalog: &Catalog) -> impl Iterator<Item = (CollectionId, FieldId)> {
-    catalog.collections.iter().flat_map(|collection| {
-        let numbered = collection.fields.iter().filter(|field| field.auto_increment.is_some());
-        numbered.map(|field| (collection.id, field.id))
-    })
+fn numbered_fields(collection: &Collection) -> impl Iterator<Item = (CollectionId, FieldId)> {
+    let numbered = collection.fields.iter().filter(|field| field.auto_increment.is_some());
+    numbered.map(|field| (collection.id, field.id))
 }
 
 fn is_numbered(catalog: &Catalog, (collection, field): (CollectionId, FieldId)) -> bool {

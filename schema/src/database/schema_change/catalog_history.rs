@@ -4,12 +4,15 @@
 //! releases write no such cell, which leaves a gap that readers detect.
 
 use crate::Catalog;
+use crate::catalog::DeltaLink;
 use crate::meta;
+use crate::stored_catalog::{StoredCatalog, archive_key as key};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
-use vivarium_consensus::{Result, Transaction};
+use vivarium_consensus::{Error, Result, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key::successor;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, MetaKind, Space, Version};
 
 /// Maximum obsolete catalogs that one schema change deletes. Each change adds one.
@@ -18,7 +21,7 @@ const PRUNED_MAX: usize = 16;
 /// A catalog that was replaced.
 pub(crate) struct Archived {
     pub(crate) served: Range<Version>,
-    cell: Cell,
+    stored: StoredCatalog,
 }
 
 /// A migration of records that a transaction made together with its change of the catalog. Its catalogs have only the
@@ -37,16 +40,13 @@ impl Archived {
         database: DatabaseId,
         version: Version,
     ) -> Result<Option<Archived>> {
-        let range = KeyRange { end: successor(&key(database, version)), ..all(database) };
-        let row = transaction.scan_rows(Space::Meta, &Scan { range, reverse: true, limit: 1 }).await?.pop();
-        Ok(row.and_then(|(key, cell)| {
-            let served = Version(u64::from_be_bytes(*key.last_chunk()?))..cell.version;
-            served.contains(&version).then_some(Archived { served, cell })
-        }))
+        let found = last_from(transaction, database, version).await?;
+        let Some((from, cell)) = found.filter(|(_, cell)| version < cell.version) else { return Ok(None) };
+        Ok(Some(Archived { served: from..cell.version, stored: StoredCatalog::of(transaction, database, cell)? }))
     }
 
     pub(crate) fn catalog(&self) -> Result<Catalog> {
-        meta::decode(&self.cell.value)
+        self.stored.decode()
     }
 
     /// The migrations of the commit that replaced the catalog, in their order.
@@ -56,44 +56,64 @@ impl Archived {
             #[serde(default)]
             migrations: Vec<CommittedMigration>,
         }
-        Ok(meta::decode::<Members>(&self.cell.value)?.migrations)
+        Ok(meta::decode::<Members>(self.stored.json())?.migrations)
     }
 }
 
 /// Archives the catalog that the transaction is about to replace, and deletes obsolete ones.
 pub(super) async fn archive(transaction: &mut Transaction, database: DatabaseId) -> Result<()> {
-    let oldest = transaction.oldest_database_version(database);
-    let scan = Scan { range: all(database), reverse: false, limit: PRUNED_MAX };
-    for (key, cell) in transaction.scan_rows(Space::Meta, &scan).await? {
-        if cell.version <= oldest {
-            transaction.delete(Space::Meta, Key::from(&*key));
-        }
-    }
-    match transaction.get_stored(Space::Meta, &[catalog_key(database)]).await?.pop().flatten() {
-        Some(served) => transaction.put(Space::Meta, key(database, served.version), served.value.to_vec()),
-        None => meta::put(transaction, key(database, Version(0)), &Catalog::default()),
-    }
+    let Some(served) = transaction.get_stored(Space::Meta, &[catalog_key(database)]).await?.pop().flatten() else {
+        meta::put(transaction, key(database, Version(0)), &Catalog::default());
+        return Ok(());
+    };
+    prune(transaction, database, &served).await?;
+    transaction.put(Space::Meta, key(database, served.version), served.value.to_vec());
     Ok(())
 }
 
 /// Adds the transaction's migrations to the catalog that it has just archived, which was `served` from that version.
+/// `Conflict` if it has archived another.
 pub(super) fn add_migrations(
     transaction: &mut Transaction,
     database: DatabaseId,
-    (served, catalog): (Version, &Catalog),
-    migrations: Vec<&CommittedMigration>,
-) {
-    #[derive(Serialize)]
-    struct Members<'a> {
-        #[serde(flatten)]
-        catalog: &'a Catalog,
-        migrations: Vec<&'a CommittedMigration>,
-    }
-    meta::put(transaction, key(database, served), &Members { catalog, migrations });
+    served: Version,
+    migrations: &[&CommittedMigration],
+) -> Result<()> {
+    let archived = transaction.peek(&key(database, served))?;
+    let archived = archived.filter(|cell| cell.version == Version::UNCOMMITTED).ok_or(Error::Conflict)?;
+    let members = &archived.value[..archived.value.len().saturating_sub(1)];
+    let migrations = serde_json::to_vec(migrations).expect("catalogs have a JSON form");
+    let json = [members, &b",\"migrations\":"[..], &migrations[..], &b"}"[..]].concat();
+    transaction.put(Space::Meta, key(database, served), json);
+    Ok(())
 }
 
-fn key(database: DatabaseId, from: Version) -> Key {
-    meta::key(MetaKind::CatalogHistory, database, &from.0.to_be_bytes())
+/// Deletes catalogs that the oldest readable one does not need. The newest go first, so those that stay can be read.
+async fn prune(transaction: &mut Transaction, database: DatabaseId, served: &Cell) -> Result<()> {
+    let oldest = transaction.oldest_database_version(database);
+    let needed = if served.version <= oldest {
+        Some((served.version, served.clone()))
+    } else {
+        last_from(transaction, database, oldest).await?
+    };
+    let Some((from, cell)) = needed else { return Ok(()) };
+    let link = DeltaLink::of(&cell.value).filter(|_| !mutant("pruning-breaks-a-chain"));
+    let range = KeyRange { end: key(database, link.map_or(from, |link| link.base)), ..all(database) };
+    for (key, _) in transaction.scan_rows(Space::Meta, &Scan { range, reverse: true, limit: PRUNED_MAX }).await? {
+        transaction.delete(Space::Meta, Key::from(&*key));
+    }
+    Ok(())
+}
+
+/// The last archived catalog that was served from `version` or earlier, with its first version.
+async fn last_from(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    version: Version,
+) -> Result<Option<(Version, Cell)>> {
+    let range = KeyRange { end: successor(&key(database, version)), ..all(database) };
+    let row = transaction.scan_rows(Space::Meta, &Scan { range, reverse: true, limit: 1 }).await?.pop();
+    Ok(row.and_then(|(key, cell)| Some((Version(u64::from_be_bytes(*key.last_chunk()?)), cell))))
 }
 
 fn all(database: DatabaseId) -> KeyRange {

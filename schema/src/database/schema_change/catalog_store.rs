@@ -3,15 +3,15 @@
 //! All are in `Space::Meta`, the first three as JSON. The store defines the catalog's key ([`engine::catalog_key`]).
 
 use super::{SchemaVersion, catalog_history, sealing, transition};
-use crate::catalog::Module;
-use crate::catalog::{Conversion, Owner};
+use crate::catalog::{CatalogDelta, Collection, Conversion, DeltaLink, Module, Owner, TextDelta};
 use crate::migrate::Migration;
+use crate::stored_catalog::read_catalog;
 use crate::write::delete::link_sides;
 use crate::write::sequence_key;
-use crate::{Catalog, meta, sdl};
+use crate::{Catalog, meta};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::path::PathBuf;
-use vivarium_consensus::{Result, Retention, Transaction};
+use vivarium_consensus::{FeatureLevel, Result, Retention, Transaction};
 use vivarium_storage::engine::{self, Scan};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Key, KeyRange, MetaKind, Space, Version};
 
@@ -116,7 +116,11 @@ pub(super) struct ResumePoint {
 #[derive(Serialize, Deserialize)]
 struct Entry {
     applied_micros: i64,
+    /// Empty beside a delta.
     sdl: String,
+    /// An earlier version of the schema, and what turns its text into this one's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    delta: Option<(u32, TextDelta)>,
     /// The digest of the module.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     module: Option<String>,
@@ -129,9 +133,29 @@ struct Entry {
 const MODULES_KEPT: u32 = 10;
 
 impl Entry {
-    fn into_version(self, version: u32) -> SchemaVersion {
-        let Entry { applied_micros, sdl, module, functions } = self;
-        SchemaVersion { version, applied_micros, sdl, module, functions }
+    /// `known` is any other version. It saves the way back to a whole text if this one follows it.
+    fn into_version(
+        self,
+        (transaction, database): (&Transaction, DatabaseId),
+        version: u32,
+        known: Option<&SchemaVersion>,
+    ) -> Result<SchemaVersion> {
+        let Entry { applied_micros, mut sdl, mut delta, module, functions } = self;
+        let broken = || corrupt("schema history", format!("version {version} follows a text that is missing"));
+        let (mut deltas, mut later) = (Vec::new(), version);
+        while let Some((after, text)) = delta {
+            deltas.push(text);
+            (sdl, delta) = match known.filter(|known| known.version == after) {
+                Some(known) => (known.sdl.clone(), None),
+                None => {
+                    let earlier = meta::peek::<Entry>(transaction, &history_key(database, after))?;
+                    earlier.filter(|_| after < later).map(|earlier| (earlier.sdl, earlier.delta)).ok_or_else(broken)?
+                }
+            };
+            later = after;
+        }
+        let sdl = deltas.iter().rev().try_fold(sdl, |sdl, text| text.apply(sdl)).ok_or_else(broken)?;
+        Ok(SchemaVersion { version, applied_micros, sdl, module, functions })
     }
 }
 
@@ -159,9 +183,8 @@ fn resume_point_key(database: DatabaseId) -> Key {
 
 /// The catalog that the transaction sees, if there is one.
 pub(super) async fn catalog(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<Catalog>> {
-    Ok(read(transaction, engine::catalog_key(database), "catalog")
-        .await?
-        .map(|(catalog, _)| sdl::with_sql_names(catalog)))
+    let cell = transaction.get_many(Space::Meta, &[engine::catalog_key(database)]).await?.pop().flatten();
+    cell.map(|cell| read_catalog(transaction, database, cell)).transpose()
 }
 
 /// The pending change and its commit version.
@@ -199,19 +222,50 @@ pub(super) fn put_resume_point(transaction: &mut Transaction, database: Database
 
 /// Activates a catalog with its retention and sealing, and archives the one that it replaces.
 pub(super) async fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) -> Result<()> {
-    put_encoded_catalog(transaction, database, catalog, json(catalog)).await
+    put_encoded(transaction, database, (catalog, Vec::from_iter(&catalog.collections)), json(catalog)).await
 }
 
-/// As [`put_catalog`], for a caller that has the catalog's JSON.
-pub(super) async fn put_encoded_catalog(
+/// The delta from the stored catalog, which is `base`, to the one of a transaction's edits; `None` if that must be
+/// stored whole. A delta never raises the feature level.
+pub(super) fn delta(
     transaction: &mut Transaction,
     database: DatabaseId,
-    catalog: &Catalog,
+    (base, catalog): (&Catalog, &Catalog),
+) -> Result<Option<CatalogDelta>> {
+    if transaction.required_level()? < FeatureLevel::EXACT_RESULTS {
+        return Ok(None);
+    }
+    let served = transaction.peek(&engine::catalog_key(database))?;
+    let entry = transaction.peek(&history_key(database, base.version))?;
+    // The history has the catalog's text if one commit has written both.
+    let both = served.zip(entry).filter(|(served, entry)| served.version == entry.version);
+    let link = both.map(|(served, _)| DeltaLink::following(served.version, &served.value));
+    Ok(link.and_then(|link| CatalogDelta::between(link, base, catalog)))
+}
+
+/// As [`put_catalog`], for the edits of a transaction. `encoded` is the JSON of the catalog, or of its [`delta`].
+pub(super) async fn put_edited_catalog(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    (base, catalog): (&Catalog, &Catalog),
+    encoded: Vec<u8>,
+) -> Result<()> {
+    let mut retained = catalog.collections.not_in(&base.collections);
+    retained.retain(|collection| collection.history.is_none());
+    retained.extend(catalog.collections.iter().filter(|collection| collection.history.is_some()));
+    put_encoded(transaction, database, (catalog, retained), encoded).await
+}
+
+/// `retained` has the collections whose retention may change.
+async fn put_encoded(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    (catalog, retained): (&Catalog, Vec<&Collection>),
     encoded: Vec<u8>,
 ) -> Result<()> {
     catalog_history::archive(transaction, database).await?;
-    let sides = link_sides(catalog);
-    for collection in &catalog.collections {
+    let sides = if retained.iter().any(|each| each.history.is_some()) { link_sides(catalog) } else { Vec::new() };
+    for collection in retained {
         // A restore also needs the links that only their other end declares.
         let own = sides.iter().filter(|side| side.collection == collection.id);
         let links = own.flat_map(|side| [side.links, side.inverse_links]);
@@ -241,9 +295,20 @@ pub(super) fn put_history(
     catalog: &Catalog,
     now_micros: u64,
 ) -> Result<()> {
+    put_history_as(transaction, database, (catalog, None), now_micros)
+}
+
+/// As [`put_history`]. A text with a delta is stored as that, with the version that it follows.
+pub(super) fn put_history_as(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    (catalog, delta): (&Catalog, Option<(u32, TextDelta)>),
+    now_micros: u64,
+) -> Result<()> {
     let applied_micros = i64::try_from(now_micros).unwrap_or(i64::MAX);
     let module = catalog.logic.module.as_ref().map(|module| module.digest.clone());
-    let entry = Entry { applied_micros, sdl: catalog.sdl.clone(), module, functions: catalog.logic.module.clone() };
+    let sdl = if delta.is_some() { String::new() } else { catalog.sdl.clone() };
+    let entry = Entry { applied_micros, sdl, delta, module, functions: catalog.logic.module.clone() };
     transaction.put(Space::Meta, history_key(database, catalog.version), json(&entry));
     let old_key = history_key(database, catalog.version.saturating_sub(MODULES_KEPT));
     if let Some(old @ Entry { functions: Some(_), .. }) = meta::peek(transaction, &old_key)? {
@@ -286,7 +351,7 @@ pub(crate) async fn schema_version(
     version: u32,
 ) -> Result<Option<SchemaVersion>> {
     let entry = read::<Entry>(transaction, history_key(database, version), "schema history").await?;
-    Ok(entry.map(|(entry, _)| entry.into_version(version)))
+    entry.map(|(entry, _)| entry.into_version((&*transaction, database), version, None)).transpose()
 }
 
 /// The schemas applied so far, newest first.
@@ -299,11 +364,13 @@ pub(super) async fn history(
     let scan = Scan { range: KeyRange::prefix(&prefix), reverse: true, limit };
     let rows = transaction.scan_many(Space::Meta, &[scan]).await?.pop().unwrap_or_default();
     let mut versions = Vec::with_capacity(rows.len());
-    for (key, cell) in rows {
+    for (key, cell) in rows.into_iter().rev() {
         let version = key.get(prefix.len()..).and_then(|bytes| bytes.try_into().ok()).map(u32::from_be_bytes);
         let version = version.ok_or_else(|| corrupt("schema history", "its key has no version".to_owned()))?;
-        versions.push(decode::<Entry>(&cell.value, "schema history")?.into_version(version));
+        let entry = decode::<Entry>(&cell.value, "schema history")?;
+        versions.push(entry.into_version((&*transaction, database), version, versions.last())?);
     }
+    versions.reverse();
     Ok(versions)
 }
 
@@ -324,6 +391,6 @@ fn corrupt(what: &'static str, detail: String) -> vivarium_consensus::Error {
     vivarium_storage::Error::Corrupt { what, path: PathBuf::new(), detail }.into()
 }
 
-fn json(value: &impl Serialize) -> Vec<u8> {
+pub(super) fn json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("catalogs have no maps with keys that JSON cannot have")
 }

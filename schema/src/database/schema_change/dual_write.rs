@@ -107,6 +107,9 @@ pub(in crate::database) fn written_records(
 ) -> BTreeMap<CollectionId, BTreeSet<DocumentId>> {
     let written = transaction.written(Space::Document);
     let mut records = BTreeMap::new();
+    if written.is_empty() {
+        return records;
+    }
     for collection in &target.collections {
         let range = key::documents(database, collection.id);
         let of = written.iter().filter(|key| range.covers(key)).filter_map(|key| key::document_id(key).ok());

@@ -38,7 +38,7 @@ pub(super) fn unasked(previous: &Catalog, last: &Catalog) -> Vec<Change> {
 
 fn lost_protections(previous: &Catalog, next: &Catalog) -> Vec<Change> {
     let mut changes = Vec::new();
-    for known in previous.collections.iter().filter(|_| !mutant("ddl-drops-protections")) {
+    for known in previous.differing_from(next).into_iter().filter(|_| !mutant("ddl-drops-protections")) {
         let kept = next.collection(known.id);
         changes.extend(loss(
             known.name.clone(),

@@ -8,7 +8,7 @@ use super::backfill::deadline;
 use super::buffered::BufferedChange;
 use super::stage::Stage;
 use super::{ApplyOptions, Error, SchemaRefusal, apply, transition};
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
+use crate::catalog::{Catalog, Collection, Collections, Field, FieldKind, Index};
 use crate::commit::TransactOptions;
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
@@ -55,7 +55,7 @@ struct Read {
 pub(super) struct HeldCommit {
     held: HeldWrites,
     /// The collections of that catalog.
-    pub(super) collections: Vec<Collection>,
+    pub(super) collections: Collections,
     /// Identifies the change that waits for these writes.
     pub(super) token: u64,
     pub(super) is_committed: AtomicBool,

@@ -69,7 +69,8 @@ fn related(previous: &Catalog, target: &Catalog) -> BTreeSet<CollectionId> {
         }
     }
     let has_new_checks = |it: &&Collection| previous.collection(it.id).is_some_and(|known| known.checks != it.checks);
-    let checked = target.collections.iter().filter(|it| !it.checked_references().is_empty()).filter(has_new_checks);
+    let changed = target.collections.not_in(&previous.collections).into_iter();
+    let checked = changed.filter(|it| !it.checked_references().is_empty()).filter(has_new_checks);
     ahead.extend(checked.map(|it| it.id));
     let mut found = BTreeSet::new();
     while let Some(id) = ahead.pop() {

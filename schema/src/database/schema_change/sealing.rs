@@ -51,8 +51,9 @@ pub(super) fn check_readable(transaction: &Transaction, database: DatabaseId, ta
 /// The collections whose writes are sealed while a catalog is served.
 pub(super) fn sealed_collections(served: &Catalog) -> BTreeSet<CollectionId> {
     let target = served.pending.as_ref().map_or(served, |pending| &pending.target);
-    let dropped = served.collections.iter().filter(|collection| target.collection(collection.id).is_none());
-    target.collections.iter().chain(dropped).filter(|collection| collection.sealed.is_some()).map(|it| it.id).collect()
+    let is_sealed = |collection: &&Collection| collection.sealed.is_some();
+    let dropped = served.collections.iter().filter(is_sealed).filter(|it| target.collection(it.id).is_none());
+    target.collections.iter().filter(is_sealed).chain(dropped).map(|it| it.id).collect()
 }
 
 /// Marks the collections into which a change to `target` may have written sealed documents.

@@ -24,7 +24,7 @@ pub(crate) fn tightened(previous: &Catalog, target: &Catalog) -> Vec<CollectionI
                 || fields_tighter(previous, target, &known.fields, &collection.fields, &mut embedded)
         })
     };
-    target.collections.iter().filter(is_tighter).map(|collection| collection.id).collect()
+    target.differing_from(previous).into_iter().filter(is_tighter).map(|collection| collection.id).collect()
 }
 
 /// Whether a type has a new check, or one that now reads another field by the same name.
@@ -119,7 +119,8 @@ fn embedded_tighter(previous: &Catalog, target: &Catalog, id: TypeId, seen: &mut
 
 /// The collections that the target drops, and the first chunks of the `File` fields that it drops.
 pub(super) fn dropped_collections(previous: &Catalog, target: &Catalog) -> Vec<CollectionId> {
-    previous.collections.iter().flat_map(document_owners).filter(|id| !stores(target, *id)).collect()
+    let replaced = previous.collections.not_in(&target.collections);
+    replaced.into_iter().flat_map(document_owners).filter(|id| !stores(target, *id)).collect()
 }
 
 /// Whether a catalog has a collection, or the field of these first chunks.
@@ -133,8 +134,13 @@ fn document_owners(collection: &Collection) -> impl Iterator<Item = CollectionId
 
 /// The indexes and links that the target drops.
 pub(super) fn dropped_indexes(previous: &Catalog, target: &Catalog) -> Vec<IndexId> {
-    let kept = entry_owners(target);
-    entry_owners(previous).into_iter().filter(|id| !kept.contains(id)).collect()
+    let of_changed = |one: &Catalog, other: &Catalog| {
+        BTreeSet::from_iter(one.collections.not_in(&other.collections).into_iter().flat_map(index_ids))
+    };
+    let gone = &of_changed(previous, target) - &of_changed(target, previous);
+    // The other end of a relation may keep its links.
+    let kept = if gone.is_empty() { BTreeSet::new() } else { entry_owners(target) };
+    gone.into_iter().filter(|id| !kept.contains(id)).collect()
 }
 
 /// The IDs of all indexes and links of a catalog.
@@ -159,7 +165,12 @@ pub(super) fn transitional(migration: Migration<'_>) -> Catalog {
 
 /// Marks every index as ready.
 pub(super) fn ready(mut catalog: Catalog) -> Catalog {
-    catalog.collections.iter_mut().flat_map(|collection| &mut collection.indexes).for_each(|index| index.ready = true);
+    for at in 0..catalog.collections.len() {
+        // The others stay shared.
+        if catalog.collections[at].indexes.iter().any(|index| !index.ready) {
+            catalog.collections[at].indexes.iter_mut().for_each(|index| index.ready = true);
+        }
+    }
     catalog
 }
 

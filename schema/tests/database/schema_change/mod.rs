@@ -5,6 +5,7 @@ mod auto_increment;
 pub mod cluster;
 mod consequences;
 mod conversions;
+mod deltas;
 mod expected_catalog;
 mod held_writes;
 mod online;

@@ -5,6 +5,7 @@ mod activity;
 mod advisory_locks;
 mod blocks;
 mod bounds;
+mod catalog_deltas;
 pub mod client;
 mod constraints;
 mod databases;

@@ -259,6 +259,12 @@ impl<T: Stored> Stored for Vec<T> {
     }
 }
 
+impl Stored for Collections {
+    fn visit(&self, used: &mut Levels) -> bool {
+        Vec::from_iter(self.iter().cloned()).visit(used)
+    }
+}
+
 impl<T: Stored> Stored for Box<T> {
     fn visit(&self, used: &mut Levels) -> bool {
         T::visit(self, used)

@@ -23,7 +23,7 @@ pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String
 
 fn rule_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
     let mut changes = Vec::new();
-    for collection in &next.collections {
+    for collection in next.differing_from(previous) {
         let known = previous.collection(collection.id);
         if known.is_some_and(|known| known.read_only_id != collection.read_only_id) {
             let who = if collection.read_only_id { "Only admins" } else { "All callers that create records" };
