@@ -30,6 +30,8 @@ impl JsonWriter<'_> {
 
     pub(super) fn score(&mut self, level: &ConnectionLevel, at: usize) -> Written {
         let Some(rank) = level.ranks.get(at) else { return self.null() };
+        // A boosted score tells a value of its record.
+        self.quoted.add(level.records[at].id);
         scalar::write_json(Scalar::Float, ValueRef::Float(rank.score), &mut self.answer.data);
         Ok(())
     }

@@ -13,6 +13,7 @@ use crate::catalog::{Catalog, Collection};
 use crate::error::{bad_argument, bad_input};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
+use crate::query::order::OrderLeaf;
 use crate::query::planner::access_path::Access;
 use crate::query::read::merge::input_window;
 use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
@@ -180,7 +181,13 @@ impl Binder<'_> {
         let collection = self.collection(slot.collection);
         let search = Search::compile(collection, input)?;
         let is_ordered = self.value(slot.order.as_ref()).is_some_and(|order| *order != Input::List(Vec::new()));
-        let order = Order::of_search(collection, is_ordered.then(|| self.order(slot)).transpose()?, &search);
+        let mut keys = order_by::keys(self.catalog, collection, self.value(slot.order.as_ref()).as_deref())?;
+        if search.lists_all() {
+            keys.retain(|key| key.leaf != OrderLeaf::Score);
+            let order = if is_ordered { Order::new(collection, keys) } else { self.order(slot)? };
+            return self.select(slot, order, predicate);
+        }
+        let order = Order::of_search(collection, is_ordered.then(|| Order::new(collection, keys)), &search);
         let select = self.select(slot, order, predicate).map_err(|failure| match failure.code {
             Code::InvalidCursor => {
                 ApiError { message: failure.message.replace("orderBy", "search or orderBy"), ..failure }

@@ -23,6 +23,23 @@ const STEPS_MAX: usize = 8;
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
 pub(crate) fn compile(catalog: &Catalog, collection: &Collection, input: Option<&Input>) -> Result<Order, ApiError> {
+    let keys = keys(catalog, collection, input)?;
+    if let Some(at) = keys.iter().position(|key| key.leaf == OrderLeaf::Score) {
+        let message = "Only a list with a search has scores: give it one, or remove this key.";
+        return Err(failure(&[PathItem::Index(at)], message.to_owned()));
+    }
+    Ok(Order::new(collection, keys))
+}
+
+/// The same as keys, among which the score of a search may be.
+///
+/// # Errors
+/// As [`compile`].
+pub(super) fn keys(
+    catalog: &Catalog,
+    collection: &Collection,
+    input: Option<&Input>,
+) -> Result<Vec<OrderKey>, ApiError> {
     let elements = match input {
         None | Some(Input::Null) => &[],
         Some(Input::List(elements)) => elements.as_slice(),
@@ -36,7 +53,7 @@ pub(crate) fn compile(catalog: &Catalog, collection: &Collection, input: Option<
         let mut compiler = Compiler { catalog, path: vec![PathItem::Index(at)], steps: Vec::new(), required: true };
         keys.push(compiler.key(Owner::Collection(collection), element)?);
     }
-    Ok(Order::new(collection, keys))
+    Ok(keys)
 }
 
 enum Owner<'a> {
@@ -73,6 +90,12 @@ impl<'a> Compiler<'a> {
         };
         let Some(field) = fields.iter().find(|field| field.name == *name) else {
             if let Owner::Collection(collection) = owner {
+                if collection.score_key().is_some_and(|key| key == *name) {
+                    if !self.steps.is_empty() {
+                        return Err(failure(&self.path, "A related record has no score to sort by.".to_owned()));
+                    }
+                    return self.leaf(OrderLeaf::Score, true, value);
+                }
                 if let Some(field) = collection.any_field_named(name) {
                     return self.derived(collection, field, value);
                 }

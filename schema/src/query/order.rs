@@ -87,7 +87,7 @@ pub(crate) enum OrderLeaf {
     Count(IndexRef),
     /// The distance of a field's value from an origin.
     Distance(FieldId, Arc<Origin>),
-    /// The score of a search. It is the only key of its order, and only the reader of searches knows it.
+    /// The score of a search. Only the reader of searches knows it.
     Score,
     /// A value that is computed from related records.
     Derived(Arc<DerivedKey>),
@@ -237,12 +237,17 @@ impl Order {
         Order { hash: hash.into(), ..self }
     }
 
-    /// The sort key of a record with this score, if the order is by score.
+    /// The sort key of a record with this score, if the order is by score alone.
     pub(crate) fn score_key(&self, id: DocumentId, score: f64) -> Option<Vec<u8>> {
-        let (key, mut bytes) = (self.keys.first().filter(|key| key.leaf == OrderLeaf::Score)?, Vec::new());
+        let (key, mut bytes) = (self.only_score()?, Vec::new());
         key.encode(ValueRef::Float(score), &mut bytes);
         self.push_id(id, &mut bytes);
         Some(bytes)
+    }
+
+    /// Its only key, if that is the score.
+    fn only_score(&self) -> Option<&OrderKey> {
+        self.keys.first().filter(|key| key.leaf == OrderLeaf::Score && self.keys.len() == 1)
     }
 
     /// The hash for cursors of a list that is merged from several orders.

@@ -101,8 +101,7 @@ impl Tuple {
 
     /// One tuple for each of the values, or for each part of their texts.
     fn with_each(&self, kind: ElementKind, values: &[ValueRef<'_>], encoder: &ElementEncoder) -> Vec<Tuple> {
-        let texts =
-            values.iter().filter_map(|value| if let ValueRef::String(text) = value { Some(*text) } else { None });
+        let texts = values.iter().flat_map(|value| crate::search::words::texts(*value));
         match kind {
             ElementKind::Value => values.iter().map(|value| self.with(*value, encoder)).collect(),
             ElementKind::Words => self.with_words(Analyzer::Words1, texts.collect(), encoder),

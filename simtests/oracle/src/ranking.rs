@@ -94,3 +94,8 @@ fn class(words: usize) -> u32 {
 fn length(class: u32) -> f64 {
     f64::from(1_u32 << (class / 2)) * [1.0, std::f64::consts::SQRT_2][class as usize % 2]
 }
+
+/// What a number adds to the factor of a score, at a weight of 1.
+pub fn saturation(value: f64, pivot: f64) -> f64 {
+    if value > 0.0 { value / (value + pivot) } else { 0.0 }
+}

@@ -258,6 +258,7 @@ fn order(catalog: &Catalog, collection: &Collection) -> Definition {
     let mut members = vec![Member::new("id", "SortDirection")];
     members.extend(order_keys(catalog, &collection.name, &collection.fields));
     members.extend(collection.derived.iter().filter_map(|field| field_order(catalog, field)));
+    members.extend(search::order_key(collection));
     members.push(random_key());
     Definition::new(Form::OneOf, collection.order_type(), members)
         .described("One key per list element, so the order of keys is never ambiguous.")

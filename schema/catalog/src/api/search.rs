@@ -24,6 +24,11 @@ pub(super) fn corrections(collection: &Collection) -> Option<Member> {
     Some(corrections.described("The words of `search` that were taken for others."))
 }
 
+/// The sort key of a collection that can be searched.
+pub(super) fn order_key(collection: &Collection) -> Option<Member> {
+    Some(Member::new(collection.score_key()?, "SortDirection").described("The score of the list's `search`."))
+}
+
 /// Completes the fields of an edge of a collection that can be searched.
 pub(super) fn extend_edge(collection: &Collection, members: &mut Vec<Member>) {
     if collection.searchable_fields().next().is_none() {
@@ -74,7 +79,15 @@ fn add_matches(definitions: &mut [Definition]) {
 fn types() -> Vec<Definition> {
     let object = |name, members| Definition::new(Form::Object(&[]), provisional(name), members);
     let parts = Member::new("parts", format!("[{}!]!", provisional("HighlightPart")));
+    let boost = vec![
+        Member::new("field", "String!").described("A number, a Date or a DateTime of the record."),
+        Member::new("weight", "Float").or("1").described("The most that it adds to the factor of the score."),
+        Member::new("pivot", "Float").described("For a number: the value that adds half of the weight."),
+        Member::new("origin", "DateTime").described("For a time: the one that adds the whole weight."),
+        Member::new("halfLife", "Duration").described("For a time: the distance from `origin` that halves it."),
+    ];
     vec![
+        Definition::new(Form::Input, provisional("SearchBoost"), boost),
         Definition::new(Form::Enum, provisional("SearchWords"), vec![Member::new("ANY", ""), Member::new("ALL", "")]),
         object("Highlight", vec![Member::new("field", "String!"), parts]),
         object("HighlightPart", vec![Member::new("text", "String!"), Member::new("match", "Boolean!")]),
@@ -93,6 +106,8 @@ fn input(collection: &Collection) -> Option<Definition> {
             .described("A word that no record has matches those an edit or two away."),
         Member::new("operators", "Boolean").or("true").described("Quotes and a minus have their meaning."),
         Member::new("fields", "[String!]").described(format!("Some of {}. Default: all.", names.join(", "))),
+        Member::new("boost", format!("[{}!]", provisional("SearchBoost"))).described("Values that raise a score."),
+        Member::new("allIfEmpty", "Boolean").or("false").described("A text without a word lists all records."),
     ];
     members.extend(spatial::search_members(collection));
     (!names.is_empty()).then(|| Definition::new(Form::Input, input_type(collection), members).by(&collection.name))

@@ -76,6 +76,16 @@ impl Collection {
         self.fields.iter().filter(|field| field.search.is_some() && field.is_queryable())
     }
 
+    /// The sort key for scores: `score`, with underscores while a field has that name. `None` if it is not searched.
+    pub fn score_key(&self) -> Option<String> {
+        self.searchable_fields().next()?;
+        let mut name = "score".to_owned();
+        while self.any_field_named(&name).is_some() {
+            name.push('_');
+        }
+        Some(name)
+    }
+
     /// The analyzer of its fields with `@search`, if it has any.
     pub fn analyzer(&self) -> Option<Analyzer> {
         self.fields.iter().find_map(|field| Some(field.search?.analyzer))

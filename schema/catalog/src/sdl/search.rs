@@ -65,8 +65,9 @@ pub(super) fn words<'a>(model: Model<'a, '_>, object: ObjectAt, report: &mut Rep
         let Some(each) = field.uses.one("search") else { continue };
         let (at, before) = ((object, place), report.count());
         let name = shapes.coordinate(at);
-        if field.kind != Shape::Scalar(Scalar::String) {
-            let message = format!("{name} is neither a String nor a list of them: remove @search.");
+        let has_words = |scalar: Scalar| scalar.filtered_as() == Scalar::String || scalar == Scalar::Json;
+        if !matches!(field.kind, Shape::Scalar(scalar) if has_words(scalar)) {
+            let message = format!("{name} is neither a text, JSON nor a list of them: remove @search.");
             report.add(each.place(""), "search-type", message);
         }
         if field.uses.one("hidden").is_some() {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: it holds only fields that its caller may read on every visible record.
 
+use super::boost::Boost;
 use super::distance::Origin;
 use super::forms::Forms;
 use super::fusion::Fusion;
@@ -35,6 +36,8 @@ pub struct Search {
     pub(super) query: Query,
     /// By term.
     pub(super) synonyms: Vec<Vec<Term>>,
+    pub(super) boosts: Vec<Boost>,
+    pub(super) lists_all_if_empty: bool,
     pub(super) needs_all_words: bool,
     pub(super) corrects_typos: bool,
     /// What a cursor carries of the first page.
@@ -91,6 +94,8 @@ impl Search {
             let bytes = Vec::from_iter(origin.to_bytes().iter().map(u8::to_string)).join(",");
             identity = format!("{}near {} {bytes} {identity}", fusion.identity(), field.0);
         }
+        let boosts = Boost::compile_all(collection, input)?;
+        identity.insert_str(0, &String::from_iter(boosts.iter().map(Boost::identity)));
         let synonyms = synonyms(collection, &query, &languages);
         let (typo_scope, first_page) = (TypoScope::Candidates, None);
         Ok(Search {
@@ -101,10 +106,17 @@ impl Search {
             typo_scope,
             query,
             synonyms,
+            boosts,
+            lists_all_if_empty: input.field("allIfEmpty") == Some(&Input::Bool(true)),
             needs_all_words,
             corrects_typos,
             first_page,
         })
+    }
+
+    /// Whether its list is that without a search: it has `allIfEmpty`, and no word, exclusion or `near`.
+    pub fn lists_all(&self) -> bool {
+        self.lists_all_if_empty && self.terms() == 0 && !self.needs_records() && self.near.is_none()
     }
 
     /// The limit, as a clause, if only the beginning of the text is searched.

@@ -4,6 +4,7 @@
 //! to queries, and may change between releases.
 
 mod argument;
+mod boost;
 pub mod cell;
 mod characters;
 pub mod code;

@@ -215,6 +215,7 @@ pub fn texts(value: ValueRef<'_>) -> Vec<&str> {
     match value {
         ValueRef::String(text) => vec![text],
         ValueRef::List(list) => list.iter().flat_map(texts).collect(),
+        ValueRef::Map(members) => members.iter().flat_map(|(_, member)| texts(member)).collect(),
         _ => Vec::new(),
     }
 }

@@ -7,10 +7,10 @@
 use super::followed::depth_of;
 use super::page::Pages;
 use super::selection::{Page, Selection};
-use super::sort::SortKeys;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
 use crate::TransactionError;
+use crate::query::order::OrderLeaf;
 use crate::query::planner::access_path::{Access, AccessPath};
 use crate::query::planner::{SearchPlan, SelectPlan};
 use crate::search::{Correction, Posting, Search, Vocabulary};
@@ -18,6 +18,7 @@ use crate::view::Record;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_storage::DocumentId;
+use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 
 /// The best records that are held at once to look at the order of their words. Their texts may be long.
@@ -94,12 +95,8 @@ impl Reader<'_> {
             }
             let (records, page) = self.page_of_hits(list, &hits).await?;
             let score = |record: &Record| hits[hits.partition_point(|(id, _)| *id < record.id)].1;
-            let mut keys: SortKeys =
-                match records.iter().map(|record| list.order.score_key(record.id, score(record))).collect() {
-                    _ if !list.outputs.cursors => Vec::new(),
-                    Some(keys) => keys,
-                    None => self.sort_keys(&list.order, &records).await?,
-                };
+            let mut keys =
+                if list.outputs.cursors { self.scored_keys(&list.order, &records, &hits).await? } else { Vec::new() };
             keys.iter_mut().for_each(|key| key.extend_from_slice(&carried));
             self.memory.keep(&records, &keys)?;
             corrections.push(corrected);
@@ -200,6 +197,10 @@ impl Reader<'_> {
             };
             self.view.repeat(records.len(), raise).await?;
         }
+        // In a hybrid list the scores also decide which records it has.
+        if search.has_boosts() && (list.reads_window() || search.near.is_some()) {
+            Box::pin(self.boost(list, search, &mut hits)).await?;
+        }
         let mut corrections = Vec::new();
         for term in (0..search.terms()).filter(|term| vocabulary.edits(*term) > 0) {
             let Some(id) = best_with(term, &postings, &hits) else { continue };
@@ -208,6 +209,23 @@ impl Reader<'_> {
             self.view.repeat(records.len(), add).await?;
         }
         Ok(Found { hits, vocabulary, corrections, carried: search.carried(&statistics) })
+    }
+
+    /// Multiplies each score by the factor of its record.
+    async fn boost(
+        &mut self,
+        list: &SelectPlan,
+        search: &Search,
+        hits: &mut [(DocumentId, f64)],
+    ) -> Result<(), TransactionError> {
+        for hits in hits.chunks_mut(BATCH) {
+            self.check_deadline()?;
+            let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));
+            for record in self.records(list.access_path.collection, &ids).await? {
+                hits[ids.partition_point(|id| *id < record.id)].1 *= search.boost(record.document());
+            }
+        }
+        Ok(())
     }
 
     /// Adds the visible, matching records that have a word of the vocabulary.
@@ -281,14 +299,16 @@ impl Reader<'_> {
             return Ok((Vec::new(), Page::default()));
         }
         let (collection, mut top_k) = (list.access_path.collection, TopK::for_offers(&list.window, hits.len()));
-        for hits in hits.chunks(BATCH) {
+        let best = contenders(list, hits, top_k.wanted());
+        top_k.within += best.as_ref().map_or(0, |best| hits.len() - best.len());
+        for hits in best.as_deref().unwrap_or(hits).chunks(BATCH) {
             self.check_deadline()?;
             let ids = Vec::from_iter(hits.iter().map(|(id, _)| *id));
             match hits.iter().map(|(id, score)| list.order.score_key(*id, *score)).collect() {
                 Some(keys) => top_k.add(ids.into_iter().map(Record::without_document).collect(), keys),
                 None => {
                     let records = self.records(collection, &ids).await?;
-                    let keys = self.sort_keys(&list.order, &records).await?;
+                    let keys = self.scored_keys(&list.order, &records, hits).await?;
                     top_k.add(records, keys);
                 }
             }
@@ -298,6 +318,22 @@ impl Reader<'_> {
         let page = top_k.page(&mut records);
         Ok((if list.outputs.records { self.with_documents(collection, records).await? } else { Vec::new() }, page))
     }
+}
+
+/// For a first page that has the best scores first: the hits that may be among its `wanted` records.
+fn contenders(list: &SelectPlan, hits: &[(DocumentId, f64)], wanted: usize) -> Option<Vec<(DocumentId, f64)>> {
+    let (window, first) = (&list.window, list.order.keys.first()?);
+    let is_first_page = !window.backward && window.after.is_none() && window.before.is_none();
+    if !is_first_page
+        || first.leaf != OrderLeaf::Score
+        || first.direction != Direction::Descending
+        || wanted >= hits.len()
+    {
+        return None;
+    }
+    let mut scores = Vec::from_iter(hits.iter().map(|(_, score)| *score));
+    let least = *scores.select_nth_unstable_by(wanted.saturating_sub(1), |one, other| other.total_cmp(one)).1;
+    Some(hits.iter().copied().filter(|(_, score)| *score >= least).collect())
 }
 
 /// The best hit that has a term. Both lists ascend by id.

@@ -19,8 +19,24 @@ pub(crate) type SortKeys = Vec<Vec<u8>>;
 impl Reader<'_> {
     /// The bytes that each record sorts by.
     pub(crate) async fn sort_keys(&mut self, order: &Order, records: &[Record]) -> Result<SortKeys, TransactionError> {
+        self.scored_keys(order, records, &[]).await
+    }
+
+    /// The same for records of a search, whose `hits` ascend by id.
+    pub(super) async fn scored_keys(
+        &mut self,
+        order: &Order,
+        records: &[Record],
+        hits: &[(DocumentId, f64)],
+    ) -> Result<SortKeys, TransactionError> {
         let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(KEY_BYTES)).collect();
         for key in &order.keys {
+            if key.leaf == OrderLeaf::Score {
+                for (record, bytes) in records.iter().zip(&mut keys) {
+                    key.encode(ValueRef::Float(hits[hits.partition_point(|(id, _)| *id < record.id)].1), bytes);
+                }
+                continue;
+            }
             match own_steps(key) {
                 Some((embedded, field)) => {
                     for (record, bytes) in records.iter().zip(&mut keys) {

@@ -4,6 +4,7 @@ mod matches;
 mod places;
 mod posting_cache;
 mod ranking;
+mod signals;
 mod trigrams;
 mod vector_cache;
 mod vectors;

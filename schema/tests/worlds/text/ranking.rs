@@ -88,6 +88,46 @@ fn scores_are_those_of_the_oracle() {
 }
 
 #[test]
+fn boosts_and_orders_by_score_are_those_of_the_oracle() {
+    let lists = r#"query ($search: PostSearch, $boosted: PostSearch) {
+        best: posts(search: $search, orderBy: [{ score: DESC }, { no: DESC }], first: 3, offset: 1) { ...list }
+        closedFirst: posts(search: $search, orderBy: [{ open: ASC }, { score: ASC }, { no: ASC }], first: 100) { ...list }
+        boosted: posts(search: $boosted, first: 100) { ...list }
+    }
+    fragment list on PostConnection { totalCount edges { score node { no } } }"#;
+    run(async {
+        let mut posts = Posts::open(&schema(&INDEXES), 1).await;
+        for turn in 0..12 {
+            let (search, caller) = (search(&mut posts), [Caller::User, Caller::Admin][turn % 2]);
+            let mut boosted = search.clone();
+            boosted["boost"] = json!([{ "field": "no", "pivot": 10, "weight": 2 }]);
+            let found = posts.ask(caller, lists, json!({ "search": search, "boosted": boosted })).await;
+            let hits = |list: &str| {
+                let hit =
+                    |edge: &Json| (edge["node"]["no"].as_u64().unwrap() as usize, edge["score"].as_f64().unwrap());
+                Vec::from_iter(found[list]["edges"].as_array().unwrap().iter().map(hit))
+            };
+            let mut all = expected(&posts, caller, &search, None);
+            let plain =
+                |all: &[(&Post, u64)]| Vec::from_iter(all.iter().map(|(post, bits)| (post.no, f64::from_bits(*bits))));
+            // The bits of positive floats sort like them.
+            all.sort_by_key(|(post, bits)| std::cmp::Reverse((*bits, post.no)));
+            assert_eq!(hits("best"), Vec::from_iter(plain(&all).into_iter().skip(1).take(3)), "{search}");
+            all.sort_by_key(|(post, bits)| (post.is_open, *bits, post.no));
+            assert_eq!(hits("closedFirst"), plain(&all), "{search}");
+            let (raised, before) = (hits("boosted"), plain(&all));
+            assert!(raised.len() == all.len() && found["best"]["totalCount"] == all.len(), "{search}");
+            assert!(raised.is_sorted_by(|one, next| one.1 >= next.1), "{search}");
+            for (no, score) in raised {
+                let own = before.iter().find(|(other, _)| *other == no).unwrap().1;
+                let factor = 1.0 + 2.0 * vivarium_oracle::ranking::saturation(no as f64, 10.0);
+                assert!((score / own - factor).abs() < 1e-12, "{search}: {no}");
+            }
+        }
+    });
+}
+
+#[test]
 fn what_is_hidden_changes_no_answer() {
     let list = "query ($search: PostSearch) { posts(search: $search, first: 5) {
         totalCount edges { cursor score highlights(words: 4) { field parts { text match } } node { no } }

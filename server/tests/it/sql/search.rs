@@ -3,6 +3,7 @@
 use super::client::statement;
 use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query};
+use serde_json::json;
 
 const SCHEMA: &str = r#"
 type Post @collection @table(key: "no") @access(to: [READ], role: "guest", where: { open: { eq: true } }) {
@@ -105,4 +106,18 @@ fn what_a_role_may_not_read_changes_no_row_and_no_score() {
     server.sign_in("admin", "main", &admin).unwrap().run(hidden);
     assert_eq!(guest.rows(ranked), before);
     guest.fails("SELECT FROM search('games', 'go')", "42P01");
+}
+
+#[test]
+fn rest_sorts_by_score_and_takes_boosts() {
+    let server = SqlServer::with("type Item @collection { id: ID! name: String! @search sold: Int! }", "");
+    server.session("INSERT INTO items (name, sold) VALUES ('wave wave', 0), ('wave', 50), ('wave', 1)");
+    let sold = |page: serde_json::Value| [0, 1, 2].map(|at| page["nodes"][at]["sold"].as_i64().unwrap_or(-1));
+    assert_eq!(sold(server.get("/rest/items?search=wave&orderBy=-score,sold", None).json()), [0, 1, 50]);
+    let post = |body: serde_json::Value| super::places::search(&server, "items", &body);
+    let boost = json!([{ "field": "sold", "pivot": 50 }]);
+    assert_eq!(sold(post(json!({ "search": { "text": "wave", "boost": boost } }))), [50, 0, 1]);
+    let empty = json!({ "search": { "text": "", "allIfEmpty": true }, "orderBy": "-score,-sold" });
+    assert_eq!(sold(post(empty)), [50, 1, 0]);
+    assert_eq!(post(json!({ "search": { "text": "wave", "boost": [{ "field": "sold", "by": 1 }] } }))["status"], 400);
 }

@@ -140,6 +140,13 @@ const FEATURES: &[Feature] = &[
         reason: "Older releases do not understand text in a filter of JSON, or some in that of a list of scalars.",
     },
     Feature {
+        is_used: |catalog| {
+            fields(catalog).any(|it| it.search.is_some() && it.kind != FieldKind::Scalar(Scalar::String))
+        },
+        level: FeatureLevel::EXACT_RESULTS,
+        reason: "Older releases search only a String.",
+    },
+    Feature {
         is_used: has_wider_places,
         level: FeatureLevel::EXACT_RESULTS,
         reason: "Older releases do not understand a height, or this shape.",

@@ -301,7 +301,7 @@ pub fn takes_search(collection: &Collection) -> bool {
 /// The operators of a plain field.
 pub fn operators_of(field: &Field) -> Vec<String> {
     let mut all = if field.list.is_some() { list_operators() } else { operators(filtered_as(field)) };
-    all.extend(field.search.map(|_| "matches".to_owned()));
+    all.extend(field.search.filter(|_| filtered_as(field) == Scalar::String).map(|_| "matches".to_owned()));
     all
 }
 

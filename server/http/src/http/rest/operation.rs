@@ -430,8 +430,12 @@ impl Builder {
                     continue;
                 }
                 ("words", _) => return Err(invalid(SEARCH, "takes ANY or ALL as words.")),
+                ("boost", _) => {
+                    given.push(format!("boost: [{}]", self.boosts(value)?.join(", ")));
+                    continue;
+                }
                 ("text", _) => "String!",
-                ("prefix" | "typos" | "operators", _) => "Boolean",
+                ("prefix" | "typos" | "operators" | "allIfEmpty", _) => "Boolean",
                 ("fields", _) => "[String!]",
                 ("near", _) => &origin,
                 ("depth", _) => "Int",
@@ -443,6 +447,29 @@ impl Builder {
         }
         self.arguments.push(format!("search: {{ {} }}", given.join(", ")));
         Ok(())
+    }
+
+    /// The objects of a search's `boost`, with a variable for each member.
+    fn boosts(&mut self, given: &Value) -> Result<Vec<String>, HttpError> {
+        let mut boosts = Vec::new();
+        for (at, boost) in given.as_array().map_or(std::slice::from_ref(given), Vec::as_slice).iter().enumerate() {
+            let members = boost.as_object().filter(|members| members.get("field").is_some_and(Value::is_string));
+            let members = members.ok_or_else(|| invalid(SEARCH, "takes objects with a field as boost."))?;
+            let mut parts = Vec::new();
+            for (name, value) in members {
+                let of = match name.as_str() {
+                    "field" => "String!",
+                    "weight" | "pivot" => "Float",
+                    "origin" => "DateTime",
+                    "halfLife" => "Duration",
+                    _ => return Err(invalid(SEARCH, &format!("has no member {name} in a boost."))),
+                };
+                self.variable(&format!("boost{at}_{name}"), of, value.clone());
+                parts.push(format!("{name}: $boost{at}_{name}"));
+            }
+            boosts.push(format!("{{ {} }}", parts.join(", ")));
+        }
+        Ok(boosts)
     }
 
     fn finish(self, kind: &str, alias: &str, field: &str, selection: &str) -> Operation {
