@@ -154,9 +154,11 @@ groups:
 
       - alert: VivariumContinuousBackupBehind
         # From the newest time that any node has reported as covered, because a node forgets it when it restarts.
+        # A backup that the configuration asks for is also missed if it never began, and for longer than a day.
         expr: |
           time() - max by (job) (max_over_time((time() - (vivarium_backup_follow_lag_seconds >= 0))[1d:1m]))
             > 300 < 24 * 3600
+          or time() - max by (job) (vivarium_backup_restorable_timestamp_seconds >= 0) > 300
         for: 5m
         labels: { severity: warning }
         annotations:

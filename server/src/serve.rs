@@ -2,6 +2,7 @@
 //!
 //! Invariant: no acknowledged write is lost, however the server stops; the exit code gives the reason.
 
+use crate::backup::BackupThread;
 use crate::disk_space::{self, SpaceMonitor};
 use crate::disk_stall;
 use crate::import::upload::upload;
@@ -75,6 +76,7 @@ pub fn run(
     for warning in settings.http.ignored_entries() {
         tracing::warn!("{warning}");
     }
+    BackupThread::check(&settings.backup)?;
     crate::ip_family::fit(&mut settings);
     Resources::detect(&settings).apply_limits(&mut settings);
     let build = |builder: &mut tokio::runtime::Builder| {
@@ -172,11 +174,15 @@ async fn serve(
         reloading.spawn(crate::reload::on_signal(hangup, settings.reload.clone(), service.clone()));
     }
     let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
+    let backup = BackupThread::start(&settings.backup, &service);
     let ended = serve_node(&settings, schema, after_start, listener, service.clone(), (signals, stop)).await;
     // Serving may have failed before a stop was requested.
     service.stop();
     if let Some(sql) = sql {
         sql.await.expect("the SQL listener does not panic");
+    }
+    if let Some(backup) = backup {
+        backup.finish().await;
     }
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;

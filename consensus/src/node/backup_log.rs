@@ -55,6 +55,14 @@ impl Node {
         Ok(())
     }
 
+    /// Ends a hold on the log, for a backup that goes on at another node.
+    pub fn release_log(&self, holder: LogHolder) {
+        // A node that is not open has no holds.
+        if let Ok(running) = self.running() {
+            running.log_holds.release(holder);
+        }
+    }
+
     /// Asks the leader where its log ends, and writes nothing. `None` if it runs a release that does not tell.
     ///
     /// # Errors

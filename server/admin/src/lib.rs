@@ -3,6 +3,7 @@
 //! Refused schema and membership changes are union members; other failures are GraphQL errors with a code.
 
 mod audit;
+mod backup;
 mod big_int;
 mod cluster;
 mod collections;

@@ -17,7 +17,7 @@ pub struct PrivilegeCheck;
 fn required(root: &str, field: &str) -> Option<Privilege> {
     Some(match (root, field) {
         ("Query", "__schema" | "__type" | "caller") => Privilege::Operator,
-        ("Query", "status" | "cluster" | "shards") => Privilege::Monitor,
+        ("Query", "status" | "cluster" | "shards" | "backup") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
         | ("Query", "buckets" | "runningOperations" | "sqlSessions" | "erasurePreview")

@@ -35,6 +35,7 @@ pub struct Query(
     encryption::EncryptionQuery,
     crate::jobs::JobQuery,
     crate::module::ModuleQuery,
+    crate::backup::BackupQuery,
 );
 
 /// Changes the database and its cluster.
@@ -66,6 +67,7 @@ pub fn schema(state: AppState, metrics: &Metrics, services: &OutsideServices) ->
         .data(Arc::clone(&metrics.operations))
         .data(Arc::clone(&metrics.running))
         .data(Arc::clone(&metrics.sessions))
+        .data(Arc::clone(&metrics.backups.own))
         .data(SetupWarnings::new(services))
         .data(Arc::clone(&services.functions))
         .limit_depth(DEPTH_MAX)

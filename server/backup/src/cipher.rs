@@ -39,6 +39,14 @@ pub trait Decryption: Sync {
     /// # Errors
     /// When the file is unreadable, and as [`Decryption::decrypt`].
     fn open(&self, path: &Path) -> Result<Box<dyn Read + Send>>;
+
+    /// The plain bytes of a backup that is open already, and that messages call `name`.
+    ///
+    /// # Errors
+    /// As [`Decryption::decrypt`].
+    fn unpack(&self, name: &Path, input: Box<dyn Read + Send>) -> Result<Box<dyn Read + Send>> {
+        self.decrypt(input).map_err(|fault| Error::unusable(name, &fault))
+    }
 }
 
 /// No encryption.
@@ -53,6 +61,16 @@ impl Encryption for Plain {
 
     fn sink<'a>(&self, to: Box<dyn Write + 'a>) -> io::Result<Box<dyn Sink + 'a>> {
         Ok(Box::new(PlainSink(to)))
+    }
+}
+
+impl Encryption for &dyn Encryption {
+    fn digest(&self) -> Option<String> {
+        (**self).digest()
+    }
+
+    fn sink<'a>(&self, to: Box<dyn Write + 'a>) -> io::Result<Box<dyn Sink + 'a>> {
+        (**self).sink(to)
     }
 }
 

@@ -5,19 +5,31 @@
 use crate::archive::Generation;
 use crate::frame::FrameHeader;
 use crate::recovery_point::{generations, open_log, timestamp};
-use crate::{Error, ErrorKind, Result};
-use std::path::Path;
+use crate::{Error, ErrorKind, Location, Result};
+use std::cell::Cell;
 use vivarium_storage::Version;
 use vivarium_storage::engine::AmbiguousTimes;
 use vivarium_storage::runtime::CLOCK_TOLERANCE_MICROS;
 
+/// The logs of generations. Each is read up to its first fault, which must not prevent the restore of an earlier moment.
+struct Logs<'a> {
+    generations: &'a [Generation],
+    /// A failure of the object store, which may have hidden a step.
+    failure: Cell<Option<Error>>,
+}
+
 /// Fails if a restore to `time` would have the state of another moment. The error names the nearest known states.
-pub fn check_time(dir: &Path, time: Version) -> Result<()> {
-    let generations = generations(dir)?;
-    let starts_before = |generation: &Generation| open_log(generation).is_ok_and(|log| log.start.version <= time);
+pub fn check_time(dir: impl Into<Location>, time: Version) -> Result<()> {
+    let dir: Location = dir.into();
+    let generations = generations(&dir)?;
+    let all = Logs::of(&generations);
+    let starts_before =
+        |generation: &Generation| all.intact(open_log(generation)).is_some_and(|log| log.start.version <= time);
     let first = generations.iter().rposition(starts_before).unwrap_or(0);
-    let generations = &generations[first..];
-    let Some(period) = periods(generations).into_iter().find(|period| period.contains(time)) else { return Ok(()) };
+    let logs = Logs { generations: &generations[first..], ..all };
+    let Some(period) = periods(&logs).into_iter().find(|period| period.contains(time)) else {
+        return logs.failure.take().map_or(Ok(()), Err);
+    };
     let message = format!(
         "{} cannot tell the state at {}, so nothing was restored: the server's clock was set back, and the commits \
          between {} and {} do not carry their times. Choose a commit version:\n{}",
@@ -25,7 +37,7 @@ pub fn check_time(dir: &Path, time: Version) -> Result<()> {
         timestamp(time),
         timestamp(period.from),
         timestamp(period.until),
-        choices(generations, time, period).join("\n")
+        choices(&logs, time, period).join("\n")
     );
     Err(Error::new(ErrorKind::Incomplete, message))
 }
@@ -39,12 +51,16 @@ pub fn warnings(generations: &[Generation]) -> Vec<String> {
             timestamp(until)
         )
     };
-    periods(generations).into_iter().map(warning).collect()
+    let logs = Logs::of(generations);
+    let periods = periods(&logs);
+    let unread =
+        logs.failure.take().map(|error| format!("Warning: steps of the server's clock may be missed. {error}"));
+    periods.into_iter().map(warning).chain(unread).collect()
 }
 
 /// The states that an ambiguous time may mean.
-fn choices(generations: &[Generation], time: Version, ambiguous: AmbiguousTimes) -> Vec<String> {
-    let mut earlier = headers(generations).take_while(|header| !period(header).contains(time));
+fn choices(logs: &Logs<'_>, time: Version, ambiguous: AmbiguousTimes) -> Vec<String> {
+    let mut earlier = logs.headers().take_while(|header| !period(header).contains(time));
     let first_shown = earlier.find(|header| header.through >= time).map(|header| {
         let version = header.end.version.min(time).0;
         format!(
@@ -52,7 +68,7 @@ fn choices(generations: &[Generation], time: Version, ambiguous: AmbiguousTimes)
         )
     });
     let (mut before, mut after) = (None, None);
-    for header in headers(generations).filter(|header| header.is_ahead_of_clock() && !header.has_more) {
+    for header in logs.headers().filter(|header| header.is_ahead_of_clock() && !header.has_more) {
         if header.through <= time {
             (before, after) = (Some(header), None);
         } else {
@@ -68,11 +84,11 @@ fn choices(generations: &[Generation], time: Version, ambiguous: AmbiguousTimes)
 }
 
 /// The ambiguous times, ascending.
-fn periods(generations: &[Generation]) -> Vec<AmbiguousTimes> {
+fn periods(logs: &Logs<'_>) -> Vec<AmbiguousTimes> {
     let mut settled: Vec<AmbiguousTimes> = Vec::new();
     // The times of the latest frames, while all of those are ahead of the clock.
     let mut open: Option<AmbiguousTimes> = None;
-    for header in headers(generations) {
+    for header in logs.headers() {
         let next = period(&header);
         open = match open {
             _ if !header.is_ahead_of_clock() => {
@@ -111,8 +127,27 @@ fn period(header: &FrameHeader) -> AmbiguousTimes {
     AmbiguousTimes { from: header.through, until: header.end.version }
 }
 
-/// Each log is read up to its first fault, which must not prevent the restore of an earlier moment.
-fn headers(generations: &[Generation]) -> impl Iterator<Item = FrameHeader> {
-    let logs = generations.iter().filter_map(|generation| open_log(generation).ok());
-    logs.flat_map(|mut log| std::iter::from_fn(move || log.next_header().ok()?))
+impl<'a> Logs<'a> {
+    fn of(generations: &'a [Generation]) -> Logs<'a> {
+        Logs { generations, failure: Cell::new(None) }
+    }
+
+    fn headers(&self) -> impl Iterator<Item = FrameHeader> {
+        self.generations.iter().flat_map(move |generation| {
+            let mut log = self.intact(open_log(generation));
+            std::iter::from_fn(move || {
+                let next = log.as_mut()?.next_header();
+                self.intact(next.map_err(|fault| Error::unusable(&generation.log(), &fault)))?
+            })
+        })
+    }
+
+    fn intact<T>(&self, read: Result<T>) -> Option<T> {
+        if let Err(error) = &read
+            && error.is_of_store()
+        {
+            self.failure.set(Some(error.clone()));
+        }
+        read.ok()
+    }
 }

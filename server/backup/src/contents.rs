@@ -1,6 +1,6 @@
 //! Summarizes a backup by reading all of it.
 
-use crate::{DecodeError, Decoder, Decryption, Error, Header};
+use crate::{DecodeError, Decoder, Decryption, Error, Header, Location};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,8 +144,9 @@ impl Contents {
     ///
     /// # Errors
     /// When it is not an intact backup.
-    pub fn of_file(path: &Path, decryption: &dyn Decryption) -> Result<Contents, Error> {
-        Contents::read(decryption.open(path)?, |_| Ok(()), |fault| Error::unusable(path, &fault))
+    pub fn of_file(path: impl Into<Location>, decryption: &dyn Decryption) -> Result<Contents, Error> {
+        let file: Location = path.into();
+        Contents::read(file.open(decryption)?, |_| Ok(()), |fault| Error::unusable(file.path(), &fault))
     }
     /// Starts a summary from a backup's header and the header's length.
     pub fn begin(head: Header, bytes: usize) -> ContentsBuilder {

@@ -2,9 +2,8 @@
 
 use crate::archive::Commits;
 use crate::recovery_point::{self, LATEST};
-use crate::{DecodeError, Decoder, Decryption, Error, Result};
+use crate::{DecodeError, Decoder, Decryption, Error, Location, Result};
 use std::collections::BTreeMap;
-use std::path::Path;
 use vivarium_schema::GlobalId;
 use vivarium_schema::database::{DatabaseInfo, first_schema_of};
 use vivarium_storage::engine::{Chunk, Chunks, ErasedRecord};
@@ -27,15 +26,17 @@ impl Erasures {
     ///
     /// # Errors
     /// When the backup is unreadable. Those before the fault have been added.
-    pub fn read(&mut self, path: &Path, decryption: &dyn Decryption) -> Result<()> {
-        if !path.is_dir() {
+    pub fn read(&mut self, path: impl Into<Location>, decryption: &dyn Decryption) -> Result<()> {
+        let path: &Location = &path.into();
+        if !path.is_folder()? {
             return self.read_snapshot(path, decryption);
         }
         let (generation, located) = match recovery_point::locate(path, None) {
             Ok(generation) => (generation, Ok(())),
+            Err(error) if error.is_of_store() => return Err(error),
             Err(error) => (recovery_point::generations(path)?.pop().expect("there is at least one"), Err(error)),
         };
-        self.read_snapshot(&generation.snapshot(), decryption)?;
+        self.read_snapshot(&generation.snapshot_file(), decryption)?;
         for commit in Commits::new(&mut recovery_point::open_log(&generation)?, decryption, LATEST) {
             let commit = commit.map_err(|fault| Error::unusable(&generation.log(), &fault))?;
             self.through = commit.version();
@@ -54,16 +55,18 @@ impl Erasures {
     }
 
     /// Whether a restore of this backup as of `version` replays an erasure, and so first writes the erased values.
-    pub fn is_any_replayed(&self, path: &Path, version: Version) -> bool {
+    pub fn is_any_replayed(&self, path: impl Into<Location>, version: Version) -> bool {
+        let path: &Location = &path.into();
         let Some(last) = self.records.values().filter(|at| **at <= version).max() else { return false };
         let log = || recovery_point::open_log(&recovery_point::locate(path, Some(version))?);
-        path.is_dir() && !log().is_ok_and(|log| *last <= log.start.version)
+        path.is_folder().unwrap_or(true) && !log().is_ok_and(|log| *last <= log.start.version)
     }
 
     /// Reads only the metadata, which comes first.
-    fn read_snapshot(&mut self, path: &Path, decryption: &dyn Decryption) -> Result<()> {
+    fn read_snapshot(&mut self, file: &Location, decryption: &dyn Decryption) -> Result<()> {
+        let path = file.path();
         let failed = |fault: DecodeError| Error::unusable(path, &fault);
-        let (_, mut decoder) = Decoder::begin(decryption.open(path)?).map_err(failed)?;
+        let (_, mut decoder) = Decoder::begin(file.open(decryption)?).map_err(failed)?;
         let (mut chunks, mut at) = (Chunks::new(path), decoder.raw().len() as u64);
         while let Some(chunk) = decoder.next_chunk().map_err(failed)? {
             match chunks.take(&chunk).map_err(|error| failed(DecodeError::Damaged { at, detail: error.to_string() }))? {

@@ -8,7 +8,7 @@ use std::path::Path;
 pub type Result<T> = std::result::Result<T, Error>;
 
 /// A failure.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
     /// What failed.
@@ -17,7 +17,7 @@ pub struct Error {
     pub message: String,
 }
 
-/// What failed. Each has its own exit code.
+/// What failed. It decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     /// The backup is damaged, or lacks what was asked for.
@@ -32,6 +32,10 @@ pub enum ErrorKind {
     Folder,
     /// A local file cannot be read or written.
     File,
+    /// An object store gave no usable answer; trying again may help.
+    StoreUnavailable,
+    /// An object store refused the request.
+    StoreRefused,
 }
 
 impl Error {
@@ -42,11 +46,36 @@ impl Error {
 
     /// The failure of a file operation.
     pub fn file(action: &str, path: &Path, error: &io::Error) -> Error {
-        Error::new(ErrorKind::File, format!("Cannot {action} {}: {error}.", path.display()))
+        let local = || Error::new(ErrorKind::File, format!("Cannot {action} {}: {error}.", path.display()));
+        Error::inside(error).unwrap_or_else(local)
+    }
+
+    /// Whether an object store has failed. That says nothing about the backup, so it must not be skipped like damage.
+    pub fn is_of_store(&self) -> bool {
+        matches!(self.kind, ErrorKind::StoreUnavailable | ErrorKind::StoreRefused)
+    }
+
+    /// The failure that a reader or a writer has passed on as an I/O error.
+    pub(crate) fn inside(error: &io::Error) -> Option<Error> {
+        error.get_ref()?.downcast_ref::<Error>().cloned()
+    }
+
+    /// The failure for an object that another continuous backup has stored.
+    pub(crate) fn other_writer(path: &Path) -> Error {
+        let message = format!(
+            "Another continuous backup has written {}. Stop one of the two, or give each its own prefix.",
+            path.display()
+        );
+        Error::new(ErrorKind::File, message)
     }
 
     /// The failure for a file that is not an intact backup.
     pub fn unusable(path: &Path, fault: &DecodeError) -> Error {
+        if let DecodeError::Unreadable(error) = fault
+            && let Some(failure) = Error::inside(error)
+        {
+            return failure;
+        }
         let kind = match fault {
             DecodeError::Truncated { .. } | DecodeError::Damaged { .. } => ErrorKind::Incomplete,
             DecodeError::Foreign

@@ -1,9 +1,8 @@
 //! Selects the point in time to restore from a continuous backup, and the generation that covers it.
 
 use crate::archive::{Generation, LogReader};
-use crate::{Contents, DecodeError, Error, ErrorKind, Result};
+use crate::{Contents, DecodeError, Error, ErrorKind, Location, Result};
 use jiff::Timestamp;
-use std::path::Path;
 use vivarium_storage::{Version, runtime};
 
 /// Later than every commit.
@@ -41,11 +40,14 @@ pub fn timestamp(version: Version) -> String {
 }
 
 /// The generations of a folder, oldest first; at least one.
-pub fn generations(dir: &Path) -> Result<Vec<Generation>> {
-    let generations = Generation::list(dir)?;
+pub fn generations(dir: impl Into<Location>) -> Result<Vec<Generation>> {
+    let dir: Location = dir.into();
+    let generations = Generation::list(&dir)?;
     if generations.is_empty() {
+        let file = dir.list()?.into_iter().rfind(|name| name.ends_with(".backup") || name.ends_with(".backup.age"));
+        let example = file.map(|name| format!(" such as {}", dir.join(&name).display())).unwrap_or_default();
         let message = format!(
-            "{} is a folder without a continuous backup. Specify a backup file, or the folder of `backup --follow`.",
+            "{} is a folder without a continuous backup. Specify a backup file{example}, or the folder of `backup --follow`.",
             dir.display()
         );
         return Err(Error::new(ErrorKind::File, message));
@@ -54,7 +56,7 @@ pub fn generations(dir: &Path) -> Result<Vec<Generation>> {
 }
 
 /// A warning for each snapshot whose log is missing, which the folder's periods do not include.
-pub fn missing_logs(dir: &Path) -> Result<Vec<String>> {
+pub fn missing_logs(dir: impl Into<Location>) -> Result<Vec<String>> {
     let warning = |generation: Generation| {
         let (log, snapshot) = (generation.log(), generation.snapshot());
         format!(
@@ -69,14 +71,29 @@ pub fn missing_logs(dir: &Path) -> Result<Vec<String>> {
 
 /// Opens the log of a generation.
 pub fn open_log(generation: &Generation) -> Result<LogReader> {
-    LogReader::open(&generation.log()).map_err(|fault| Error::unusable(&generation.log(), &fault))
+    LogReader::open(generation.log_file()).map_err(|fault| Error::unusable(&generation.log(), &fault))
+}
+
+/// The time that the newest generation reaches; `None` if the folder has none.
+///
+/// # Errors
+/// When its log is unreadable.
+pub fn newest(dir: &Location) -> Result<Option<Version>> {
+    let Some(generation) = Generation::list(dir)?.pop() else { return Ok(None) };
+    let mut log = open_log(&generation)?;
+    log.skip_to_end().map_err(|fault| Error::unusable(&generation.log(), &fault))?;
+    Ok(Some(log.through()))
 }
 
 /// The newest generation that covers `at`; without it, the one that reaches furthest.
 ///
 /// # Errors
 /// When the moment is before the first snapshot, in a gap, or after the end.
-pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation> {
+pub fn locate(dir: impl Into<Location>, at: Option<Version>) -> Result<Generation> {
+    locate_in(&dir.into(), at)
+}
+
+fn locate_in(dir: &Location, at: Option<Version>) -> Result<Generation> {
     let (mut generations, target) = (generations(dir)?, at.unwrap_or(LATEST));
     let uncovered = |reason: String| {
         let message = format!(
@@ -99,11 +116,10 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation> {
         if log.last_version() < target
             && log.is_behind()
             && let Some(previous) = generations.pop()
-            && let Ok(mut longer) = open_log(&previous)
-            && longer.skip_to(target).is_ok()
+            && let Some(longer) = read_if_intact(&previous, target)?
             && longer.last_version() >= log.last_version()
             && longer.through() > log.through()
-            && previous.snapshot().exists()
+            && previous.snapshot_file().exists()?
         {
             (generation, log) = (previous, longer);
         }
@@ -116,6 +132,18 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation> {
         };
     }
     Err(uncovered(format!("it begins at {}", next_start.map(timestamp).unwrap_or_default())))
+}
+
+/// The log of a generation, read up to `target`; `None` if it is damaged before.
+fn read_if_intact(generation: &Generation, target: Version) -> Result<Option<LogReader>> {
+    let read = open_log(generation).and_then(|mut log| {
+        log.skip_to(target).map_err(|fault| Error::unusable(&generation.log(), &fault))?;
+        Ok(log)
+    });
+    match read {
+        Err(error) if error.is_of_store() => Err(error),
+        read => Ok(read.ok()),
+    }
 }
 
 /// The failure for a log that was read up to a fault.

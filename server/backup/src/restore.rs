@@ -4,7 +4,7 @@
 
 use crate::archive::Commits;
 use crate::recovery_point::{self, LATEST, Target};
-use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Result, clock_steps};
+use crate::{Contents, DecodeError, Decoder, Decryption, Error, ErrorKind, Location, Result, clock_steps};
 use std::iter;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error as NodeError, LoggedCommit, NodeOptions, restore_and_replay};
@@ -24,8 +24,12 @@ pub struct RestoredArchive {
 ///
 /// # Errors
 /// When the backup is incomplete, the folder is not empty, or the disk is full.
-pub async fn restore_file(options: &NodeOptions, path: &Path, decryption: &dyn Decryption) -> Result<Contents> {
-    restore(options, path, decryption, &|_| Ok(()), &mut iter::empty()).await
+pub async fn restore_file(
+    options: &NodeOptions,
+    path: impl Into<Location>,
+    decryption: &dyn Decryption,
+) -> Result<Contents> {
+    restore(options, &path.into(), decryption, &|_| Ok(()), &mut iter::empty()).await
 }
 
 /// Restores the continuous backup in `dir` as of `target`, or else as far as it reaches.
@@ -34,10 +38,11 @@ pub async fn restore_file(options: &NodeOptions, path: &Path, decryption: &dyn D
 /// As [`restore_file`], [`clock_steps::check_time`] and [`recovery_point::locate`].
 pub async fn restore_archive(
     options: &NodeOptions,
-    dir: &Path,
+    dir: impl Into<Location>,
     target: Option<Target>,
     decryption: &dyn Decryption,
 ) -> Result<RestoredArchive> {
+    let dir: &Location = &dir.into();
     if let Some(Target::Time(time)) = target {
         clock_steps::check_time(dir, time)?;
     }
@@ -48,7 +53,7 @@ pub async fn restore_archive(
     let snapshot = {
         let commits = Commits::new(&mut log, decryption, at.unwrap_or(LATEST));
         let mut commits = commits.map(|commit| commit.map_err(|fault| Error::unusable(&generation.log(), &fault)));
-        restore(options, &generation.snapshot(), decryption, &check, &mut commits).await?
+        restore(options, &generation.snapshot_file(), decryption, &check, &mut commits).await?
     };
     let warning = match target {
         None => recovery_point::cut_warning(&generation, &log),
@@ -70,14 +75,14 @@ pub async fn copy_store(options: &NodeOptions, store: Store) -> Result<()> {
 /// Restores a snapshot that passes `check`, and replays commits on it. Returns the snapshot's contents.
 async fn restore(
     options: &NodeOptions,
-    path: &Path,
+    file: &Location,
     decryption: &dyn Decryption,
     check: &(dyn Fn(&Contents) -> Result<()> + Sync),
     commits: &mut (dyn Iterator<Item = Result<LoggedCommit>> + Send),
 ) -> Result<Contents> {
     let aborted = |Error { kind, message }| Error::new(kind, format!("{message} Nothing was restored."));
-    let failed = |fault: DecodeError| Error::unusable(path, &fault);
-    let (head, mut decoder) = Decoder::begin(decryption.open(path)?).map_err(failed).map_err(aborted)?;
+    let failed = |fault: DecodeError| Error::unusable(file.path(), &fault);
+    let (head, mut decoder) = Decoder::begin(file.open(decryption)?).map_err(failed).map_err(aborted)?;
     let mut reading = Contents::begin(head, decoder.raw().len());
     let mut next_chunk = || -> Result<Option<Vec<u8>>> {
         let chunk = decoder.next_chunk().map_err(failed)?;

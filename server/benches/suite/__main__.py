@@ -18,6 +18,7 @@ from harness.process import CORES, idle_seconds, output
 
 from . import (
     access,
+    backups,
     clusters,
     ddl,
     dead_rows,
@@ -95,6 +96,7 @@ PARTS = {
     "vectors_large": vectors.large,
     "large_node": large_node.measure,
     "elections": large_node.elections,
+    "backups": backups.measure,
     "ddl": ddl.measure,
     "dead_rows": dead_rows.measure,
     "files": files.measure,

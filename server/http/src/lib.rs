@@ -28,7 +28,7 @@ pub use http::handlers::{
     UploadSummary,
 };
 pub use http::{BindError, HttpService, Listener, ServiceOptions, SqlGuard, Tls, bind, serve};
-pub use metrics::Metrics;
+pub use metrics::{Metrics, OwnBackupStatus};
 pub use query_stats::{OperationStats, QueryStats};
 pub use running::{Description, Protocol, RunningOperations, SessionDescription, SqlSessions};
 pub use sentence::sentence;

@@ -1,4 +1,4 @@
-//! Encrypts and decrypts backups in the age format. Only the command line does so: a server never sees an identity.
+//! Encrypts and decrypts backups in the age format. A server may encrypt its own, but never sees an identity.
 
 use crate::terminal::{CliError, Exit};
 use age::stream::StreamWriter;
@@ -28,8 +28,19 @@ impl Recipients {
     /// # Errors
     /// An invalid key, or a file that is unreadable or has no key.
     pub fn load(keys: &[String], files: &[PathBuf]) -> Result<Recipients, CliError> {
-        let mut recipients =
-            keys.iter().map(|key| parse_recipient(key, "--recipient")).collect::<Result<Vec<_>, _>>()?;
+        Recipients::parse(keys, "--recipient", files)
+    }
+
+    /// Parses the setting `backup.recipients`.
+    ///
+    /// # Errors
+    /// An invalid key.
+    pub fn of_setting(keys: &[String]) -> Result<Recipients, CliError> {
+        Recipients::parse(keys, "An entry of backup.recipients", &[])
+    }
+
+    fn parse(keys: &[String], source: &str, files: &[PathBuf]) -> Result<Recipients, CliError> {
+        let mut recipients = keys.iter().map(|key| parse_recipient(key, source)).collect::<Result<Vec<_>, _>>()?;
         for path in files {
             let text = text_file::read(path).map_err(|error| CliError::file("read", path, &error))?;
             let before = recipients.len();
@@ -104,10 +115,15 @@ impl Identities {
 }
 
 impl Decryption for Identities {
-    /// Also reads standard input for `-`, and decompresses.
+    /// Also reads standard input for `-`.
     fn open(&self, path: &Path) -> Result<Box<dyn Read + Send>, Error> {
         let bytes: Box<dyn Read + Send> =
             if path == Path::new("-") { Box::new(io::stdin()) } else { Plain.open(path)? };
+        self.unpack(path, bytes)
+    }
+
+    /// Also decompresses.
+    fn unpack(&self, path: &Path, bytes: Box<dyn Read + Send>) -> Result<Box<dyn Read + Send>, Error> {
         let plain = self.decrypt(bytes).map_err(|fault| Error::unusable(path, &fault))?;
         decompress(plain).map_err(|error| Error::unusable(path, &DecodeError::of_read(error, 0, 0)))
     }

@@ -4,14 +4,16 @@ use super::backup::{BackupInput, key_table, offline_settings, runtime, warn};
 use super::restore_collections::{CollectionArgs, Verbosity};
 use super::restore_erasures::ErasureArgs;
 use super::undrop::fail_for_losses;
-use crate::backup::Identities;
+use crate::backup::{Identities, locate};
 use crate::terminal::{CliError, Exit, output};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 use std::path::{Path, PathBuf};
 use vivarium_backup::archive::LogReader;
-use vivarium_backup::{Contents, Error as BackupError, Header, recovery_point, restore_archive, restore_file};
+use vivarium_backup::{
+    Contents, Error as BackupError, Header, Location, recovery_point, restore_archive, restore_file,
+};
 use vivarium_consensus::{Error, Node};
 use vivarium_schema::counted;
 use vivarium_schema::database::MAIN_NAME;
@@ -42,10 +44,11 @@ impl Restore {
     /// # Errors
     /// When the backup is incomplete, the folder is not empty, or the disk is full. No data folder is created then.
     pub fn run(mut self) -> Result<(), CliError> {
+        let backup = locate(&self.input.file)?;
         if !self.collections.names.is_empty() {
-            return self.restore_collections();
+            return self.restore_collections(&backup);
         }
-        let contents = self.create_erased_folder()?;
+        let contents = self.create_erased_folder(&backup)?;
         if self.quiet {
             return Ok(());
         }
@@ -62,23 +65,23 @@ impl Restore {
     }
 
     /// Restores the backup into a temporary folder, and sends the chosen collections from there.
-    fn restore_collections(mut self) -> Result<(), CliError> {
+    fn restore_collections(mut self, backup: &Location) -> Result<(), CliError> {
         let client = self.collections.client()?;
         let _temporary = self.use_temporary_folder()?;
-        let contents = self.create_folder(&Identities::load(&self.input.identity)?)?;
+        let contents = self.create_folder(backup, &Identities::load(&self.input.identity)?)?;
         let report = self.collections.send(&client, &self.data, &contents)?;
         self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })?;
         fail_for_losses(&report)
     }
 
     /// Creates the data folder without the records that were erased after its state.
-    fn create_erased_folder(&mut self) -> Result<Contents, CliError> {
+    fn create_erased_folder(&mut self, backup: &Location) -> Result<Contents, CliError> {
         let (at, identities) = (self.at.map(recovery_point::Target::version), Identities::load(&self.input.identity)?);
-        let Some(erasures) = self.erasures.find(&self.input.file, at, &identities)? else {
-            return self.create_folder(&identities);
+        let Some(erasures) = self.erasures.find(backup, at, &identities)? else {
+            return self.create_folder(backup, &identities);
         };
         let (data, _temporary) = (self.data.clone(), self.use_temporary_folder()?);
-        let Contents { version, database, .. } = self.create_folder(&identities)?;
+        let Contents { version, database, .. } = self.create_folder(backup, &identities)?;
         let unpacked = std::mem::replace(&mut self.data, data);
         let count = erasures.apply(&unpacked, &self.data, &self.collections.encryption)?;
         if !self.quiet && count > 0 {
@@ -99,24 +102,24 @@ impl Restore {
         Ok(temporary)
     }
 
-    fn create_folder(&self, identities: &Identities) -> Result<Contents, CliError> {
-        let path = &self.input.file;
-        if self.at.is_some() && !path.is_dir() {
+    fn create_folder(&self, path: &Location, identities: &Identities) -> Result<Contents, CliError> {
+        let is_folder = path.is_folder()?;
+        if self.at.is_some() && !is_folder {
             let message =
                 format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
             return Err(CliError::new(Exit::Usage, message));
         }
-        if path.is_dir() {
-            return self.restore_continuous(identities);
+        if is_folder {
+            return self.restore_continuous(path, identities);
         }
-        if !self.quiet {
-            suggest_folder(path);
+        if !self.quiet && !path.is_in_store() {
+            suggest_folder(path.path());
         }
         Ok(runtime()?.block_on(restore_file(&offline_settings(&self.data)?.node(), path, identities))?)
     }
 
-    fn restore_continuous(&self, identities: &Identities) -> Result<Contents, CliError> {
-        let (dir, options) = (&self.input.file, offline_settings(&self.data)?.node());
+    fn restore_continuous(&self, dir: &Location, identities: &Identities) -> Result<Contents, CliError> {
+        let options = offline_settings(&self.data)?.node();
         warn(recovery_point::missing_logs(dir)?);
         let restored = runtime()?.block_on(restore_archive(&options, dir, self.at, identities))?;
         warn(restored.warning);

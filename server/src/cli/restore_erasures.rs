@@ -3,12 +3,12 @@
 //! The state is unpacked and erased in a temporary folder, and then copied. So the data folder never has their values.
 
 use super::backup::{offline_settings, runtime, warn};
-use crate::backup::Identities;
+use crate::backup::{Identities, locate};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use vivarium_backup::{Erasures, copy_store};
+use vivarium_backup::{Erasures, Location, copy_store, recovery_point};
 use vivarium_consensus::{Error, Node};
 use vivarium_http::config::EncryptionFlags;
 use vivarium_schema::database::MAIN_NAME;
@@ -24,6 +24,9 @@ pub(super) struct ErasureArgs {
     /// With --at: also bring back the records that were erased later
     #[arg(long, requires = "at", conflicts_with_all = ["names", "erasures_from"])]
     without_erasures: bool,
+    /// The last commit of a backup whose erasures are all honoured, once it is read.
+    #[arg(skip)]
+    known_through: Option<Version>,
 }
 
 /// The records to erase, by database.
@@ -33,36 +36,42 @@ impl ErasureArgs {
     /// A backup cannot tell whether records were erased after it.
     pub(super) fn warn_of_later_ones(&self) {
         if self.erasures_from.is_none() {
-            output::print_info(
-                "\nRecords that were erased after this backup are back. To keep them erased, restore it with \
-                 --erasures-from and a newer backup.",
-            );
+            let end = match self.known_through.map(recovery_point::timestamp) {
+                Some(time) => format!("{time}, the last commit of this continuous backup,"),
+                None => "this backup".to_owned(),
+            };
+            output::print_info(&format!(
+                "\nRecords that were erased after {end} are back. To keep them erased, restore it with \
+                 --erasures-from and a newer backup."
+            ));
         }
     }
 
     /// The erasures after the state of `backup` as of `at`. `None` if there are none, and its log replays none either.
     pub(super) fn find(
-        &self,
-        backup: &Path,
+        &mut self,
+        backup: &Location,
         at: Option<Version>,
         identities: &Identities,
     ) -> Result<Option<LaterErasures>, CliError> {
-        if self.erasures_from.is_none() && !backup.is_dir() {
+        if self.erasures_from.is_none() && !backup.is_folder()? {
             return Ok(None);
         }
         let mut own = Erasures::default();
         match own.read(backup, identities) {
+            Err(error) if error.is_of_store() => return Err(error.into()),
             // `--at` is also the way to the commits before a damage.
             Err(error) if at.is_some() => warn([format!("Warning: later erasures may be missed. {}", error.message)]),
             // The restore reports it, with its advice.
             Err(_) if self.erasures_from.is_none() => {}
-            read => read?,
+            Err(error) => return Err(error.into()),
+            Ok(()) => self.known_through = (!self.without_erasures).then_some(own.through),
         }
         let version = at.unwrap_or(own.through);
         let mut later = if self.without_erasures { BTreeMap::new() } else { own.after(version) };
         if let Some(path) = &self.erasures_from {
             let mut newer = Erasures::default();
-            newer.read(path, identities)?;
+            newer.read(locate(path)?, identities)?;
             let is_same =
                 |id: &DatabaseId| own.origins.get(id).zip(newer.origins.get(id)).map(|(one, other)| one == other);
             let problem = match own.origins.keys().filter_map(is_same).max() {

@@ -29,6 +29,12 @@ struct SchemaResponse {
     schema: Map<String, Value>,
 }
 
+#[derive(Deserialize)]
+struct BackupResponse {
+    backup: Option<Map<String, Value>>,
+}
+
+const BACKUP: &str = "{ backup { backupTarget: target restorableUntil backupProblem: problem } }";
 const STATUS: &str = "{ status { release cluster node role term leader voters learners lastIndex committedIndex
   appliedIndex version logBytes storeBytes documents stopped } }";
 
@@ -52,6 +58,10 @@ impl Status {
             Err(failure) => (Value::Null, Some(failure)),
         };
         response.status.insert("schemaVersion".to_owned(), version);
+        // A server of an earlier release has no such field.
+        if let Ok(BackupResponse { backup: Some(backup) }) = client.admin(BACKUP, &json!({})) {
+            response.status.extend(backup);
+        }
         if self.json {
             output::json(&response.status)?;
         } else {

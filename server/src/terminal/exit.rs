@@ -77,8 +77,8 @@ impl From<BackupError> for CliError {
         let exit = match error.kind {
             ErrorKind::Incomplete => Exit::Found,
             ErrorKind::Usage => Exit::Usage,
-            ErrorKind::Unreachable => Exit::Unreachable,
-            ErrorKind::Refused => Exit::Refused,
+            ErrorKind::Unreachable | ErrorKind::StoreUnavailable => Exit::Unreachable,
+            ErrorKind::Refused | ErrorKind::StoreRefused => Exit::Refused,
             ErrorKind::Folder => Exit::Folder,
             ErrorKind::File => Exit::File,
         };

@@ -58,7 +58,8 @@ pub fn with_file_limit(command: &Command, files: impl std::fmt::Display) -> Comm
 
 /// A command that ignores the developer's own settings.
 pub fn without_settings(mut command: Command) -> Command {
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VIVARIUM_")) {
+    let is_setting = |name: &[u8]| name.starts_with(b"VIVARIUM_") || name.starts_with(b"AWS_");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(name.as_encoded_bytes())) {
         command.env_remove(name);
     }
     command

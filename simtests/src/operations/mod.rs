@@ -20,7 +20,7 @@ use crate::rng::Rng;
 use crate::trace;
 use backups::Backups;
 use databases::Tenants;
-use follower::ContinuousBackup;
+use follower::{ContinuousBackup, StorePlan};
 use madsim::task::{JoinHandle, spawn_local};
 use madsim::time::{Instant, sleep, sleep_until, timeout};
 use search::Blog;
@@ -163,9 +163,11 @@ impl Operators {
                 self.tenants.write(name, records, Duration::from_millis(pause_ms)).await
             }
             Operation::BackUp { node } => self.backups.try_through((node as usize).saturating_sub(1)).await,
-            Operation::Follow { snapshot_every_ms, only_main } => {
+            Operation::Follow { snapshot_every_ms, only_main, store_loss_percent, generations } => {
                 let interval = (snapshot_every_ms > 0).then(|| Duration::from_millis(snapshot_every_ms));
-                self.follower.start(interval, only_main.then_some(vivarium_schema::database::MAIN));
+                let store =
+                    (store_loss_percent > 0).then_some(StorePlan { loss_percent: store_loss_percent, generations });
+                self.follower.start(interval, only_main.then_some(vivarium_schema::database::MAIN), store);
                 Ok(())
             }
             Operation::CrashFollower { power, after_changes, down_ms } => {

@@ -61,6 +61,12 @@ pub enum Operation {
         /// It covers only the database `main`.
         #[serde(default, skip_serializing_if = "is_default")]
         only_main: bool,
+        /// Above 0 it writes to an object store, which loses this percentage of requests, and of answers.
+        #[serde(default, skip_serializing_if = "is_default")]
+        store_loss_percent: u64,
+        /// The generations that it keeps in that store; 0 for all.
+        #[serde(default, skip_serializing_if = "is_default")]
+        generations: u64,
     },
     /// The machine of the continuous backup crashes, and starts again.
     CrashFollower {
@@ -369,7 +375,6 @@ fn draw_backups(draft: &mut Draft) {
     let at_ms = if draft.rng.chance(3, 4) { 0 } else { draft.moment_ms() };
     let snapshot_every_ms = if draft.rng.chance(1, 2) { draft.rng.between(2000, 20_000) } else { 0 };
     let only_main = draft.rng.chance(1, 4);
-    draft.add(at_ms, Operation::Follow { snapshot_every_ms, only_main });
     for _ in 0..draft.rng.between(0, 3) {
         let power = draft.rng.chance(3, 4).then(|| *draft.rng.pick(&Policy::ALL));
         let (after_changes, down_ms) = (draft.rng.spread(1, 8), draft.rng.spread(10, 8000));
@@ -383,6 +388,9 @@ fn draw_backups(draft: &mut Draft) {
         let node = draft.rng.between(1, draft.machines);
         draft.scatter(Operation::BackUp { node });
     }
+    let (store_loss_percent, generations) =
+        if draft.rng.chance(1, 3) { (draft.rng.between(2, 10), draft.rng.between(0, 2)) } else { (0, 0) };
+    draft.add(at_ms, Operation::Follow { snapshot_every_ms, only_main, store_loss_percent, generations });
 }
 
 /// Some are asked of the node that is away, after the others have gone on without it.

@@ -77,6 +77,9 @@ export function Backups({ metrics }: { metrics?: Metrics }) {
   const [isAsking, setAsking] = useState(false);
   const last = metrics && total(metrics, 'backup_last_success_timestamp_seconds') * 1_000;
   const lag = metrics ? total(metrics, 'backup_follow_lag_seconds') : Number.NaN;
+  // NaN unless the cluster backs itself up, and 0 until a moment is known.
+  const restorable = (metrics?.get('backup_restorable_timestamp_seconds')?.[0]?.value ?? Number.NaN) * 1_000;
+  const isOwn = !Number.isNaN(restorable);
   const isRecent = last !== undefined && Date.now() - last < BACKUP_AGE_MS_MAX;
   const badge = metrics && (
     <span class="badge" data-tone={isRecent ? 'ok' : 'warn'}>
@@ -93,10 +96,22 @@ export function Backups({ metrics }: { metrics?: Metrics }) {
           <dd class={lag > FOLLOW_LAG_SECONDS_MAX ? 'warn' : undefined}>
             {Number.isNaN(lag) ? 'none' : `${duration(lag * 1_000)} behind`}
           </dd>
+          {isOwn && (
+            <>
+              <dt>Restorable until</dt>
+              <dd class={Date.now() - restorable > FOLLOW_LAG_SECONDS_MAX * 1_000 ? 'warn' : undefined}>
+                {restorable ? <Time of={restorable} /> : 'no moment yet'}
+              </dd>
+            </>
+          )}
         </dl>
       )}
-      <p class="muted">To keep the newest 14, run this every night:</p>
-      <pre>vivarium backup --out /backups --keep 14</pre>
+      <p class="muted">
+        {isOwn
+          ? 'The cluster backs itself up. This shows where, and any failure:'
+          : 'To keep the newest 14, run this every night:'}
+      </p>
+      <pre>{isOwn ? 'vivarium status' : 'vivarium backup --out /backups --keep 14'}</pre>
       {isAdmin.value && (
         <p>
           <button type="button" class="plain" onClick={() => setAsking(true)}>

@@ -1,15 +1,17 @@
 //! Reads the log of a generation, also while it grows.
 //!
-//! Each frame is synced before the next is written. A bad last frame is therefore a torn write; any other is damage.
+//! Each frame is synced before the next is written. A bad last frame of a file is therefore a torn write; any other is
+//! damage. In an object store nothing is torn.
 
-use crate::Contents;
-use crate::DecodeError;
+use super::object_log::{ObjectLogReader, unreadable};
 use crate::frame::{BODY_BYTES_MAX, Frame, FrameHeader, HEADER_BYTES, decode_header};
+use crate::recovery_point::LATEST;
+use crate::{Contents, DecodeError, Location};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{BufReader, Read, Take};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::mutant;
@@ -49,8 +51,13 @@ pub struct LogReader {
     pub(super) last: FrameHeader,
     /// The end of the last intact frame.
     pub(super) offset: u64,
-    length: u64,
-    file: BufReader<Take<File>>,
+    pub(super) source: Source,
+}
+
+/// Where the frames after the manifest come from.
+pub(super) enum Source {
+    File { file: BufReader<Take<File>>, length: u64 },
+    Objects(ObjectLogReader),
 }
 
 impl LogReader {
@@ -58,10 +65,25 @@ impl LogReader {
     ///
     /// # Errors
     /// [`DecodeError`].
-    pub fn open(path: &Path) -> Result<LogReader, DecodeError> {
-        let file = File::open(path).map_err(DecodeError::Unreadable)?;
-        let length = file.metadata().map_err(DecodeError::Unreadable)?.len();
-        let mut file = BufReader::new(file.take(length));
+    pub fn open(path: impl Into<Location>) -> Result<LogReader, DecodeError> {
+        let log: Location = path.into();
+        let ((manifest, header, offset), source) = match log.object() {
+            Some(head) => {
+                let read = LogReader::read_head(&mut head.open().map_err(unreadable)?, 0)?;
+                (read, Source::Objects(ObjectLogReader::new(head.clone())))
+            }
+            None => {
+                let file = File::open(log.path()).map_err(DecodeError::Unreadable)?;
+                let length = file.metadata().map_err(DecodeError::Unreadable)?.len();
+                let mut file = BufReader::new(file.take(length));
+                (LogReader::read_head(&mut file, length)?, Source::File { file, length })
+            }
+        };
+        Ok(LogReader { manifest, start: header.end, last: header, offset, source })
+    }
+
+    /// The first frame, and the offset of the second.
+    fn read_head(file: &mut dyn Read, length: u64) -> Result<(Manifest, FrameHeader, u64), DecodeError> {
         let mut magic = [0; MAGIC.len()];
         file.read_exact(&mut magic).map_err(|error| DecodeError::of_read(error, length, 0))?;
         if magic != *MAGIC {
@@ -73,11 +95,10 @@ impl LogReader {
             });
         }
         let at = MAGIC.len() as u64;
-        let Frame { header, body } = Frame::read(&mut file, at)?;
+        let Frame { header, body } = Frame::read(file, at)?;
         let manifest =
             serde_json::from_slice(&body).map_err(|error| DecodeError::Damaged { at, detail: error.to_string() })?;
-        let offset = at + (HEADER_BYTES + body.len()) as u64;
-        Ok(LogReader { manifest, start: header.end, last: header, offset, length, file })
+        Ok((manifest, header, at + (HEADER_BYTES + body.len()) as u64))
     }
 
     /// The time up to which the frames read so far are complete.
@@ -103,9 +124,22 @@ impl LogReader {
         self.last.has_more
     }
 
-    /// The bytes not yet read; after the last frame, those of a torn write.
+    /// The bytes of a file not yet read; after the last frame, those of a torn write.
     pub fn remaining_bytes(&self) -> u64 {
-        self.length - self.offset
+        match self.source {
+            Source::File { length, .. } => length - self.offset,
+            Source::Objects(_) => 0,
+        }
+    }
+
+    /// Goes to the end. In a store it reads only the last frame.
+    ///
+    /// # Errors
+    /// [`DecodeError`].
+    pub fn skip_to_end(&mut self) -> Result<(), DecodeError> {
+        let Source::Objects(objects) = &mut self.source else { return self.skip_to(LATEST) };
+        self.last = objects.last_frame(self.offset)?.map_or(self.last, |frame| frame.header);
+        Ok(())
     }
 
     /// Reads frames until one has a commit at or after `time`, or the log ends.
@@ -126,11 +160,17 @@ impl LogReader {
     }
 
     pub(super) fn next_body(&mut self) -> Result<Option<Vec<u8>>, DecodeError> {
-        let Frame { header, body } = match Frame::read(&mut self.file, self.offset) {
-            Err(DecodeError::Truncated { .. }) => return Ok(None),
-            Err(DecodeError::Damaged { .. }) if self.is_at_last_frame()? => return Ok(None),
-            read => read?,
+        let next = match &mut self.source {
+            Source::Objects(objects) => objects.next_frame(self.offset)?,
+            Source::File { file, length } => match Frame::read(&mut *file, self.offset) {
+                Err(DecodeError::Truncated { .. }) => None,
+                Err(DecodeError::Damaged { .. }) if is_last_frame(file.get_ref().get_ref(), self.offset..*length)? => {
+                    None
+                }
+                read => Some(read?),
+            },
         };
+        let Some(Frame { header, body }) = next else { return Ok(None) };
         if header.after != self.last.end.index {
             let detail = format!("the entries after {} follow entry {}", header.after, self.last.end.index);
             return Err(DecodeError::Damaged { at: self.offset, detail });
@@ -139,17 +179,18 @@ impl LogReader {
         self.last = header;
         Ok(Some(body))
     }
+}
 
-    fn is_at_last_frame(&self) -> Result<bool, DecodeError> {
-        let bytes = usize::try_from(self.remaining_bytes()).unwrap_or(usize::MAX);
-        if bytes > HEADER_BYTES + BODY_BYTES_MAX {
-            return Ok(false);
-        }
-        let mut rest = vec![0; bytes];
-        self.file.get_ref().get_ref().read_exact_at(&mut rest, self.offset).map_err(DecodeError::Unreadable)?;
-        Ok(match decode_header(&rest) {
-            Some((_, body_bytes)) => bytes <= HEADER_BYTES + body_bytes,
-            None => rest.windows(HEADER_BYTES).all(|window| decode_header(window).is_none()),
-        })
+/// Whether the rest of a file has no frame but its first.
+fn is_last_frame(file: &File, range: Range<u64>) -> Result<bool, DecodeError> {
+    let bytes = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
+    if bytes > HEADER_BYTES + BODY_BYTES_MAX {
+        return Ok(false);
     }
+    let mut rest = vec![0; bytes];
+    file.read_exact_at(&mut rest, range.start).map_err(DecodeError::Unreadable)?;
+    Ok(match decode_header(&rest) {
+        Some((_, body_bytes)) => bytes <= HEADER_BYTES + body_bytes,
+        None => rest.windows(HEADER_BYTES).all(|window| decode_header(window).is_none()),
+    })
 }

@@ -2,11 +2,12 @@
 //!
 //! Invariant: a position is sent to the server, which then may purge up to it, only when all commits before it are synced.
 
-use super::log_reader::{LogReader, MAGIC, Manifest};
+use super::log_reader::{LogReader, MAGIC, Manifest, Source};
+use super::object_log::ObjectLogWriter;
 use crate::LogRequest;
 use crate::atomic_file::AtomicFile;
 use crate::frame::{Frame, FrameHeader};
-use crate::{Encryption, Error, ErrorKind, Result};
+use crate::{Encryption, Error, ErrorKind, Location, Result};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -22,7 +23,12 @@ pub struct LogWriter {
     manifest: Manifest,
     last: FrameHeader,
     path: PathBuf,
-    file: File,
+    output: Output,
+}
+
+enum Output {
+    File(File),
+    Objects(ObjectLogWriter),
 }
 
 impl LogWriter {
@@ -30,10 +36,17 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error.
-    pub fn create(path: &Path, manifest: Manifest, start: Position) -> Result<LogWriter> {
+    pub fn create(path: impl Into<Location>, manifest: Manifest, start: Position) -> Result<LogWriter> {
         let header = FrameHeader { after: start.index, end: start, through: start.version, has_more: true };
         let body = serde_json::to_vec(&manifest).expect("a manifest has a JSON form");
         let bytes = [&MAGIC[..], &Frame { header, body }.encode()].concat();
+        let log: Location = path.into();
+        let path = log.path();
+        if let Some(head) = log.object() {
+            head.create(&bytes)?;
+            let output = Output::Objects(ObjectLogWriter::new(head.clone()));
+            return Ok(LogWriter { manifest, last: header, path: path.into(), output });
+        }
         let file = AtomicFile::begin(path, 0o600)?;
         let written = file.file().write_all(&bytes);
         written.and_then(|()| file.finish()).map_err(|error| Error::file("write", path, &error))?;
@@ -48,14 +61,24 @@ impl LogWriter {
         if read.remaining_bytes() > 0 {
             sometimes("a continuous backup cuts off a torn frame");
         }
-        LogWriter::open(path, read.manifest, read.last, read.offset)
+        let LogReader { manifest, last, offset, source, .. } = read;
+        match source {
+            Source::File { .. } => LogWriter::open(path, manifest, last, offset),
+            Source::Objects(objects) => {
+                Ok(LogWriter { manifest, last, path: path.into(), output: Output::Objects(objects.into_writer()) })
+            }
+        }
     }
 
     fn open(path: &Path, manifest: Manifest, last: FrameHeader, length: u64) -> Result<LogWriter> {
         let failed = |error: io::Error| Error::file("write", path, &error);
         let file = OpenOptions::new().append(true).open(path).map_err(failed)?;
         file.set_len(length).and_then(|()| file.sync_all()).map_err(failed)?;
-        Ok(LogWriter { manifest, last, path: path.into(), file })
+        Ok(LogWriter { manifest, last, path: path.into(), output: Output::File(file) })
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
     }
 
     /// The header of the last frame.
@@ -73,8 +96,16 @@ impl LogWriter {
     /// Encrypts, appends and syncs the answer to [`LogWriter::request`].
     ///
     /// # Errors
-    /// An I/O error, or a frame that does not continue the log. The writer must not be used afterwards.
+    /// An I/O error, or a frame that does not continue the log. The writer must not be used afterwards, unless an
+    /// object store has failed.
     pub fn append(&mut self, mut frame: Frame, encryption: &dyn Encryption) -> Result<()> {
+        if let Output::Objects(objects) = &mut self.output
+            && let Some(header) = objects.confirm()?
+        {
+            // That frame takes the place of this one, which may have reached further.
+            self.last = FrameHeader { has_more: true, ..header };
+            return Ok(());
+        }
         if frame.header.after != self.last.end.index {
             return Err(Error::new(
                 ErrorKind::File,
@@ -96,18 +127,23 @@ impl LogWriter {
     }
 
     fn write(&mut self, mut frame: Frame, encryption: &dyn Encryption) -> io::Result<()> {
-        // Writes to a deleted file would succeed.
-        std::fs::metadata(&self.path)?;
         if !frame.body.is_empty() {
             let plain = std::mem::take(&mut frame.body);
             let mut sink = encryption.sink(Box::new(&mut frame.body))?;
             sink.write_all(&plain)?;
             sink.finish()?;
         }
-        self.file.write_all(&frame.encode())?;
-        // A planted bug: the server is told of a frame that a power failure can still take.
-        if !mutant("backup-frame-not-synced") {
-            self.file.sync_data()?;
+        match &mut self.output {
+            Output::Objects(objects) => objects.append(&frame).map_err(io::Error::other)?,
+            Output::File(file) => {
+                // Writes to a deleted file would succeed.
+                std::fs::metadata(&self.path)?;
+                file.write_all(&frame.encode())?;
+                // A planted bug: the server is told of a frame that a power failure can still take.
+                if !mutant("backup-frame-not-synced") {
+                    file.sync_data()?;
+                }
+            }
         }
         self.last = frame.header;
         Ok(())

@@ -5,14 +5,18 @@
 mod commits;
 mod log_reader;
 mod log_writer;
+mod object_log;
+mod retention;
 #[cfg(test)]
 mod tests;
 
 pub use commits::Commits;
 pub use log_reader::{LogReader, Manifest};
 pub use log_writer::LogWriter;
+pub(crate) use retention::Retention;
 
-use crate::{Error, ErrorKind, Result};
+use crate::{Error, ErrorKind, Location, Result};
+use object_log::{BUNDLES, FRAMES};
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -22,7 +26,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Generation {
     number: u64,
-    dir: PathBuf,
+    dir: Location,
 }
 
 impl Generation {
@@ -30,41 +34,34 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn list(dir: &Path) -> Result<Vec<Generation>> {
-        Generation::with_file(dir, Generation::log)
+    pub fn list(dir: impl Into<Location>) -> Result<Vec<Generation>> {
+        let dir: Location = dir.into();
+        Ok(Generation::among(&dir, &dir.list()?, "log"))
     }
 
     /// The generations that have a snapshot and no log, oldest first.
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn without_log(dir: &Path) -> Result<Vec<Generation>> {
-        let mut generations = Generation::with_file(dir, Generation::snapshot)?;
-        generations.retain(|generation| !generation.log().exists());
+    pub fn without_log(dir: impl Into<Location>) -> Result<Vec<Generation>> {
+        let dir: Location = dir.into();
+        let names = dir.list()?;
+        let mut generations = Generation::among(&dir, &names, "backup");
+        generations.retain(|generation| names.binary_search(&generation.name("log")).is_err());
         Ok(generations)
     }
 
-    fn with_file(dir: &Path, file: fn(&Generation) -> PathBuf) -> Result<Vec<Generation>> {
-        let failed = |error: io::Error| Error::file("read", dir, &error);
-        let mut generations = Vec::new();
-        for entry in std::fs::read_dir(dir).map_err(failed)? {
-            let path = entry.map_err(failed)?.path();
-            let number = path.file_stem().and_then(|stem| stem.to_str()?.parse::<u32>().ok());
-            let generation = number.map(|number| Generation { number: number.into(), dir: dir.into() });
-            generations.extend(generation.filter(|generation| file(generation) == path));
-        }
-        generations.sort();
-        Ok(generations)
-    }
-
-    /// The generation to write next. An existing snapshot is never replaced, even if it has no log.
+    /// The generation to write next. Existing snapshots and frames are never replaced, even if they have no log.
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn next(dir: &Path) -> Result<Generation> {
-        let number = Generation::list(dir)?.last().map_or(1, |last| last.number + 1);
-        let mut next = Generation { number, dir: dir.into() };
-        while next.snapshot().exists() {
+    pub fn next(dir: impl Into<Location>) -> Result<Generation> {
+        let dir: Location = dir.into();
+        let names = dir.list()?;
+        let number = Generation::among(&dir, &names, "log").last().map_or(1, |last| last.number + 1);
+        let mut next = Generation { number, dir };
+        let extensions = ["backup".to_owned(), format!("{FRAMES}/"), format!("{BUNDLES}/")];
+        while extensions.iter().any(|extension| names.binary_search(&next.name(extension)).is_ok()) {
             next.number += 1;
         }
         Ok(next)
@@ -72,10 +69,15 @@ impl Generation {
 
     /// The path of the snapshot, which is an ordinary backup.
     pub fn snapshot(&self) -> PathBuf {
-        self.log().with_extension("backup")
+        self.snapshot_file().path().into()
     }
 
-    /// The CRC-32C of the snapshot's file.
+    /// The snapshot, wherever it lies.
+    pub fn snapshot_file(&self) -> Location {
+        self.dir.join(&self.name("backup"))
+    }
+
+    /// The CRC-32C of the snapshot's file, in a local folder.
     ///
     /// # Errors
     /// When the file is unreadable.
@@ -87,11 +89,43 @@ impl Generation {
 
     /// The path of the log.
     pub fn log(&self) -> PathBuf {
-        self.dir.join(format!("{:06}.log", self.number))
+        self.log_file().path().into()
+    }
+
+    /// The log, wherever it lies.
+    pub fn log_file(&self) -> Location {
+        self.dir.join(&self.name("log"))
+    }
+
+    /// Whether the snapshot is there, and in a local folder has this checksum. A store keeps checksums of its own.
+    pub(crate) fn has_snapshot(&self, checksum: u32) -> Result<bool> {
+        Ok(self.snapshot_file().exists()? && (self.dir.is_in_store() || self.checksum()? == checksum))
+    }
+
+    fn check_snapshot(&self) -> Result<()> {
+        let missing = || Error::new(ErrorKind::File, format!("{} is missing.", self.snapshot().display()));
+        self.snapshot_file().exists()?.then_some(()).ok_or_else(missing)
+    }
+
+    fn name(&self, extension: &str) -> String {
+        format!("{:06}.{extension}", self.number)
+    }
+
+    /// The inverse of [`Generation::name`].
+    fn number_of(name: &str, extension: &str) -> Option<u64> {
+        let number = name.split_once('.')?.0.parse::<u32>().ok()?;
+        (name == format!("{number:06}.{extension}")).then_some(number.into())
+    }
+
+    fn among(dir: &Location, names: &[String], extension: &str) -> Vec<Generation> {
+        let numbers = names.iter().filter_map(|name| Generation::number_of(name, extension));
+        let mut generations = Vec::from_iter(numbers.map(|number| Generation { number, dir: dir.clone() }));
+        generations.sort();
+        generations
     }
 }
 
-/// Creates the folder if necessary, and locks it against other writers until the result is dropped.
+/// Creates a local folder if necessary, and locks it against other writers until the result is dropped.
 ///
 /// # Errors
 /// When the path is a file, the folder is locked, or I/O fails.

@@ -8,7 +8,9 @@ use std::ffi::OsString;
 use toml::{Table, Value};
 
 /// The tables of the file that hold such settings.
-const SECTIONS: [&str; 7] = ["auth", "functions", "http", "limits", "rate_limits", "sql", "storage"];
+const SECTIONS: [&str; 8] = ["auth", "backup", "functions", "http", "limits", "rate_limits", "sql", "storage"];
+/// The variables of the package's backup timer.
+const NOT_SETTINGS: [&str; 3] = ["VIVARIUM_BACKUP_DIR", "VIVARIUM_BACKUP_KEEP", "VIVARIUM_BACKUP_OPTIONS"];
 
 /// Applies the variables to `file`. Returns the names that have a setting's prefix but match no setting: other programs
 /// share the environment, so these are not errors.
@@ -42,7 +44,7 @@ pub(super) fn overlay(
 }
 
 fn setting(name: &str) -> Option<(&'static str, String)> {
-    let rest = name.strip_prefix("VIVARIUM_")?.to_ascii_lowercase();
+    let rest = name.strip_prefix("VIVARIUM_").filter(|_| !NOT_SETTINGS.contains(&name))?.to_ascii_lowercase();
     SECTIONS.iter().find_map(|section| Some((*section, rest.strip_prefix(section)?.strip_prefix('_')?.to_owned())))
 }
 

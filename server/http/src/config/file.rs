@@ -5,8 +5,8 @@ use super::environment;
 use super::functions::FunctionsFile;
 use super::memory::ExplicitMemory;
 use super::{
-    EncryptionFlags, HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError, SqlSettings,
-    StorageSettings,
+    BackupSettings, EncryptionFlags, HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError,
+    SqlSettings, StorageSettings,
 };
 use serde::Deserialize;
 use std::io::{self, Write};
@@ -31,6 +31,7 @@ pub(super) struct ConfigFile {
     pub rate_limits: RateLimitSettings,
     pub limits: Limits,
     pub storage: StorageSettings,
+    pub backup: BackupSettings,
     #[serde(skip)]
     pub explicit_memory: ExplicitMemory,
 }

@@ -3,6 +3,7 @@
 //! A [`Settings`] that exists is valid.
 
 mod auth;
+mod backup;
 mod cluster;
 mod encryption;
 mod environment;
@@ -19,6 +20,7 @@ mod sql;
 mod tests;
 
 pub use auth::{AuthSettings, RateLimitSettings};
+pub use backup::BackupSettings;
 pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_region, check_zone, cluster};
 pub use encryption::EncryptionFlags;
 pub use error::SettingsError;
@@ -253,6 +255,8 @@ pub struct Settings {
     pub limits: Limits,
     /// Storage resources.
     pub storage: StorageSettings,
+    /// The cluster's own backup.
+    pub backup: BackupSettings,
     /// The settings that [`Settings::fit_memory`] leaves alone.
     pub explicit_memory: ExplicitMemory,
     /// What SIGHUP reads again.
@@ -319,6 +323,7 @@ impl Settings {
             limits: Limits { public_share_percent: file.rate_limits.public_percent(), ..file.limits },
             rate_limits: file.rate_limits,
             storage: file.storage,
+            backup: file.backup,
             explicit_memory: file.explicit_memory,
             reload,
         };

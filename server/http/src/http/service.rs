@@ -166,7 +166,7 @@ impl HttpService {
         })
     }
 
-    pub(super) fn is_stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         *self.inner.stopping.borrow()
     }
     /// Resolves when the server begins to stop.

@@ -9,6 +9,8 @@ mod live;
 mod process;
 mod shards;
 
+pub use backups::OwnBackupStatus;
+
 use crate::query_stats::QueryStats;
 use crate::running::{RunningOperations, SqlSessions};
 use backups::BackupGauges;

@@ -5,12 +5,11 @@ use crate::backup::Identities;
 use crate::terminal::{self, CliError, Exit};
 use serde::{Serialize, Serializer};
 use std::collections::BTreeSet;
-use std::path::Path;
-use vivarium_backup::Contents;
 use vivarium_backup::archive::{Commits, Generation};
 use vivarium_backup::recovery_point::{
     LATEST, check_pair, cut_warning, generations, missing_logs, open_log, timestamp, unusable_log,
 };
+use vivarium_backup::{Contents, Location};
 use vivarium_storage::Version;
 
 /// What can be restored from a folder.
@@ -49,7 +48,7 @@ impl Coverage {
     ///
     /// # Errors
     /// The first file that is unusable.
-    pub fn verify(dir: &Path, identities: &Identities) -> Result<Coverage, CliError> {
+    pub fn verify(dir: &Location, identities: &Identities) -> Result<Coverage, CliError> {
         warn(missing_logs(dir)?);
         let all = generations(dir)?;
         // A log that cannot be opened is reported in its turn.
@@ -92,7 +91,7 @@ impl Coverage {
 }
 
 fn verify(generation: &Generation, next_start: Option<Version>, identities: &Identities) -> Result<Verified, CliError> {
-    let snapshot = Contents::of_file(&generation.snapshot(), identities)?;
+    let snapshot = Contents::of_file(generation.snapshot_file(), identities)?;
     let mut log = open_log(generation)?;
     check_pair(generation, &snapshot, &log)?;
     let mut master_keys = snapshot.master_keys.clone();

@@ -4,9 +4,9 @@ use crate::atomic_file::defer_signal;
 use crate::backup::Recipients;
 use crate::client::Client;
 use crate::terminal::{CliError, output};
-use std::path::PathBuf;
+use std::num::NonZeroUsize;
 use std::time::Duration;
-use vivarium_backup::{FollowOptions, Follower, Notice, archive};
+use vivarium_backup::{FollowOptions, Follower, Location, Notice, archive};
 use vivarium_storage::runtime::Runtime;
 
 /// How long the last fetch after a signal may take.
@@ -14,11 +14,13 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The options of a continuous backup.
 pub struct Follow {
-    pub dir: PathBuf,
+    pub dir: Location,
     /// The nodes; the first is asked first.
     pub clients: Vec<Client>,
     pub recipients: Recipients,
     pub snapshot_interval: Option<Duration>,
+    /// The number of generations to keep; `None` for all.
+    pub keep: Option<NonZeroUsize>,
     pub quiet: bool,
 }
 
@@ -28,12 +30,12 @@ impl Follow {
     /// # Errors
     /// A refusal by the server, or a failure of the folder.
     pub fn run(self) -> Result<(), CliError> {
-        let Follow { dir, clients, recipients, snapshot_interval, quiet } = self;
-        let _lock = archive::lock(&dir)?;
+        let Follow { dir, clients, recipients, snapshot_interval, keep, quiet } = self;
+        let _lock = (!dir.is_in_store()).then(|| archive::lock(dir.path())).transpose()?;
         let signal = defer_signal(STOP_TIME_MAX)?;
         let nodes = clients.iter().map(|client| client.url().to_string()).collect();
-        let mut follower =
-            Follower::new(FollowOptions { dir, nodes, snapshot_interval }, recipients, Runtime::system());
+        let options = FollowOptions { dir: dir.path().into(), nodes, snapshot_interval };
+        let mut follower = Follower::new(options, recipients, Runtime::system()).at(dir).keeping(keep);
         let report = |follower: &mut Follower<Recipients>| {
             for notice in follower.take_notices() {
                 match notice {

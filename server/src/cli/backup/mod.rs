@@ -8,7 +8,7 @@ use super::encryption::describe_needed;
 use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
 use super::survivors::{self, Survivors};
-use crate::backup::{Identities, Recipients, open_destination};
+use crate::backup::{Identities, Recipients, locate, open_destination};
 use crate::serve::folder_failure;
 use crate::terminal::{self, CliError, Exit, output};
 use clap::{Args, Subcommand};
@@ -16,6 +16,7 @@ use coverage::Coverage;
 use follow::Follow;
 use series::Series;
 use std::io::Read;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -39,7 +40,7 @@ pub struct Backup {
     /// Back up this data folder instead of a running server; may be repeated for nodes that together hold all shards
     #[arg(long, value_name = "DIR")]
     data: Vec<PathBuf>,
-    /// The output file (with --follow or --keep, a folder); `-` for standard output
+    /// The output file (with --follow or --keep, a folder), or s3://BUCKET/PATH; `-` for standard output
     /// [default: standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -49,8 +50,9 @@ pub struct Backup {
     /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
     #[arg(long, value_name = "FILE")]
     recipients_file: Vec<PathBuf>,
-    /// Add a dated file to the folder --out, verify it, and delete all but this many of the newest
-    #[arg(long, value_name = "COUNT", requires = "out", conflicts_with = "follow", value_parser = series::count)]
+    /// Add a dated file to the folder --out, verify it, and delete all but this many of the newest;
+    /// with --follow, keep this many generations
+    #[arg(long, value_name = "COUNT", requires = "out", value_parser = series::count)]
     keep: Option<usize>,
     /// Back up continuously to the folder --out; resumes a backup that is already there
     #[arg(long, requires = "out", conflicts_with = "data")]
@@ -88,11 +90,17 @@ struct Verify {
 /// The arguments that name a backup to read.
 #[derive(Args)]
 pub(super) struct BackupInput {
-    /// The backup file, or the folder of a continuous backup; `-` for standard input
+    /// The backup file, or the folder of a continuous backup, either also as s3://BUCKET/PATH; `-` for standard input
     pub file: PathBuf,
     /// Decrypt the backup with this age identity file; may be repeated
     #[arg(long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
+}
+
+/// Where a backup goes.
+struct Destination<'a> {
+    writer: BackupWriter,
+    series: Option<&'a Series>,
 }
 
 /// The size of each cache: small, because everything is read only once.
@@ -110,23 +118,29 @@ impl Backup {
             return verify.run();
         }
         let recipients = Recipients::load(&self.recipient, &self.recipients_file)?;
-        if let Some(dir) = self.out.clone().filter(|_| self.follow) {
+        let out = self.out.as_deref().map(locate).transpose()?;
+        if let Some(dir) = out.clone().filter(|_| self.follow) {
             let clients = self.server.clients(&self.fallback)?;
             let snapshot_interval = self.snapshot_every.and_then(|Limit(seconds)| seconds).map(Duration::from_secs);
-            return Follow { dir, clients, recipients, snapshot_interval, quiet: self.quiet }.run();
+            let keep = self.keep.and_then(NonZeroUsize::new);
+            return Follow { dir, clients, recipients, snapshot_interval, keep, quiet: self.quiet }.run();
         }
-        let series = match self.out.as_deref().zip(self.keep) {
+        let series = match out.as_ref().zip(self.keep) {
             Some((dir, keep)) => Some(Series::open(dir, keep, self.database()?.as_deref(), &recipients)?),
             None => None,
         };
-        let writer = open_destination(series.as_ref().map(Series::next).or(self.out.as_deref()), &recipients)?;
+        let writer = open_destination(series.as_ref().map(Series::next).or(out.as_ref()), &recipients)?;
         series.as_ref().map_or(Ok(()), Series::check_next_is_free)?;
         let mut made = match self.data.is_empty() {
-            false => back_up_folders(&self.data, self.server.database.as_deref(), writer)?,
+            false => back_up_folders(
+                &self.data,
+                self.server.database.as_deref(),
+                Destination { writer, series: series.as_ref() },
+            )?,
             true => {
                 let client = self.server.client()?;
                 let copy = client.download("/admin/backup").map_err(suggest_offline_backup)?;
-                save(copy, writer, series.as_ref(), |fault, failure_note| {
+                save(copy, Destination { writer, series: series.as_ref() }, |fault, failure_note| {
                     let message = format!(
                         "The backup of {} was aborted: {fault}. See the server's log. {failure_note}",
                         client.url()
@@ -161,7 +175,7 @@ fn suggest_offline_backup(mut failure: CliError) -> CliError {
 }
 
 /// Opens a folder as a server would, and copies it. Several folders are first merged, as by a recovery.
-fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, writer: BackupWriter) -> Result<String, CliError> {
+fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, to: Destination<'_>) -> Result<String, CliError> {
     let folders = Survivors::of(dirs)?;
     let folder = folders.first;
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
@@ -188,7 +202,7 @@ fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, writer: BackupWrite
             error => folder_failure(folder, error),
         })?;
         let kept = match database.map(|name| find_database(&node, &settings, name)).transpose() {
-            Ok(only) => back_up_node(&node, folder, only, writer).await,
+            Ok(only) => back_up_node(&node, folder, only, to).await,
             Err(failure) => Err(failure),
         };
         let closed = node.close().await;
@@ -209,7 +223,7 @@ async fn back_up_node(
     node: &Node,
     folder: &Path,
     only: Option<DatabaseId>,
-    writer: BackupWriter,
+    to: Destination<'_>,
 ) -> Result<String, CliError> {
     let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
     let missing = ShardSet::ALL - snapshot.holdings().held;
@@ -225,7 +239,7 @@ async fn back_up_node(
     let source = BackupSource::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
     let copy = BackupStream::begin(node, source);
     let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot start a backup: {error}.")))?;
-    save(copy.reader(), writer, None, |fault, failure_note| {
+    save(copy.reader(), to, |fault, failure_note| {
         let message = format!(
             "{} cannot be backed up: {fault}. `vivarium check` reports the damage. {failure_note}",
             folder.display()
@@ -273,8 +287,7 @@ async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(Te
 /// Verifies and saves a backup as it arrives. Returns a one-sentence summary.
 fn save(
     copy: impl Read,
-    mut writer: BackupWriter,
-    series: Option<&Series>,
+    Destination { mut writer, series }: Destination<'_>,
     failure: impl Fn(DecodeError, &str) -> BackupError,
 ) -> Result<String, CliError> {
     let contents = writer.copy(copy, failure)?;
@@ -285,8 +298,9 @@ fn save(
 impl Verify {
     fn run(self) -> Result<(), CliError> {
         let identities = Identities::load(&self.input.identity)?;
-        if self.input.file.is_dir() {
-            let coverage = Coverage::verify(&self.input.file, &identities)?;
+        let input = locate(&self.input.file)?;
+        if input.is_folder()? {
+            let coverage = Coverage::verify(&input, &identities)?;
             if self.json {
                 output::json(&coverage)?;
             } else if !self.quiet {
@@ -295,7 +309,7 @@ impl Verify {
             }
             return coverage.check_gaps();
         }
-        let contents = Contents::of_file(&self.input.file, &identities)?;
+        let contents = Contents::of_file(&input, &identities)?;
         if self.quiet {
             return Ok(());
         }

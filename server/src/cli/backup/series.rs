@@ -8,9 +8,9 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
-use vivarium_backup::{Contents, Decryption, Encryption, Error};
+use vivarium_backup::{Contents, Encryption, Location, store};
 use vivarium_schema::counted;
 use vivarium_storage::runtime::{Runtime, mutant};
 
@@ -25,12 +25,12 @@ const NAME_PAUSE: Duration = Duration::from_millis(100);
 
 /// The backups of one database, or of all, in a folder.
 pub(super) struct Series {
-    dir: PathBuf,
+    dir: Location,
     keep: usize,
     is_of_all_databases: bool,
     /// What precedes the time in a name.
     prefix: String,
-    next: PathBuf,
+    next: Location,
 }
 
 /// Parses the value of `--keep`.
@@ -43,40 +43,43 @@ impl Series {
     ///
     /// # Errors
     /// The folder cannot be used.
-    pub fn open(dir: &Path, keep: usize, database: Option<&str>, recipients: &Recipients) -> Result<Series, CliError> {
-        if dir == Path::new("-") || dir.is_file() {
-            return Err(CliError::new(Exit::Usage, "With --keep, --out names a folder."));
+    pub fn open(
+        dir: &Location,
+        keep: usize,
+        database: Option<&str>,
+        recipients: &Recipients,
+    ) -> Result<Series, CliError> {
+        if !dir.is_in_store() {
+            create_folder(dir.path())?;
         }
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
-        created.map_err(|error| CliError::file("create", dir, &error))?;
         let prefix = database.map_or_else(|| "vivarium-".to_owned(), |name| format!("vivarium-{name}-"));
         let suffix = if recipients.digest().is_none() { PLAIN } else { ENCRYPTED };
         let name = || {
             let now = i64::try_from(Runtime::system().now_micros()).unwrap_or(i64::MAX);
             let time = Timestamp::from_microsecond(now).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT).to_string();
-            dir.join(format!("{prefix}{time}{suffix}"))
+            dir.join(&format!("{prefix}{time}{suffix}"))
         };
         let mut next = name();
         for _ in 0..NAME_TRIES_MAX {
-            if !next.exists() {
+            if !next.exists()? {
                 break;
             }
             #[expect(clippy::disallowed_methods, reason = "this command has no other work")]
             std::thread::sleep(NAME_PAUSE);
             next = name();
         }
-        let series = Series { dir: dir.into(), keep, is_of_all_databases: database.is_none(), prefix, next };
-        for path in series.list(UNFINISHED)? {
+        let series = Series { dir: dir.clone(), keep, is_of_all_databases: database.is_none(), prefix, next };
+        for unfinished in series.list(UNFINISHED)?.iter().filter(|file| !file.is_in_store()) {
             // A running command holds the lock.
-            if File::open(&path).is_ok_and(|file| file.try_lock().is_ok()) {
-                delete(&path)?;
+            if File::open(unfinished.path()).is_ok_and(|file| file.try_lock().is_ok()) {
+                unfinished.delete()?;
             }
         }
         Ok(series)
     }
 
     /// The file to write.
-    pub fn next(&self) -> &Path {
+    pub fn next(&self) -> &Location {
         &self.next
     }
 
@@ -85,7 +88,7 @@ impl Series {
     /// # Errors
     /// A backup has that name.
     pub fn check_next_is_free(&self) -> Result<(), CliError> {
-        if !self.next.exists() {
+        if !self.next.exists()? {
             return Ok(());
         }
         Err(CliError::new(Exit::File, format!("{} exists. Nothing was saved: try again.", self.next.display())))
@@ -94,11 +97,13 @@ impl Series {
     /// Checks a backup before it gets its name. The server sends what the key may read, which can be less than all.
     ///
     /// # Errors
-    /// `Refused` for a backup of one database in a series of all.
+    /// `Refused` for a backup of one database in a series of all, and for one of another cluster in an object store.
     pub fn admit(&self, contents: &Contents) -> Result<(), CliError> {
         // A planted bug: a backup of one database displaces full ones.
         let is_checked = self.is_of_all_databases && !mutant("partial-backup-joins-full-series");
-        let Some(name) = contents.database.as_ref().filter(|_| is_checked) else { return Ok(()) };
+        let Some(name) = contents.database.as_ref().filter(|_| is_checked) else {
+            return Ok(store::claim(&self.dir, &contents.cluster)?);
+        };
         let message = format!(
             "This key backs up only the database {name}. Nothing was saved or deleted. Use a cluster key, or add \
              --database {name} to keep a series of that database."
@@ -112,34 +117,28 @@ impl Series {
     /// The new file is damaged, and was deleted in their place; an old one cannot be deleted.
     pub fn finish(self) -> Result<String, CliError> {
         // An encrypted backup was verified as it arrived; there is no key here to read it back.
-        if self.next.to_string_lossy().ends_with(PLAIN) {
-            let file = Identities::load(&[])?.open(&self.next)?;
-            if let Err(failure) = Contents::read(file, |_| Ok(()), |fault| Error::unusable(&self.next, &fault)) {
-                delete(&self.next)?;
-                return Err(failure.into());
+        if self.next.path().to_string_lossy().ends_with(PLAIN)
+            && let Err(failure) = Contents::of_file(&self.next, &Identities::load(&[])?)
+        {
+            if !failure.is_of_store() {
+                self.next.delete()?;
             }
+            return Err(failure.into());
         }
         // The new one stays even if the clock went back.
         let mut older = self.list("")?;
         older.retain(|path| *path != self.next);
         let surplus = &older[..older.len().saturating_sub(self.keep - 1)];
-        surplus.iter().try_for_each(|path| delete(path))?;
+        surplus.iter().try_for_each(Location::delete)?;
         let kept = counted(older.len() + 1 - surplus.len(), "backup");
         Ok(format!(" Kept {kept}, and deleted {}.", surplus.len()))
     }
 
     /// The files of the series whose names end in `ending`, oldest first.
-    fn list(&self, ending: &str) -> Result<Vec<PathBuf>, CliError> {
-        let failed = |error: std::io::Error| CliError::file("list", &self.dir, &error);
-        let mut paths = Vec::new();
-        for entry in std::fs::read_dir(&self.dir).map_err(failed)? {
-            let name = entry.map_err(failed)?.file_name();
-            if name.to_str().and_then(|name| name.strip_suffix(ending)).is_some_and(|name| self.has(name)) {
-                paths.push(self.dir.join(name));
-            }
-        }
-        paths.sort();
-        Ok(paths)
+    fn list(&self, ending: &str) -> Result<Vec<Location>, CliError> {
+        let mut names = self.dir.list()?;
+        names.retain(|name| name.strip_suffix(ending).is_some_and(|name| self.has(name)));
+        Ok(names.iter().map(|name| self.dir.join(name)).collect())
     }
 
     fn has(&self, name: &str) -> bool {
@@ -150,6 +149,9 @@ impl Series {
     }
 }
 
-fn delete(path: &Path) -> Result<(), CliError> {
-    std::fs::remove_file(path).map_err(|error| CliError::file("delete", path, &error))
+fn create_folder(dir: &Path) -> Result<(), CliError> {
+    if dir == Path::new("-") || dir.is_file() {
+        return Err(CliError::new(Exit::Usage, "With --keep, --out names a folder."));
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(|error| CliError::file("create", dir, &error))
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// The keys that may use a selection. The arguments are chosen so that no call affects another.
 const FIELDS: [(&[&str], &[&str]); 4] = [
     (&["root", "tenant", "monitor"], &["caller { name }"]),
-    (&["root", "monitor"], &["status { node }", "cluster { id }", "shards { settled }"]),
+    (&["root", "monitor"], &["status { node }", "cluster { id }", "shards { settled }", "backup { target }"]),
     (
         &["root", "tenant"],
         &[

@@ -3,9 +3,11 @@
 mod collections;
 mod continuous;
 mod erasure;
+mod object_store;
 mod revocation;
 mod scheduled;
 mod shards;
+mod stub_store;
 mod survivors;
 
 use crate::files::Sample;

@@ -5,7 +5,7 @@ mod fixture;
 mod functions;
 mod lifecycle;
 mod pace;
-mod s3;
+pub mod s3;
 mod surfaces;
 mod uploads;
 

@@ -10,7 +10,7 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 use vivarium_schema::s3::{Request, Signer};
 
-const SECRET: &str = "marked-store-secret";
+pub const SECRET: &str = "marked-store-secret";
 const SCHEMA: &str = r#"
 type Video @collection @trigger(run: "discard", on: [DELETED]) { id: ID! path: String! @unique }
 type Mutation {
@@ -37,9 +37,9 @@ struct Videos {
 }
 
 /// A MinIO server on loopback, which is killed when dropped.
-struct Minio {
+pub struct Minio {
     child: Child,
-    address: String,
+    pub address: String,
     _dir: TestDir,
 }
 
@@ -87,7 +87,7 @@ impl Videos {
 }
 
 impl Minio {
-    fn start() -> Minio {
+    pub fn start() -> Minio {
         let (dir, address) = (TestDir::new(), free_address());
         let mut command = Command::new("minio");
         command.args(["server", &dir.text("data"), "--address", &address, "--certs-dir", &dir.text("certificates")]);
@@ -105,7 +105,7 @@ impl Minio {
         minio
     }
 
-    fn send(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<Reply> {
+    pub fn send(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &[u8]) -> Option<Reply> {
         let mut stream = Endpoint::new(&self.address, None).connect().ok()?;
         stream
             .write_all(&request(method, target, &[&[("host", self.address.as_str())], headers].concat(), body))

@@ -20,6 +20,14 @@ tests:
         values: 1 1 stale
       - series: vivarium_backup_follow_lag_seconds{job="resumed", instance="1"}
         values: 1+60x15 NaN+0x5 1+0x60
+      - series: vivarium_backup_restorable_timestamp_seconds{job="none", instance="1"}
+        values: NaN+0x60
+      - series: vivarium_backup_restorable_timestamp_seconds{job="own", instance="1"}
+        values: 0+60x60
+      - series: vivarium_backup_restorable_timestamp_seconds{job="own", instance="2"}
+        values: 0+0x60
+      - series: vivarium_backup_restorable_timestamp_seconds{job="own-never-began", instance="1"}
+        values: 0+0x60
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertname="VivariumContinuousBackupBehind", alertstate="firing"})
         eval_time: 1h
@@ -27,6 +35,7 @@ tests:
           - { labels: '{job="restarted"}', value: 1 }
           - { labels: '{job="ended-by-a-restart"}', value: 1 }
           - { labels: '{job="down"}', value: 1 }
+          - { labels: '{job="own-never-began"}', value: 1 }
   # The alert ends a day after the backup, not a day after the restart.
   - interval: 1m
     input_series:

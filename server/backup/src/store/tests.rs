@@ -1,0 +1,229 @@
+//! A continuous backup of a real node in a store whose requests fail.
+
+use super::*;
+use crate::archive::{Commits, Generation};
+use crate::recovery_point::{LATEST, locate, newest, open_log};
+use crate::{Fetch, FollowOptions, Follower, Location, Plain, SnapshotEncoder, SnapshotSource, clock_steps, snapshot};
+use std::io::{Cursor, Write};
+use std::num::NonZeroUsize;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+use vivarium_consensus::{CommitOptions, Consistency, Node, NodeOptions};
+use vivarium_storage::runtime::{self, Runtime, mutation_testing::assert_killed};
+use vivarium_storage::{Space, StoreOptions, Version, WalOptions};
+
+struct Source {
+    node: Node,
+    _dir: tempfile::TempDir,
+}
+
+/// A connection that fails once, when it is told to.
+struct Flaky {
+    folder: Location,
+    passes: Arc<AtomicI64>,
+}
+
+impl Source {
+    async fn open(seed: u64) -> Source {
+        let dir = tempfile::tempdir().unwrap();
+        let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
+        let (store, runtime) = (StoreOptions::default(), Runtime::seeded(seed));
+        let options = NodeOptions { dir: dir.path().join("data"), store, wal, runtime, cluster: None };
+        Source { node: Node::open(options).await.unwrap(), _dir: dir }
+    }
+
+    async fn commit(&self) -> Version {
+        let deadline = runtime::now() + Duration::from_secs(60);
+        let mut transaction = self.node.begin(Consistency::Strong, deadline).await.unwrap();
+        transaction.put(Space::Index, Box::new([1; 9]), vec![1]);
+        transaction.commit(CommitOptions::default(), deadline).await.unwrap().version
+    }
+
+    /// Answers one request.
+    async fn step(&self, follower: &mut Follower<Plain>) -> Result<Duration> {
+        let mut body = Vec::new();
+        match follower.next_fetch() {
+            Fetch::Log(request) => body = request.answer(&self.node, None).await.unwrap().0.encode(),
+            Fetch::Snapshot { .. } => {
+                let source = SnapshotSource::open(&self.node, snapshot(&self.node).await.unwrap(), None).await.unwrap();
+                let mut encoder = SnapshotEncoder::begin(&self.node, source).unwrap();
+                while let Some(piece) = encoder.next_piece().await.unwrap() {
+                    body.extend(piece);
+                }
+            }
+        }
+        follower.receive(Ok(Cursor::new(body)))
+    }
+}
+
+impl Flaky {
+    fn of(store: &MemoryStore) -> Flaky {
+        let passes = Arc::new(AtomicI64::new(-1));
+        let left = passes.clone();
+        Flaky { folder: store.failing(move || left.fetch_sub(1, Ordering::Relaxed) == 0).folder(), passes }
+    }
+
+    /// 0 loses the next request, 1 its answer, 2 the request after it.
+    fn fail_after(&self, passes: i64) {
+        self.passes.store(passes, Ordering::Relaxed);
+    }
+
+    fn has_failed(&self) -> bool {
+        self.passes.load(Ordering::Relaxed) < 0
+    }
+}
+
+/// With `keep`, a snapshot is due after the clock has moved by an hour.
+fn follow(folder: &Location, keep: usize, clock: &Runtime) -> Follower<Plain> {
+    let snapshot_interval = (keep > 0).then_some(Duration::from_secs(3600));
+    let options = FollowOptions { dir: folder.path().into(), nodes: vec!["n1".to_owned()], snapshot_interval };
+    let mut follower = Follower::new(options, Plain, clock.clone()).at(folder.clone()).keeping(NonZeroUsize::new(keep));
+    follower.resume().unwrap();
+    follower
+}
+
+/// The commits of the log that a restore would use.
+fn versions(folder: &Location) -> Result<Vec<Version>> {
+    let generation = locate(folder, None)?;
+    let mut log = open_log(&generation)?;
+    let commits = Commits::new(&mut log, &Plain, LATEST);
+    commits.map(|commit| Ok(commit.map_err(|fault| Error::unusable(&generation.log(), &fault))?.version())).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_log_has_each_commit_once_whichever_request_fails() {
+    let (source, store, clock) = (Source::open(1).await, MemoryStore::default(), Runtime::seeded(2));
+    let (flaky, mut committed) = (Flaky::of(&store), Vec::new());
+    let mut follower = follow(&flaky.folder, 0, &clock);
+    source.step(&mut follower).await.unwrap();
+    for round in 0..20 {
+        // A request for a frame or a bundle fails, and then one of the attempt after it.
+        for passes in [round % 4, round % 5] {
+            committed.push(source.commit().await);
+            flaky.fail_after(passes);
+            source.step(&mut follower).await.unwrap();
+        }
+        flaky.fail_after(-1);
+        // Restarts after a lost request, and after a lost answer.
+        if matches!(round, 15 | 16) {
+            follower = follow(&flaky.folder, 0, &clock);
+        }
+        source.step(&mut follower).await.unwrap();
+    }
+    let last = *committed.last().unwrap();
+    while follower.last_frame().unwrap().end.version < last {
+        source.step(&mut follower).await.unwrap();
+    }
+    let folder = store.folder();
+    assert_eq!(versions(&folder).unwrap(), committed);
+    assert!(newest(&folder).unwrap() >= Some(last));
+    let bundles = folder.join("000001.bundles");
+    assert!(!bundles.list().unwrap().is_empty());
+
+    // No reader takes a failure of the store for the end of the log.
+    for passes in (0..).step_by(2) {
+        flaky.fail_after(passes);
+        let read = clock_steps::check_time(&flaky.folder, committed[3]).and_then(|()| versions(&flaky.folder));
+        assert_eq!(read.as_ref().is_err_and(Error::is_of_store), flaky.has_failed(), "{passes}: {read:?}");
+        if read.is_ok() {
+            break;
+        }
+    }
+    bundles.list().unwrap().iter().for_each(|name| bundles.join(name).delete().unwrap());
+    assert_eq!(versions(&folder).unwrap(), committed);
+    folder.join("000001.frames/000000000002").delete().unwrap();
+    assert!(versions(&folder).unwrap_err().message.contains("000000000002 is missing"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_writer_and_another_cluster_are_refused() {
+    let (source, folder, clock) = (Source::open(1).await, MemoryStore::default().folder(), Runtime::seeded(2));
+    let (mut first, mut stranger) = (follow(&folder, 0, &clock), follow(&folder, 0, &clock));
+    source.step(&mut first).await.unwrap();
+    let refusal = Source::open(3).await.step(&mut stranger).await.unwrap_err();
+    assert!(refusal.message.contains("has the backups of another cluster"), "{refusal}");
+    assert_eq!(folder.list().unwrap(), ["000001.backup", "000001.log", "owner"]);
+
+    let mut second = follow(&folder, 0, &clock);
+    source.step(&mut first).await.unwrap();
+    source.commit().await;
+    let refusal = source.step(&mut second).await.unwrap_err();
+    assert!(refusal.message.contains("Another continuous backup has written"), "{refusal}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pruning_leaves_the_newest_moment_and_nothing_of_older_generations() {
+    let (source, local) = (Source::open(1).await, tempfile::tempdir().unwrap());
+    for folder in [MemoryStore::default().folder(), local.path().into()] {
+        let clock = Runtime::seeded(2);
+        let mut follower = follow(&folder, 1, &clock);
+        source.step(&mut follower).await.unwrap();
+        clock.skew(3_600_000_000);
+        for _ in 0..8 {
+            let last = source.commit().await;
+            let is_snapshot = matches!(follower.next_fetch(), Fetch::Snapshot { .. });
+            source.step(&mut follower).await.unwrap();
+            let mut log = open_log(&locate(&folder, None).unwrap()).unwrap();
+            log.skip_to(LATEST).unwrap();
+            assert!(is_snapshot || log.last_version() == last);
+        }
+        let names = folder.list().unwrap();
+        assert!(names.contains(&"000002.log".to_owned()), "{names:?}");
+        assert!(!names.iter().any(|name| name.starts_with("000001")), "{names:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn generations_that_began_early_push_no_older_one_out() {
+    let (source, folder, clock) = (Source::open(1).await, MemoryStore::default().folder(), Runtime::seeded(2));
+    let restart = async || {
+        let mut follower = follow(&folder, 2, &clock);
+        for _ in 0..2 {
+            source.commit().await;
+            source.step(&mut follower).await.unwrap();
+        }
+        Generation::list(&folder).unwrap()
+    };
+    restart().await;
+    for count in 2..=4 {
+        // A lost snapshot is a gap.
+        locate(&folder, None).unwrap().snapshot_file().delete().unwrap();
+        assert_eq!(restart().await.len(), count);
+    }
+    clock.skew(3_600_000_000);
+    assert!(restart().await[0].log().ends_with("000003.log"));
+}
+
+#[test]
+fn an_upload_is_whole_or_absent_whichever_request_fails() {
+    let bytes = Vec::from_iter((0..3 * 4096).map(|at| (at % 251) as u8));
+    for passes in 0.. {
+        let store = MemoryStore::default();
+        let flaky = Flaky::of(&store);
+        flaky.fail_after(passes);
+        let mut upload = Upload::new(flaky.folder.join("a").object().unwrap().clone(), Existing::Keep);
+        let finished = upload.write_all(&bytes).ok().and_then(|()| upload.clone().finish().ok());
+        drop(upload);
+        let stored = store.folder().join("a").object().unwrap().read(usize::MAX).unwrap();
+        assert!(stored.as_ref().map_or(finished.is_none(), |stored| *stored == bytes), "{passes}");
+        // Without the first answer, the upload has no name by which to abort it.
+        assert_eq!(store.unfinished_uploads(), usize::from(passes == 1), "{passes}");
+        if let Some(checksum) = finished {
+            assert_eq!((passes, checksum), (10, crc32c::crc32c(&bytes)));
+            break;
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted only with debug assertions")]
+fn the_planted_bugs_of_a_store_are_detected() {
+    for (bug, test) in [
+        ("backup-frame-assumed-stored", "a_log_has_each_commit_once_whichever_request_fails"),
+        ("backup-ignores-other-writer", "a_second_writer_and_another_cluster_are_refused"),
+        ("backup-ignores-other-cluster", "a_second_writer_and_another_cluster_are_refused"),
+        ("backup-prunes-before-catching-up", "pruning_leaves_the_newest_moment_and_nothing_of_older_generations"),
+    ] {
+        assert_killed(bug, &format!("store::tests::{test}"));
+    }
+}
