@@ -60,7 +60,8 @@ export const DIRECTIVES: Directive[] = [
     info: 'A rule that every record must satisfy.',
     args: ['expr', 'message', 'sql', 'condition'],
   },
-  { name: 'search', on: ['field'], info: 'Its words can be searched.', args: ['language', 'weight', 'per'] },
+  { name: 'search', on: ['field'], info: 'Its words can be searched.', args: ['language', 'weight', 'per', 'analyzer'] },
+  { name: 'synonyms', on: ['type'], given: '(words: [])', info: 'Words that find each other.', args: ['words'] },
   {
     name: 'vector',
     on: ['field'],

@@ -78,7 +78,7 @@ test.each([
   ['type Query {\n  total(of: [ID!]! = []): Int @', ['@deprecated', '@function', '@action']],
   ['type A { id: ID! }\nextend type Mutation { pay(id: ID!): A! @', ['@deprecated', '@function', '@action']],
   ['type Mutation @', []],
-  ['type A { name: String @search(', ['language', 'weight', 'per']],
+  ['type A { name: String @search(', ['language', 'weight', 'per', 'analyzer']],
   ['input Item {\n  sku: String! @', []],
   ['type Query { a: Int @function(role: ["user", "', ['user', 'public', 'admin']],
   ['type A @collection @trigger(run: "a", on: [CREATED, ', ['CREATED', 'UPDATED', 'DELETED']],

@@ -27,6 +27,7 @@ class Unit(Enum):
     BYTES = "bytes"
     INSTRUCTIONS = "instructions"
     NDCG = "nDCG@10"
+    SHARE = "share"
 
     def of(self, spent: Slice) -> float:
         return {
@@ -57,7 +58,7 @@ class Row:
         return list(map(self._ratio, self.figures[NEW], self.figures[self.against]))
 
     def _ratio(self, ours: float, theirs: float) -> float:
-        return ours / theirs if self.unit in (Unit.RATE, Unit.NDCG) else theirs / ours
+        return ours / theirs if self.unit in (Unit.RATE, Unit.NDCG, Unit.SHARE) else theirs / ours
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,5 @@
-//! Words and `matches`, by analysing every text. Only English is stemmed, and only Han is split into pairs.
+//! Words and `matches`, by analysing every text. Only English is stemmed, only Han is split into pairs, and only a
+//! hyphen between letters joins words.
 
 use frostem::{Algorithm, Stemmer};
 use regex::Regex;
@@ -10,6 +11,7 @@ const STOP_WORDS: [&str; 4] = ["the", "of", "a", "an"];
 
 static RUN: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\p{Han}+|[\p{L}\p{N}\p{M}--\p{Han}]+").expect("it is valid"));
+static JOINED: LazyLock<Regex> = LazyLock::new(|| Regex::new("[A-Za-z]+(-[A-Za-z]+)+").expect("it is valid"));
 static TOKEN: LazyLock<Regex> = LazyLock::new(|| Regex::new(r#"(-?)(?:"([^"]*)"?|([^\s"]+))"#).expect("it is valid"));
 
 /// A field of one record.
@@ -21,12 +23,25 @@ pub struct Text<'a> {
     pub is_english: bool,
 }
 
-/// A word of a query.
+/// A word in lower case.
 #[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Word {
+    written: String,
+    /// Without accents.
+    pub(crate) folded: String,
+}
+
+/// A word of a query.
+#[derive(Clone, Debug)]
 pub(crate) struct Term {
-    pub(crate) word: String,
+    pub(crate) word: Word,
     pub(crate) is_literal: bool,
     pub(crate) is_prefix: bool,
+    /// English fields are not searched for it.
+    pub(crate) is_stop_word: bool,
+    pub(crate) repeats: f64,
+    /// It with its neighbours, as one word.
+    joined: Vec<String>,
 }
 
 #[derive(Default)]
@@ -34,30 +49,44 @@ pub(crate) struct Query {
     pub(crate) terms: Vec<Term>,
     /// How many of the first terms `words: ALL` asks for.
     pub(crate) needed: usize,
+    /// The words outside exclusions, with their terms.
+    pub(crate) sequence: Vec<(String, Option<usize>)>,
     phrases: Vec<Vec<Term>>,
     exclusions: Vec<Vec<Term>>,
 }
 
 /// Whether a field passes `matches`.
 pub fn matches(query: &str, field: &Text<'_>) -> bool {
-    let query = Query::parse(query, field.is_english, false);
-    let has = |term: &Term| field.words().iter().any(|word| term.stands_for(word, field));
+    let (query, words) = (Query::parse(query, &[field.is_english], None), field.words());
+    let has = |term: &Term| words.iter().any(|word| term.stands_for(word, field));
     !query.terms.is_empty() && query.terms.iter().all(has) && query.admits(std::slice::from_ref(field))
 }
 
-/// The words of a text.
-pub fn words(text: &str) -> Vec<String> {
-    runs(text).iter().flat_map(|run| pieces(run)).collect()
+/// The words of a text, without the last character of a longer run of Han.
+pub(crate) fn sequence(text: &str) -> Vec<Word> {
+    let of_run = |run: regex::Match<'_>| {
+        let mut pieces = pieces(run.as_str());
+        pieces.truncate((pieces.len() - 1).max(1));
+        pieces
+    };
+    RUN.find_iter(text).flat_map(of_run).collect()
 }
 
 impl Text<'_> {
-    pub(crate) fn words(&self) -> Vec<String> {
-        self.values.iter().flat_map(|text| words(text)).collect()
+    /// Its words, and those that hyphens make.
+    pub(crate) fn words(&self) -> Vec<Word> {
+        let joined = |text| JOINED.find_iter(text).map(|found| Word::new(&found.as_str().replace('-', "")));
+        self.values.iter().flat_map(|text| words(text).into_iter().chain(joined(text.as_str()))).collect()
+    }
+
+    pub(crate) fn length(&self) -> usize {
+        self.values.iter().map(|text| words(text).len()).sum()
     }
 }
 
 impl Query {
-    pub(crate) fn parse(text: &str, drops_stop_words: bool, is_typed: bool) -> Query {
+    /// For fields that are English or not. `prefix` is that of a search, and `None` for `matches`.
+    pub(crate) fn parse(text: &str, are_english: &[bool], prefix: Option<bool>) -> Query {
         let (mut query, mut all, mut is_open) = (Query::default(), Vec::new(), false);
         for token in TOKEN.captures_iter(text) {
             let (is_excluded, is_quoted) = (&token[1] == "-", token.get(2).is_some());
@@ -73,76 +102,113 @@ impl Query {
                 continue;
             }
             query.phrases.extend(is_quoted.then_some(phrase));
-            for mut pieces in runs(inner).iter().map(|run| pieces(run)) {
-                pieces.truncate((pieces.len() - 1).max(1));
-                all.extend(pieces.iter().map(|word| Term::new(word, is_quoted)));
+            for word in sequence(inner) {
+                let is_stop_word = !is_quoted && are_english.contains(&true) && STOP_WORDS.contains(&&*word.written);
+                all.push(Term { is_stop_word, ..Term::new(&word, is_quoted) });
             }
         }
         let mut initial = None;
-        if let Some(last) = all.last_mut().filter(|last| is_typed && is_open && !last.is_literal) {
-            last.is_prefix = last.word.chars().count() >= 2;
-            initial = (!last.is_prefix).then(|| Term::new(&last.word, false));
+        if let Some(last) = all.last_mut().filter(|last| prefix == Some(true) && is_open && !last.is_literal) {
+            last.is_prefix = last.word.folded.chars().count() >= 2;
+            last.is_stop_word &= !last.is_prefix;
+            initial = (!last.is_prefix).then(|| last.clone());
         }
-        let counts =
-            |term: &Term| !drops_stop_words || term.is_literal || term.is_prefix || !STOP_WORDS.contains(&&*term.word);
-        if all.iter().any(counts) {
-            all.retain(counts);
-        }
-        for term in all {
-            if !query.terms.contains(&term) {
-                query.terms.push(term);
+        for at in (1..all.len()).filter(|_| prefix.is_some()) {
+            if !all[at - 1].is_literal && !all[at].is_literal && !all[at - 1].is_stop_word {
+                let joined = format!("{}{}", all[at - 1].word.folded, all[at].word.folded);
+                all[at - 1..=at].iter_mut().for_each(|term| term.joined.push(joined.clone()));
             }
         }
-        query.needed = query.terms.len() - usize::from(initial.is_some() && query.terms.last() == initial.as_ref());
+        if all.iter().all(|term| term.is_stop_word) {
+            all.iter_mut().for_each(|term| term.is_stop_word = false);
+        }
+        for term in all {
+            let word = term.word.folded.clone();
+            let at = (!term.is_stop_word || are_english.contains(&false)).then(|| query.add(term));
+            query.sequence.push((word, at));
+        }
+        let has_initial = initial.zip(query.terms.last()).is_some_and(|(initial, last)| initial.is_like(last));
+        query.needed = query.terms.len() - usize::from(has_initial);
         query
     }
 
     pub(crate) fn admits(&self, fields: &[Text<'_>]) -> bool {
         let has = |phrase: &Vec<Term>| {
             fields.iter().any(|field| {
-                let is_phrase =
-                    |run: &[String]| phrase.iter().zip(run).all(|(term, word)| term.stands_for(word, field));
+                let is_phrase = |run: &[Word]| phrase.iter().zip(run).all(|(term, word)| term.stands_for(word, field));
                 field.values.iter().any(|text| words(text).windows(phrase.len()).any(is_phrase))
             })
         };
         self.phrases.iter().all(has) && !self.exclusions.iter().any(has)
     }
+
+    fn add(&mut self, term: Term) -> usize {
+        let at = self.terms.iter().position(|known| known.is_like(&term)).unwrap_or(self.terms.len());
+        match self.terms.get_mut(at) {
+            Some(known) => {
+                known.repeats += 1.0;
+                known.joined.extend(term.joined);
+            }
+            None => self.terms.push(term),
+        }
+        at
+    }
 }
 
 impl Term {
-    fn new(word: &str, is_literal: bool) -> Term {
-        let is_prefix = is_han(word) && word.chars().count() == 1;
-        Term { word: word.to_owned(), is_literal: is_literal || is_han(word), is_prefix }
+    fn new(word: &Word, is_literal: bool) -> Term {
+        let is_han = is_han(&word.folded);
+        let (is_literal, is_prefix) = (is_literal || is_han, is_han && word.folded.chars().count() == 1);
+        Term { word: word.clone(), is_literal, is_prefix, is_stop_word: false, repeats: 1.0, joined: Vec::new() }
     }
 
-    pub(crate) fn stands_for(&self, word: &str, field: &Text<'_>) -> bool {
-        if word == self.word || self.is_prefix && word.starts_with(&self.word) {
-            return true;
+    fn is_like(&self, other: &Term) -> bool {
+        self.word == other.word && self.is_literal == other.is_literal && self.is_prefix == other.is_prefix
+    }
+
+    /// Whether a word is this one, in any form.
+    pub(crate) fn is_form(&self, word: &Word, field: &Text<'_>) -> bool {
+        let own = &self.word.folded;
+        if self.is_literal {
+            return word.folded == *own || self.is_prefix && word.folded.starts_with(own);
         }
-        let letters = Vec::from_iter(self.word.chars());
-        if self.is_literal || !field.is_english || letters.len() < 3 || !word.starts_with(letters[0]) {
-            return false;
-        }
-        let stemmer = Stemmer::new(Algorithm::English);
-        let mut stem = stemmer.stem(&self.word).into_owned();
-        let has_stem = stemmer.stem(word) == stem;
-        if stem.ends_with(|last| "aeiouyаеиоуыэюя".contains(last)) {
-            stem.pop();
-        }
-        let shared = (3..=letters.len()).rev().find(|count| stem.starts_with(&String::from_iter(&letters[..*count])));
-        has_stem && word.starts_with(&String::from_iter(&letters[..shared.unwrap_or(3)]))
+        // No ending reaches the first letter, which saves most stemming.
+        let may_share = field.is_english && own.chars().count() > 1 && own.chars().next() == word.folded.chars().next();
+        word.folded == *own || may_share && self.word.stems().iter().any(|stem| word.stems().contains(stem))
+    }
+
+    pub(crate) fn stands_for(&self, word: &Word, field: &Text<'_>) -> bool {
+        self.is_form(word, field)
+            || self.is_prefix && word.folded.starts_with(&self.word.folded)
+            || self.joined.contains(&word.folded)
     }
 }
 
-fn runs(text: &str) -> Vec<String> {
-    let lower = text.nfkd().flat_map(char::to_lowercase).filter(|each| !('\u{300}'..='\u{36F}').contains(each));
-    let normal = String::from_iter(lower.nfc()).replace('ß', "ss").replace('ς', "σ").replace('ı', "i");
-    RUN.find_iter(&normal).map(|run| run.as_str().to_owned()).collect()
+impl Word {
+    fn new(text: &str) -> Word {
+        let written = text.to_lowercase();
+        Word { folded: fold(&written), written }
+    }
+
+    fn stems(&self) -> [String; 2] {
+        [&self.written, &self.folded].map(|word| fold(&Stemmer::new(Algorithm::English).stem(word)))
+    }
 }
 
-fn pieces(run: &str) -> Vec<String> {
-    let piece = |start: usize, count: usize| run.chars().skip(start).take(count).collect();
-    if is_han(run) { (0..run.chars().count()).map(|start| piece(start, 2)).collect() } else { vec![piece(0, 64)] }
+fn words(text: &str) -> Vec<Word> {
+    RUN.find_iter(text).flat_map(|run| pieces(run.as_str())).collect()
+}
+
+fn fold(word: &str) -> String {
+    if word.is_ascii() {
+        return word.to_owned();
+    }
+    String::from_iter(word.nfkd().filter(|each| !('\u{300}'..='\u{36F}').contains(each)).nfc()).replace('ß', "ss")
+}
+
+fn pieces(run: &str) -> Vec<Word> {
+    let pair = |start: usize| Word::new(&String::from_iter(run.chars().skip(start).take(2)));
+    if is_han(run) { (0..run.chars().count()).map(pair).collect() } else { vec![Word::new(run)] }
 }
 
 fn is_han(word: &str) -> bool {

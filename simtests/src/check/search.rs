@@ -119,7 +119,9 @@ impl Question {
 
     /// What the oracle finds among these posts.
     fn hits(&self, mut posts: Vec<Value>) -> Hits {
-        posts.retain(|post| self.caller.may_read(post) && self.team.is_none_or(|team| post["team"] == team));
+        posts.retain(|post| self.caller.may_read(post));
+        let visible = posts.clone();
+        posts.retain(|post| self.team.is_none_or(|team| post["team"] == team));
         let filter = |holds: &dyn Fn(&Value) -> bool| {
             posts.iter().filter(|post| holds(post)).map(|post| (number(post), None)).collect()
         };
@@ -129,10 +131,14 @@ impl Question {
                     field.is_none_or(|field| field == *name) && (*name != "secret" || self.caller == Caller::Admin)
                 };
                 let (fields, weights): (Vec<_>, _) = WEIGHTS.into_iter().filter(is_searched).unzip();
-                let values = |post| Vec::from_iter(fields.iter().map(|field| texts(post, field)));
-                let values = Vec::from_iter(posts.iter().map(values));
-                let records = values.iter().map(|fields| fields.iter().map(|values| english(values)).collect());
-                let ranked = rank(&Search { text, needs_all_words, prefix, typos, weights }, &Vec::from_iter(records));
+                let values = |post: &Value| Vec::from_iter(fields.iter().map(|field| texts(post, field)));
+                // The body's `per` keeps the decision on typos within the team.
+                let wider = if fields.contains(&"body") { &posts } else { &visible };
+                let values = [&posts, wider].map(|posts| Vec::from_iter(posts.iter().map(values)));
+                let [records, wider] = values.each_ref().map(|posts| {
+                    Vec::from_iter(posts.iter().map(|fields| Vec::from_iter(fields.iter().map(|it| english(it)))))
+                });
+                let ranked = rank(&Search { text, needs_all_words, prefix, typos, weights }, &records, &wider);
                 ranked.into_iter().map(|(at, score)| (number(&posts[at]), Some(score))).collect()
             }
             Condition::Matches { field, text } => filter(&|post| matches(&text, &english(&texts(post, field)))),

@@ -186,7 +186,9 @@ impl Reader<'_> {
         let mut statistics = search.statistics(&vocabulary, &postings);
         let mut hits = search.scores(&statistics, &postings);
         hits.retain(|(id, _)| !rejected.contains(id));
-        let best = if list.reads_window() { search.reordered(&hits, &mut statistics)? } else { Vec::new() };
+        // In a hybrid list the scores also decide which records it has.
+        let needs_scores = list.reads_window() || search.near.is_some();
+        let best = if needs_scores { search.reordered(&hits, &mut statistics)? } else { Vec::new() };
         let ids = Vec::from_iter(best.into_iter().map(|at| hits[at].0));
         for ids in ids.chunks(REORDERED_BATCH) {
             self.check_deadline()?;
@@ -197,8 +199,7 @@ impl Reader<'_> {
             };
             self.view.repeat(records.len(), raise).await?;
         }
-        // In a hybrid list the scores also decide which records it has.
-        if search.has_boosts() && (list.reads_window() || search.near.is_some()) {
+        if search.has_boosts() && needs_scores {
             Box::pin(self.boost(list, search, &mut hits)).await?;
         }
         let mut corrections = Vec::new();

@@ -13,6 +13,7 @@ mod engine_turns;
 mod previews;
 mod refused_changes;
 mod reused_engines;
+mod search_pages;
 mod sign_ins;
 mod stored_kinds;
 mod stream_copies;

@@ -6,6 +6,7 @@ mod posting_cache;
 mod ranking;
 mod signals;
 mod trigrams;
+mod typing;
 mod vector_cache;
 mod vectors;
 

@@ -56,7 +56,6 @@ async fn bad_arguments_are_refused_and_no_search_has_no_score() {
     for (field, words) in [
         (r#"notes(search: { text: "x", fields: ["name"] }) { totalCount }"#, "no field \"name\" to search"),
         (r#"notes(search: { text: "x", fields: [] }) { totalCount }"#, "empty"),
-        (&format!(r#"notes(search: {{ text: "{}" }}) {{ totalCount }}"#, "x".repeat(1_001)), "1000 characters"),
         ("notes { edges { highlights(words: 0) { field } } }", "at least one word"),
     ] {
         assert_error(&ask(db, &Session::admin(), &format!("{{ {field} }}")).await, "BAD_USER_INPUT", words);

@@ -31,6 +31,9 @@ async fn pages_follow_scores_boosts_and_other_keys() {
     let by_day = r#"boost: { field: "day", origin: "2026-01-11T00:00:00Z", halfLife: "P10D", weight: 4 }"#;
     for (search, order, expected) in [
         (r#"text: "wave""#, best_then_sold, "c b a"),
+        (r#"text: "wave""#, "", "c a b"),
+        (r#"text: "wave""#, "orderBy: { score: DESC }", "c b a"),
+        (r#"text: "wave""#, "orderBy: [{ score: DESC }, { id: ASC }]", "c a b"),
         (r#"text: "wave", allIfEmpty: true, boost: [{ field: "sold", pivot: 9, weight: 1 }]"#, "", "b a c"),
         (&format!(r#"text: "wave", {by_day}"#), "", "a b c"),
         (r#"text: " ", allIfEmpty: true"#, best_then_sold, "d b a c"),

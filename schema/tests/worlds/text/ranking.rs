@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use vivarium_oracle::ranking::{Search, rank};
 
 const WEIGHTS: [(&str, f64); 4] = [("title", 3.0), ("body", 1.0), ("tags", 2.0), ("secret", 1.0)];
-const UNFINISHED: [&str; 8] = ["wvae", "shoc", "stuyd", "lay", "bandanna", "волан", "th", "w"];
+const UNFINISHED: [&str; 8] = ["wvae", "shoc", "stuyd", "lay", "banndanna", "волан", "th", "w"];
 
 /// A drawn argument.
 fn search(posts: &mut Posts) -> Json {
@@ -22,8 +22,14 @@ fn search(posts: &mut Posts) -> Json {
     json!({ "text": text, "words": words, "prefix": prefix, "typos": typos, "fields": fields })
 }
 
-/// The posts that the oracle finds, with the bits of their scores.
-fn expected<'a>(posts: &'a Posts, caller: Caller, search: &Json, team: Option<&str>) -> Vec<(&'a Post, u64)> {
+/// The posts that the oracle finds, with the bits of their scores. Typos are decided within `known_to`.
+fn expected<'a>(
+    posts: &'a Posts,
+    caller: Caller,
+    search: &Json,
+    team: Option<&str>,
+    known_to: Option<&str>,
+) -> Vec<(&'a Post, u64)> {
     let is_searched = |(name, _): &(&str, f64)| match search["fields"].as_array() {
         Some(fields) => fields.contains(&json!(name)),
         None => *name != "secret" || caller == Caller::Admin,
@@ -32,9 +38,12 @@ fn expected<'a>(posts: &'a Posts, caller: Caller, search: &Json, team: Option<&s
     let (prefix, typos, needs_all_words) =
         (search["prefix"] == true, search["typos"] == true, search["words"] == "ALL");
     let search = Search { text: search["text"].as_str().unwrap().to_owned(), needs_all_words, prefix, typos, weights };
-    let scope = Vec::from_iter(posts.visible(caller).filter(|post| team.is_none_or(|team| post.team == team)));
-    let records = Vec::from_iter(scope.iter().map(|post| Vec::from_iter(fields.iter().map(|field| text(post, field)))));
-    rank(&search, &records).into_iter().map(|(at, score)| (scope[at], score.to_bits())).collect()
+    let of =
+        |team: Option<&str>| Vec::from_iter(posts.visible(caller).filter(|it| team.is_none_or(|team| it.team == team)));
+    let texts = |post: &'a Post| Vec::from_iter(fields.iter().map(|field| text(post, field)));
+    let [records, wider] = [team, known_to].map(|team| Vec::from_iter(of(team).into_iter().map(texts)));
+    let scope = of(team);
+    rank(&search, &records, &wider).into_iter().map(|(at, score)| (scope[at], score.to_bits())).collect()
 }
 
 fn assert_list(found: &Json, expected: &[(&Post, u64)], context: &str) {
@@ -66,10 +75,12 @@ fn scores_are_those_of_the_oracle() {
                 let (caller, variables) =
                     ([Caller::User, Caller::Admin][turn % 2], json!({ "search": search, "team": team }));
                 let found = posts.ask(caller, &lists, variables.clone()).await;
-                let of = |team| expected(&posts, caller, &search, team);
+                let of = |team| expected(&posts, caller, &search, team, team);
                 let context = format!("seed {seed}, {caller:?}: {variables}");
                 assert_list(&found["posts"], &of(None), &context);
-                assert_list(&found["ofTeam"], &of(Some(team)), &context);
+                // Only the body has a `per`.
+                let per = Some(team).filter(|_| search["fields"][0] != "title");
+                assert_list(&found["ofTeam"], &expected(&posts, caller, &search, Some(team), per), &context);
                 for (at, team) in TEAMS.into_iter().enumerate() {
                     assert_list(&found["teams"]["nodes"][at]["posts"], &of(Some(team)), &context);
                 }
@@ -107,7 +118,7 @@ fn boosts_and_orders_by_score_are_those_of_the_oracle() {
                     |edge: &Json| (edge["node"]["no"].as_u64().unwrap() as usize, edge["score"].as_f64().unwrap());
                 Vec::from_iter(found[list]["edges"].as_array().unwrap().iter().map(hit))
             };
-            let mut all = expected(&posts, caller, &search, None);
+            let mut all = expected(&posts, caller, &search, None, None);
             let plain =
                 |all: &[(&Post, u64)]| Vec::from_iter(all.iter().map(|(post, bits)| (post.no, f64::from_bits(*bits))));
             // The bits of positive floats sort like them.

@@ -230,7 +230,8 @@ fn lists_are_searched_unless_a_field_has_that_name() {
     assert_eq!(admin.column("/rest/posts?search=wave&no=1", "no"), "1");
     assert_eq!(admin.column("/rest/posts?body.matches=shock+wave", "no"), "2");
     assert_eq!(admin.column("/rest/saved?search=wave", "no"), "2");
-    assert_eq!(bad_input(&admin.get(&format!("/rest/posts?search={}", "a+".repeat(65))))["parameter"], "search");
+    let pasted = String::from_iter((0..64).map(|number| format!("+w{number}")));
+    assert_eq!(admin.column(&format!("/rest/posts?search=shock+wave{pasted}"), "no"), "2 1");
     bad_input(&admin.delete("/rest/posts?search=wave&maxAffected=9"));
 }
 

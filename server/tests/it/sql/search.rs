@@ -62,6 +62,18 @@ fn conditions_on_texts_give_the_same_rows_with_and_without_their_index() {
 }
 
 #[test]
+fn only_search_finds_the_words_of_json() {
+    let fields = r#"a: JSON @search b: JSON @search @column(type: "json") c: [JSON!] @search mail: Email @search"#;
+    let server = SqlServer::with(&format!("type Pet @collection {{ id: ID! {fields} }}"), "");
+    let mut session = server.session(r#"INSERT INTO pets (a, mail) VALUES ('{"kind": "fox"}', 'ada@example.com')"#);
+    assert_eq!(session.rows("SELECT mail FROM search('pets', 'fox')"), "ada@example.com");
+    assert_eq!(session.rows(r#"SELECT count(*) FROM pets WHERE a @@ '$.kind == "fox"' AND mail @@ 'ada'"#), "1");
+    for (column, words) in [("a", "jsonpath"), ("b", "words of JSON"), ("c", "words of JSON")] {
+        assert!(session.fails(&format!("SELECT FROM pets WHERE NOT {column} @@ 'fox'"), "0A000").contains(words));
+    }
+}
+
+#[test]
 fn search_has_the_order_and_the_scores_of_graphql() {
     let server = SqlServer::with(SCHEMA, "");
     let mut session = server.session(POSTS);
@@ -88,7 +100,7 @@ fn search_has_the_order_and_the_scores_of_graphql() {
     session.fails("SELECT FROM search('posts')", "42883");
     session.fails("SELECT FROM search('no such', 'a')", "42P01");
     session.fails("SELECT FROM search('plains', 'a')", "42809");
-    session.fails("SELECT FROM search('posts', repeat('a', 1001))", "22P02");
+    session.fails("SELECT FROM search('posts', repeat('a', 4001))", "22P02");
 }
 
 #[test]

@@ -22,6 +22,9 @@ impl Binder<'_> {
             Error::unsupported("@@ on anything but a column with @search")
                 .with_hint("Give the field @search in the SDL. Use @@ in the query that names its table, not on a subquery's result.")
         })?;
+        if matches!(column.ty.element().unwrap_or(column.ty), Type::Json | Type::Jsonb) {
+            return Err(Error::unsupported("@@ for the words of JSON").with_hint("Use search('table', text) in FROM."));
+        }
         let language = Typed::new(Expr::constant(language.as_str()), Type::Text);
         let text = Typed::new(self.coerce(text, Type::Text)?, Type::Text);
         self.call("@@", vec![column, text, language])

@@ -1,0 +1,163 @@
+//! What people type: names, typos, synonyms and pasted paragraphs; and the change from the first analyzer.
+
+use super::*;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use vivarium_schema::catalog::Catalog;
+use vivarium_storage::engine::FeatureLevel;
+
+const ITEMS: &str = r#"
+    type Item @collection @synonyms(words: ["sofa", "couch"]) @synonyms(words: ["t-shirt", "tee"]) {
+      id: ID! name: String! @search shelf: Int about: String @search(language: "en")
+    }"#;
+
+mod planted_bugs {
+    crate::fixtures::planted_bugs::killed_by! {
+        in "search::typing::";
+        filter_makes_a_typo: "typos_are_decided_without_the_filter_and_reported",
+    }
+}
+
+/// Records with these names, each on the shelf of its position.
+async fn items(schema: &str, names: &[&str]) -> Host {
+    let host = Host::open(schema).await;
+    let data = names.iter().enumerate().map(|(shelf, name)| format!(r#"{{ name: "{name}", shelf: {shelf} }}"#));
+    write(&host.main, &format!("createItems(data: [{}])", String::from_iter(data))).await;
+    host
+}
+
+/// The names that a search finds. `>` follows one with a higher score than the next, and `=` one with the same.
+async fn ranking(db: &Database, members: &str) -> String {
+    let query = format!("{{ items(search: {{ {members} }}) {{ edges {{ score node {{ name }} }} }} }}");
+    let answer = ask(db, &Session::admin(), &query).await;
+    let edges = answer["data"]["items"]["edges"].as_array().unwrap_or_else(|| panic!("{answer}"));
+    let mut shown = String::new();
+    for (at, edge) in edges.iter().enumerate() {
+        if at > 0 {
+            shown += if edge["score"] == edges[at - 1]["score"] { " = " } else { " > " };
+        }
+        shown += edge["node"]["name"].as_str().unwrap();
+    }
+    shown
+}
+
+#[tokio::test]
+async fn the_record_whose_name_is_typed_comes_first() {
+    let names = "John Smith,Will Smith,Vitamin D,Vitamin A,C# primer,C++ primer,cardboard cartoon,car seat,dog bites man,\
+                 man bites dog,Freezer 4 degrees,Freezer -18 degrees,AB-1234-X,Model X,Wi-Fi,iPhone 15,login,rm -rf,\
+                 couch,sofa,T-Shirt";
+    let Host { main: db, .. } = &items(ITEMS, &Vec::from_iter(names.split(','))).await;
+    for (text, more, expected) in [
+        ("Will Smith", "", "Will Smith > John Smith"),
+        ("Will Smith", "words: ALL", "Will Smith"),
+        ("Vitamin A", "", "Vitamin A > Vitamin D"),
+        ("C++ primer", "", "C++ primer > C# primer"),
+        ("car", "prefix: true", "car seat > cardboard cartoon"),
+        ("man bites dog", "", "man bites dog > dog bites man"),
+        ("Freezer -18 degrees", "", "Freezer -18 degrees > Freezer 4 degrees"),
+        ("AB-1234-X", "", "AB-1234-X"),
+        ("ab-1234", "", "AB-1234-X"),
+        ("wifi", "typos: false", "Wi-Fi"),
+        ("iphone15", "", "iPhone 15"),
+        ("log in", "", "login"),
+        ("rm -rf", "", ""),
+        ("rm -rf", "operators: false", "rm -rf"),
+        ("sofa", "", "sofa > couch"),
+        ("tee", "", "T-Shirt"),
+    ] {
+        assert_eq!(ranking(db, &format!("text: {text:?} {more}")).await, expected, "{text} {more}");
+    }
+    assert_eq!(db.verify().await.unwrap().problems, [""; 0]);
+}
+
+#[tokio::test]
+async fn typos_are_decided_without_the_filter_and_reported() {
+    let Host { main: db, .. } = &items(ITEMS, &["red boat", "blue coat", "TypeScript", "Necessary"]).await;
+    for (arguments, expected) in [
+        (r#"search: { text: "boat" }, where: { shelf: { eq: 1 } }"#, "0"),
+        (r#"search: { text: "blue caot" }, where: { shelf: { eq: 1 } }"#, "1 caot coat"),
+        (r#"search: { text: "tpyesc", prefix: true }"#, "1 tpyesc typescript"),
+        (r#"search: { text: "Neccesary" }"#, "1 neccesary necessary"),
+        (r#"search: { text: "zzzzzzzz" }"#, "0"),
+        ("first: 1", "4"),
+    ] {
+        let list = format!("items({arguments}) {{ count: totalCount typos: corrections {{ was: word will: to }} }}");
+        assert_eq!(read(db, &list).await, expected, "{arguments}");
+    }
+}
+
+#[tokio::test]
+async fn the_order_of_words_decides_the_groups_of_a_hybrid_list_as_it_does_its_records() {
+    let schema = "type Item @collection { id: ID! name: String! @search shelf: Int v: Vector @vector(dimensions: 2) }";
+    let Host { main: db, .. } = &items(schema, &["dog bites man", "man bites dog"]).await;
+    write(db, r#"createItems(data: [{ name: "near", shelf: 2, v: [1, 0] }])"#).await;
+    for (text, shelves) in [("dog bites man", "0 2"), ("man bites dog", "1 2")] {
+        let search = format!("search: {{ text: {text:?}, near: {{ v: [1, 0] }}, depth: 1 }}");
+        let records = format!("items({search}, orderBy: {{ shelf: ASC }}) {{ nodes {{ shelf }} }}");
+        let groups = format!("items({search}) {{ groups(by: [{{ shelf: true }}]) {{ key {{ shelf }} }} }}");
+        assert_eq!([read(db, &records).await, read(db, &groups).await], [shelves; 2], "{text}");
+    }
+}
+
+#[tokio::test]
+async fn a_pasted_paragraph_is_searched_in_part() {
+    let Host { main: db, .. } = &items(ITEMS, &["w0", "w63", "w64"]).await;
+    let text = String::from_iter((0..2_000).map(|number| format!("w{number} ")));
+    let answer =
+        ask(db, &Session::admin(), &format!("{{ items(search: {{ text: {text:?} }}) {{ totalCount }} }}")).await;
+    assert_eq!(values(&answer), "2");
+    assert!(answer["extensions"]["warnings"].to_string().contains("only the beginning of its text"), "{answer}");
+}
+
+#[tokio::test]
+async fn a_forged_cursor_is_refused_before_it_costs_more() {
+    let Host { main: db, .. } = &items(ITEMS, &["red chair"; 501]).await;
+    write(db, &format!("createItems(data: [{}])", r#"{ name: "red chair" }"#.repeat(500))).await;
+    let list = |after: &str| {
+        format!(r#"items(search: {{ text: "red chair" }}, first: 1 {after}) {{ pageInfo {{ endCursor }} }}"#)
+    };
+    let cursor = URL_SAFE_NO_PAD.decode(read(db, &list("")).await).unwrap();
+    // It ends with the score and the id of the last record that is reordered.
+    let (kept, cut) = (&cursor[..cursor.len() - 24], &cursor[..cursor.len() - 1]);
+    for (forged, words) in [([kept, &[0; 24]].concat(), "Too many better records"), (cut.to_vec(), "does not fit")] {
+        let query = format!("{{ {} }}", list(&format!("after: {:?}", URL_SAFE_NO_PAD.encode(forged))));
+        assert_error(&ask(db, &Session::admin(), &query).await, "INVALID_CURSOR", words);
+    }
+}
+
+#[tokio::test]
+async fn the_first_analyzer_stays_until_the_sdl_names_the_second() {
+    let schema =
+        |arguments: &str| format!("type Item @collection {{ id: ID! name: String! @search{arguments} shelf: Int }}");
+    let Host { main: db, .. } = &items(&schema("(analyzer: 1)"), &["Windows™", "dog bites man", "man bites dog"]).await;
+    apply(db, &schema("").replace("shelf: Int", "shelf: Int about: String @search")).await;
+    assert!(db.catalog().await.unwrap().analyzer_warnings()[0].contains("analyzer: 2"));
+    assert_eq!(ranking(db, r#"text: "windows""#).await, "");
+    assert!(ranking(db, r#"text: "man bites dog""#).await.contains(" = "));
+    for arguments in ["(analyzer: 2)", ""] {
+        apply(db, &schema(arguments).replace("shelf: Int", "shelf: Int about: String @search")).await;
+        assert_eq!(ranking(db, r#"text: "windows""#).await, "Windows™");
+        assert_eq!(ranking(db, r#"text: "man bites dog""#).await, "man bites dog > dog bites man");
+    }
+    assert_eq!(db.catalog().await.unwrap().analyzer_warnings(), [""; 0]);
+    assert_eq!(db.verify().await.unwrap().problems, [""; 0]);
+}
+
+#[test]
+fn older_members_get_the_first_analyzer_for_a_new_search() {
+    let mut catalog = sdl::declare(NOTES, None).unwrap();
+    assert!(!catalog.may_choose_analyzer(&catalog), "its index is built");
+    catalog.choose_first_analyzer(&Catalog::default());
+    assert_eq!(catalog.required_level().unwrap().level, FeatureLevel::SEARCH);
+    let stored = serde_json::to_string(&catalog).unwrap();
+    assert!(stored.contains("Words1") && !stored.contains("Words2") && !stored.contains("analyzer"), "{stored}");
+}
+
+#[test]
+fn mistakes_are_refused() {
+    assert_refused("", "a: String @search(analyzer: 3)", "search-analyzer");
+    assert_refused("", "a: String @search(analyzer: 1) b: String @search(analyzer: 2)", "search-analyzer");
+    assert_refused(r#"@synonyms(words: ["sofa", "couch"])"#, "a: String", "synonyms");
+    assert_refused(r#"@synonyms(words: ["sofa"])"#, "a: String @search", "synonyms");
+    assert_refused(r#"@synonyms(words: ["nyc", "new york"])"#, "a: String @search", "synonyms");
+}
