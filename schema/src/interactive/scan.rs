@@ -153,6 +153,11 @@ impl Interactive {
         self.transaction.rows_read()
     }
 
+    /// Whether a search for the nearest is spared most records by the vector cache. For planning.
+    pub fn caches_vectors(&mut self, collection: CollectionId, path: &[FieldId], origin: &Origin) -> bool {
+        matches!(origin, Origin::Vector(target) if self.view().caches_all_vectors((collection, path), target))
+    }
+
     /// The access paths of a scan that has not begun, one on each line.
     ///
     /// # Errors

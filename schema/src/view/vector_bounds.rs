@@ -50,6 +50,12 @@ impl VectorBounds {
         self.generation.records()
     }
 
+    /// The same records, seen from another target. `None` if that has another length.
+    pub(super) fn with_target(&self, target: &Target) -> Option<VectorBounds> {
+        let probe = Probe::new(&self.generation.basis.frame, target)?;
+        Some(VectorBounds { generation: self.generation.clone(), probe, changed: self.changed.clone(), ..*self })
+    }
+
     /// Scans of the records that are not cached.
     pub(crate) fn uncached(&self, view: &View<'_>) -> Vec<RangeScan> {
         let parts = self.generation.parts.iter().enumerate().filter(|(_, part)| part.segment.is_none());
@@ -92,6 +98,14 @@ impl<'a> View<'a> {
         let (generation, changed) = self.cached_vectors((collection, path), extent).await?;
         let probe = Probe::new(&generation.basis.frame, target)?;
         Some(VectorBounds { collection, generation, probe, changed, is_recorded: extent == Extent::Collection })
+    }
+
+    /// Whether the cache has codes for all records, with the length of this target.
+    pub(crate) fn caches_all_vectors(&self, (collection, path): (CollectionId, &[FieldId]), target: &Target) -> bool {
+        let cache = self.vectors.filter(|cache| cache.has(collection, path) && self.upgrades.is_none());
+        cache.and_then(|cache| cache.field(collection, path).generation(self.version())).is_some_and(|generation| {
+            generation.basis.frame.fits(target.bytes()) && generation.segments().count() == generation.parts.len()
+        })
     }
 
     /// The generation for this view, and the records that have changed since, ascending.

@@ -8,11 +8,15 @@ use super::vector_generation::{Generation, Segment};
 use super::{RangeScan, ScanSource, View};
 use crate::TransactionError;
 use crate::filter::Filter;
+use crate::search::vector::Ball;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use vivarium_storage::meter;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, key};
+
+/// Each alternative scans the codes, and has a copy of the changed ids.
+const BALLS_MAX: usize = 8;
 
 /// The position of such a scan. It goes through the cache as far as its caller reads.
 pub(super) struct NearScan {
@@ -28,8 +32,8 @@ pub(super) struct NearScan {
 }
 
 enum Wanted {
-    /// No bound of a matching record exceeds the number.
-    Near(VectorBounds, f32),
+    /// A matching record has a bound that does not exceed its number.
+    Near(Vec<(VectorBounds, f32)>),
     /// The nulls, and these records, which have changed.
     Null(Vec<DocumentId>),
 }
@@ -42,11 +46,16 @@ impl NearScan {
         range: &KeyRange,
         filter: &Filter,
     ) -> Option<NearScan> {
-        let (generation, wanted) = if let Some((path, ball)) = filter.root.ball() {
-            let bounds = view.vector_bounds((collection, &path), &ball.target, Extent::Collection).await?;
+        let (generation, wanted) = if let Some((path, balls)) = filter.root.balls().filter(|it| it.1.len() <= BALLS_MAX)
+        {
+            let first = view.vector_bounds((collection, &path), &balls[0].target, Extent::Collection).await?;
+            let (generation, mut all) = (first.generation.clone(), Vec::new());
+            for ball in &balls[1..] {
+                all.push(limited(first.with_target(&ball.target)?, ball));
+            }
+            all.push(limited(first, balls[0]));
             sometimes("the vector cache serves a bound on the distance");
-            let limit = bounds.probe.key(ball.distance_max);
-            (bounds.generation.clone(), Wanted::Near(bounds, limit))
+            (generation, Wanted::Near(all))
         } else {
             // A search for nulls alone is no reason to fill the cache.
             let cache = view.vectors?;
@@ -95,7 +104,9 @@ impl NearScan {
     fn add_part(&mut self, database: DatabaseId, part: usize) {
         let Some(segment) = self.generation.parts[part].segment.as_deref() else { return };
         let mut ids = match &self.wanted {
-            Wanted::Near(bounds, limit) => near_ids(bounds, (part, segment), *limit),
+            Wanted::Near(all) => {
+                Vec::from_iter(all.iter().flat_map(|(bounds, limit)| near_ids(bounds, (part, segment), *limit)))
+            }
             Wanted::Null(changed) => {
                 meter::charge(segment.uncoded.len());
                 let nulls = segment.uncoded.iter().filter(|(_, bound)| *bound == f32::INFINITY).map(|(id, _)| id);
@@ -110,6 +121,11 @@ impl NearScan {
         ids.dedup();
         self.ids.extend(ids);
     }
+}
+
+fn limited(bounds: VectorBounds, ball: &Ball) -> (VectorBounds, f32) {
+    let limit = bounds.probe.key(ball.distance_max);
+    (bounds, limit)
 }
 
 /// The records of a part whose bounds are within a limit, or that have changed.

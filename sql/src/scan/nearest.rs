@@ -148,8 +148,11 @@ impl NearestScan {
 
     /// Reads a round, or a batch of another stage.
     fn read(&mut self, source: &TableSource) -> Result<()> {
-        // Without the cache or an index a round reads all records, and the next would do so again.
-        let has_read_all = || source.size(self.query.collection).is_none_or(|size| self.rows_read >= size);
+        // Without the cache or an index a round reads all records, and the next would do so again. With the cache, so
+        // many rows were only the index entries or the columns of a filter.
+        let (collection, Measured { path, origin, .. }) = (self.query.collection, &self.measured);
+        let is_cached = || source.with(|open| Ok(open.caches_vectors(collection, path, origin))).unwrap_or(false);
+        let has_read_all = || source.size(collection).is_none_or(|size| self.rows_read >= size) && !is_cached();
         let stage = match self.stages.pop_front() {
             Some(Stage::Round(count)) if self.rows_read > count as u64 && has_read_all() => Stage::Rest,
             Some(stage) => stage,

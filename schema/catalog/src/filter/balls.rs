@@ -20,6 +20,23 @@ impl Predicate {
         }
     }
 
+    /// As [`Predicate::ball`], or else balls of one path of which one holds the vector. There is at least one.
+    pub fn balls(&self) -> Option<(Vec<FieldId>, Vec<&Ball>)> {
+        if let Some((path, ball)) = self.ball() {
+            return Some((path, vec![ball]));
+        }
+        match self {
+            Predicate::All(parts) => parts.iter().find_map(Predicate::balls),
+            Predicate::Any(parts) => {
+                let found = parts.iter().map(Predicate::ball).collect::<Option<Vec<_>>>()?;
+                let (paths, balls): (Vec<Vec<FieldId>>, Vec<&Ball>) = found.into_iter().unzip();
+                let path = paths.first()?;
+                paths.iter().all(|other| other == path).then(|| (path.clone(), balls))
+            }
+            _ => None,
+        }
+    }
+
     /// Fields of the record itself that are null in every matching record.
     pub fn null_fields(&self) -> Vec<FieldId> {
         match self {

@@ -85,6 +85,11 @@ impl Target {
         Target { metric, square: dot(&bytes, &bytes), bytes }
     }
 
+    /// Its stored form.
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// The distance of a stored vector; `None` if it has another length. NaN if a cosine meets a vector of zeros.
     pub fn distance(&self, other: &[u8]) -> Option<f64> {
         (other.len() == self.bytes.len()).then(|| match self.metric {

@@ -213,6 +213,10 @@ fn a_bound_on_the_distance_reads_only_near_records() {
         for list in [nearest, format!("docs({near}) {{ nodes {{ name }} }}"), count] {
             assert!(rows_read(database, &list).await < 20, "{list}");
         }
+        let either = "docs(where: { or: [{ v: { near: { vector: [20, 0], distance: 1 } } },
+            { v: { near: { vector: [0, 0], distance: 0 } } }] }) { nodes { name } }";
+        assert_eq!(read(database, either).await, "d0 d19 d20 d21");
+        assert!(rows_read(database, either).await < 20);
         write(database, &format!("deleteDocs({near})")).await;
         assert_eq!(read(database, "docs { totalCount }").await, "197");
     });
@@ -242,11 +246,16 @@ fn vectors_of_any_length_are_cached_and_one_of_another_length_comes_first() {
             let id = |name: &str| docs.fields.iter().find(|field| field.name == name).unwrap().id;
             let origin = Origin::Vector(Target::new(Metric::Euclidean, to_bytes([7.0, 1.0].into_iter())));
             let query = Query { collection: docs.id, criteria: Vec::new(), order: Vec::new(), limit: None };
-            let mut scan = open.scan_nearest(&query, &Nearest { path: vec![id("v")], origin, count: 2 }).unwrap();
+            let mut scan =
+                open.scan_nearest(&query, &Nearest { path: vec![id("v")], origin: origin.clone(), count: 2 }).unwrap();
             let found = open.next(&mut scan).await.unwrap();
             let names = Vec::from_iter(found.iter().map(|record| record.document().field(id("name")).to_value()));
             assert_eq!(names, ["longer", "d7"].map(|name| Value::String(name.to_owned())));
-            open.rows_read() < 50
+            let other = Origin::Vector(Target::new(Metric::Euclidean, to_bytes([7.0].into_iter())));
+            assert!(!open.caches_vectors(docs.id, &[id("v")], &other));
+            let is_used = open.rows_read() < 50;
+            assert!(open.caches_vectors(docs.id, &[id("v")], &origin) || !is_used);
+            is_used
         };
         until("the cache is used", is_cached).await;
     });
