@@ -8,6 +8,7 @@ use crate::database::functions::Reported;
 use crate::database::schema_change::BufferedChange;
 use crate::sdl::{BYTES_PER_SDL_BYTE, Compiler};
 use std::sync::Arc;
+use vivarium_consensus::FeatureLevel;
 use vivarium_storage::runtime::BoxFuture;
 
 impl Interactive {
@@ -69,6 +70,17 @@ impl Interactive {
             }
             self.set_change(Some(Arc::new(change)));
             Ok(())
+        })
+    }
+
+    /// Whether a member runs an older release, so that a schema with the newest features would be refused.
+    ///
+    /// # Errors
+    /// Transaction errors.
+    pub fn has_older_members(&mut self) -> BoxFuture<'_, Result<bool, TransactionError>> {
+        Box::pin(async move {
+            Ok(self.transaction.required_level()? < FeatureLevel::CURRENT
+                && !self.database.node().members_below(FeatureLevel::CURRENT).await?.is_empty())
         })
     }
 

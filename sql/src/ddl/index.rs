@@ -2,7 +2,7 @@
 
 use super::Dropping;
 use super::constraint::{beside, deferral, deferral_argument};
-use super::index_method::{UNORDERED, is_of_vectors, parameters};
+use super::index_method::{UNORDERED, gives_way, is_of_vectors, parameters};
 use super::namespace::own_name;
 use super::schema::{IndexEntry, Schema, has_dependents, list, one_or_list, texts};
 use crate::tables::{Deferral, IndexKind, names};
@@ -67,6 +67,9 @@ impl Schema {
         if create.nulls_distinct == Some(false) {
             return Err(Error::unsupported("NULLS NOT DISTINCT"));
         }
+        if !is_link_table && self.create_spatial_index(&table, name.as_deref(), create)? {
+            return Ok(());
+        }
         let method = method(create)?;
         if is_link_table && !create.unique {
             self.notices.push(format!("\"{table}\" is a many-to-many relation, and indexed from both ends already"));
@@ -121,8 +124,12 @@ impl Schema {
         directive.set("options", has_options.then(|| one_or_list(&parts.options)));
         directive.set("include", (!index.include.is_empty()).then(|| list(&index.include)));
         directive.set("predicate", parts.predicate.as_ref().map(|expr| Input::String(expr.to_string())));
-        directive.set("parameters", with.filter(|all| !all.is_empty()).map(|all| list(&all)));
-        self.add_servants(table, &directive);
+        if with.is_some() && self.has_older_members {
+            self.notices.push("a member runs an older release: the search stays exact, and WITH is ignored".to_owned());
+        } else {
+            directive.set("parameters", with.filter(|all| !all.is_empty()).map(|all| list(&all)));
+            self.add_servants(table, &directive);
+        }
         if kind == IndexKind::Primary {
             self.refuse_other_key(table)?;
             index.columns.iter().try_for_each(|column| self.require(table, column))?;
@@ -367,7 +374,12 @@ impl Schema {
         for index in indexes.iter().filter(|index| index.columns.iter().any(|each| each == column)) {
             match self.index_directive(table, index).map(|(directives, at)| directives[at].clone()) {
                 Some(directive) if directive.argument("expressions").is_some() => {
-                    self.refit_expressions(table, &directive)?
+                    let Err(error) = self.refit_expressions(table, &directive) else { continue };
+                    if !gives_way(&directive, self.column(table, column)?.sql.ty) {
+                        return Err(error);
+                    }
+                    self.notices.push(format!("dropping index \"{}\": {}", index.name, error.message));
+                    self.remove_index(table, &index.name);
                 }
                 _ => drop(self.index_paths(table, &index.columns, index.kind)?),
             }

@@ -7,7 +7,8 @@ use super::schema::{Schema, list, texts};
 use crate::tables::names;
 use sqlparser::ast::{BinaryOperator, Expr, ObjectName};
 use std::ops::RangeInclusive;
-use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type, hint, identifier};
+use vivarium_schema::sdl::outline::Directive;
+use vivarium_sql_engine::{Error, Result, SqlState, Type, hint, identifier};
 
 pub(super) const GIN: &str = "gin";
 pub(super) const UNORDERED: [&str; 5] = [GIN, "gist", "spgist", "hnsw", "ivfflat"];
@@ -61,6 +62,13 @@ pub(super) fn operator_class(method: &str, class: Option<&str>, ty: Type) -> Res
     }
 }
 
+/// Whether an index that does not fit a column's new type is dropped. Migrations have relied on these changes of type.
+pub(super) fn gives_way(index: &Directive, ty: Type) -> bool {
+    let has = |argument: &str, test: fn(&str) -> bool| texts(index.argument(argument)).iter().any(|it| test(it));
+    has("using", is_of_vectors) && index.argument("predicate").is_none() && !ty.is_vector()
+        || has("options", |class| class == "jsonb_path_ops") && ty.element().is_some()
+}
+
 pub(super) fn no_default_class(ty: Type) -> Error {
     let message = format!("data type {ty} has no default operator class for this access method");
     Error::new(SqlState::UNDEFINED_OBJECT, message)
@@ -106,20 +114,6 @@ fn check_parameters(method: &str, all: &[String]) -> Result<()> {
 }
 
 impl Schema {
-    /// An element of an index of vectors is a column with a length, or a cast to one.
-    pub(super) fn require_dimensions(&self, table: &str, element: &Expr) -> Result<()> {
-        let modifier = match element {
-            Expr::Identifier(name) => self.column(table, &identifier(name))?.sql.modifier,
-            Expr::Cast { data_type, .. } => Type::from_ast(data_type)?.1,
-            _ => NO_MODIFIER,
-        };
-        if modifier == NO_MODIFIER {
-            return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, "column does not have dimensions")
-                .with_hint("The nearest vectors are found without an index too."));
-        }
-        Ok(())
-    }
-
     /// `ALTER INDEX` with `SET` or `RESET`.
     pub(super) fn set_index_parameters(
         &mut self,

@@ -5,7 +5,7 @@
 
 use super::formula::Formula;
 use super::index::{ELEMENTS_MAX, NewIndex, column_names};
-use super::index_method::{GIN, UNORDERED, is_of_vectors, no_default_class, operator_class};
+use super::index_method::{GIN, UNORDERED, no_default_class, operator_class};
 use super::schema::{Schema, texts};
 use crate::tables::deparse::{self, Deparsed, SqlText};
 use crate::tables::{IndexElement, IndexKind};
@@ -57,9 +57,6 @@ impl Schema {
                 Some(method) => operator_class(method, class_of(element)?.as_deref(), shown.ty())?,
                 None => options(element, shown.ty())?,
             };
-            if new.method.is_some_and(is_of_vectors) {
-                self.require_dimensions(table, &expr)?;
-            }
             if new.is_constraint && !options.is_empty() {
                 return Err(Error::syntax("a constraint has no operator class and no order"));
             }
@@ -217,6 +214,6 @@ fn options(element: &IndexColumn, ty: Type) -> Result<String> {
     Ok(shown.options().trim_start().to_owned())
 }
 
-fn class_of(element: &IndexColumn) -> Result<Option<String>> {
+pub(super) fn class_of(element: &IndexColumn) -> Result<Option<String>> {
     Ok(element.operator_class.as_ref().map(object_name).transpose()?.and_then(|mut path| path.pop()))
 }

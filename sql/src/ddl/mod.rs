@@ -30,6 +30,7 @@ mod relabel;
 mod retype;
 mod schema;
 mod sequence;
+mod spatial;
 mod steps;
 mod table;
 
@@ -122,6 +123,11 @@ impl Draft {
         let result = edit(self);
         self.schema.makes_keys_by_value = false;
         result
+    }
+
+    /// Leaves out of the indexes of vectors that follow what members of an older release would not understand.
+    pub fn respect_older_members(&mut self) {
+        self.schema.has_older_members = true;
     }
 
     /// Sets the time zone of the statements that follow.

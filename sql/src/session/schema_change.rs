@@ -133,6 +133,12 @@ impl Session<'_> {
                 Edits { before: draft.sdl(), draft: draft.atomic(unwritten) }
             }
         };
+        if matches!(statement, ast::Statement::CreateIndex(create) if create.using.is_some())
+            && source.wait(async |open| open.has_older_members().await)?
+        {
+            edits.draft.respect_older_members();
+            change.online.iter_mut().for_each(|online| Rc::make_mut(online).respect_older_members());
+        }
         let outcome = self.edit(&mut edits.draft, statement)?;
         change.online.take_if(|online| self.edit(Rc::make_mut(online), statement).is_err());
         let text = (edits.draft.earlier_steps() == 0).then(|| edits.draft.sdl());

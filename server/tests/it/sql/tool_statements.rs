@@ -202,7 +202,7 @@ fn a_gin_index_is_listed_and_dropped() {
     assert_eq!(session.rows(r#"SELECT n FROM t WHERE tags @> '{a}' AND doc @> '{"a": 1}'"#), "1");
     session.fails("CREATE INDEX ON t USING gin (n)", "42704");
     session.fails("CREATE UNIQUE INDEX ON t USING gin (doc)", "0A000");
-    session.fails("ALTER TABLE t ALTER doc TYPE json", "42704");
+    session.fails("ALTER TABLE t ALTER doc TYPE json", "42804");
     session.run("DROP INDEX docs; ALTER TABLE t DROP tags");
     assert_eq!(session.rows(INDEXES), "NULL");
 }

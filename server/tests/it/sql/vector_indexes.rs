@@ -43,7 +43,7 @@ fn an_index_of_vectors_is_listed_altered_and_dropped() {
 }
 
 #[test]
-fn an_index_is_refused_as_in_postgresql() {
+fn a_partial_index_is_refused_as_in_postgresql() {
     let server = SqlServer::start();
     let mut session = server.session(&format!("{TABLE}; CREATE INDEX a ON t USING hnsw (e vector_ip_ops)"));
     for (rest, code) in [
@@ -51,22 +51,44 @@ fn an_index_is_refused_as_in_postgresql() {
         ("ivfflat (e vector_l1_ops)", "42704"),
         ("hnsw (e halfvec_l2_ops)", "42804"),
         ("gin (id gin_trgm_ops)", "42804"),
-        ("hnsw (loose vector_l2_ops)", "22023"),
         ("hnsw (e vector_l2_ops) WITH (m = 1)", "22023"),
         ("hnsw (e vector_l2_ops) WITH (m = 50)", "22023"),
         ("hnsw (e vector_l2_ops) WITH (m = 4, m = 5)", "22023"),
         ("hnsw (e vector_l2_ops) WITH (lists = 4)", "22023"),
         ("hnsw (e vector_l2_ops, e vector_l2_ops)", "0A000"),
     ] {
-        session.fails(&format!("CREATE INDEX ON t USING {rest}"), code);
+        session.fails(&format!("CREATE INDEX ON t USING {rest} WHERE id = 1"), code);
     }
-    session.fails("CREATE INDEX a ON t USING hnsw (e vector_ip_ops)", "42P07");
+    session.fails("CREATE INDEX a ON t USING hnsw (e vector_ip_ops) WHERE id = 1", "42P07");
     session.fails("ALTER INDEX a SET (m = 101)", "22023");
     session.fails("REINDEX INDEX nothing", "42P01");
     session.fails("REINDEX INDEX t", "42809");
     session.fails("REINDEX TABLE a", "42809");
     session.fails("SELECT name % 'a' FROM t", "0A000");
     session.fails("SELECT similarity(name, 'a') FROM t", "0A000");
+}
+
+#[test]
+fn a_plain_index_of_positions_fails_no_statement() {
+    let server = SqlServer::start();
+    let mut session = server.session(&format!("{TABLE}; ALTER TABLE t ADD wide vector(3072)"));
+    for (name, given, listed, notice) in [
+        ("a", "hnsw (e)", "hnsw (e vector_l2_ops)", "using vector_l2_ops"),
+        ("b", "ivfflat (e vector_l1_ops DESC)", "ivfflat (e)", "using vector_l2_ops"),
+        ("c", "hnsw (loose vector_ip_ops) WITH (m = 4, fast = 1)", "hnsw (loose vector_ip_ops)", "ignoring WITH"),
+        ("d", "hnsw (wide vector_ip_ops) WITH (m = 50)", "hnsw (wide vector_ip_ops)", "ignoring WITH"),
+        ("e", "spgist (at kd_point_ops) WITH (fillfactor = 70)", "spgist (at)", "using quad_point_ops"),
+        ("e", "hnsw (e vector_ip_ops)", "spgist (at)", "already exists, skipping"),
+    ] {
+        let answer = session.query(&format!("CREATE INDEX {name} ON t USING {given}"));
+        assert!(answer.report(b'N', b'M').ends_with(notice), "{given}");
+        let definition = session.rows(&format!("SELECT pg_get_indexdef('{name}'::regclass)"));
+        assert_eq!(definition, format!("CREATE INDEX {name} ON public.t USING {listed}"));
+    }
+    session.run("ALTER TABLE t ALTER e TYPE vector; ALTER TABLE t ALTER e TYPE vector(4); DROP INDEX a, b");
+    session
+        .run("ALTER TABLE t ALTER wide TYPE text, DROP at; ALTER TABLE t ALTER loose TYPE real[] USING loose::real[]");
+    assert_eq!(session.rows(DEFINITIONS), "NULL");
 }
 
 #[test]
