@@ -15,12 +15,12 @@ pub(super) fn page_arguments(target: &Collection) -> Vec<Member> {
 /// As [`page_arguments`], for any type of filter and of sort keys.
 pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member> {
     vec![
-        Member::new("where", where_type).described("Which records: all when nothing is said."),
+        Member::new("where", where_type).described("Which records. Default: all."),
         Member::new("orderBy", format!("[{order_type}!]"))
-            .described("By id when nothing is said. Text sorts by code point: Z before a."),
+            .described("Default: by id. Text sorts by code point: Z before a."),
         Member::new("first", "Int")
             .described(format!("The size of the page. Default: {PAGE_DEFAULT}, unless configured.")),
-        Member::new("after", "String").described("Begins behind this cursor, such as the last page's `endCursor`."),
+        Member::new("after", "String").described("Begins behind this cursor: a page's `endCursor`."),
         Member::new("last", "Int").described("The size of a page at the end, instead of `first`."),
         Member::new("before", "String").described("Ends in front of this cursor."),
         Member::new("offset", "Int").described("Passes so many records first."),
