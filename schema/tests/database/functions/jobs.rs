@@ -45,8 +45,18 @@ fn a_job_commits_with_the_deletion_of_its_row() {
         host.travel_to(HOUR / 2);
         await_empty(db).await;
         assert_eq!(logged(db).await, [r#"{"n":1}"#, "late"]);
-        let newest = values(&ask(db, &Session::admin(), "{ logs(last: 1) { nodes { _meta { version } } } }").await);
-        assert_eq!(db.node().status().version, Version(newest.parse().unwrap()), "no commit follows that of the job");
+        // Background work may commit after any one job. A second commit for the deletion would follow every job.
+        let newest_log = "{ logs(last: 1) { nodes { _meta { version } } } }";
+        for logged in 3..13 {
+            result(db, "tx.later('record', 'again')").await;
+            await_logged(db, logged).await;
+            await_empty(db).await;
+            let newest = values(&ask(db, &Session::admin(), newest_log).await);
+            if db.node().status().version == Version(newest.parse().unwrap()) {
+                return;
+            }
+        }
+        panic!("a commit follows that of each job");
     });
 }
 
