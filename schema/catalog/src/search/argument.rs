@@ -81,7 +81,9 @@ impl Search {
         let has_operators = input.field("operators") != Some(&Input::Bool(false));
         let languages = Vec::from_iter(fields.iter().map(|field| field.language));
         let analyzer = collection.analyzer().unwrap_or_default();
-        let query = Grammar { analyzer, languages: &languages, has_operators, is_unfinished: is_prefix }.search(text);
+        let grammar =
+            Grammar { analyzer, languages: &languages, has_operators, is_unfinished: is_prefix, needs_all_words };
+        let query = grammar.search(text);
         let ids = Vec::from_iter(fields.iter().map(|field| field.id.0.to_string())).join(",");
         let mut identity = format!("{ids} {needs_all_words} {is_prefix} {corrects_typos} {text}");
         if !has_operators {
@@ -202,7 +204,7 @@ fn synonyms(collection: &Collection, query: &Query, languages: &[Option<Language
         if term.is_literal && !words::is_unspaced(&term.word.folded) || declared == 0 {
             return Vec::new();
         }
-        let whole = Term::new(&term.word, false);
+        let whole = Term { compound: term.compound.clone(), ..Term::new(&term.word, false) };
         let forms = Vec::from_iter(languages.iter().map(|language| Forms::of(&whole, query.analyzer, *language)));
         let is_own = |word: &Spelling| term.aliases.contains(&word.folded) || forms.iter().any(|forms| forms.has(word));
         let sets = collection.synonyms.iter().filter(|set| set.iter().any(is_own));

@@ -36,6 +36,8 @@ pub struct Forms {
     completions: Option<Likeness>,
     aliases: Vec<String>,
     stems: Option<Stems>,
+    /// Those of the term's compound.
+    compound: Option<Box<Stems>>,
 }
 
 /// The stems of a word, with and without its accents.
@@ -78,11 +80,13 @@ impl WordRange {
 impl Forms {
     pub(super) fn of(term: &Term, analyzer: Analyzer, language: Option<Language>) -> Forms {
         let is_same = term.is_literal || analyzer.is_first();
+        let stems = |word: &Spelling| Stems::of(word, analyzer, language.filter(|_| !term.is_literal)?);
         Forms {
             word: term.word.folded.clone(),
             completions: term.is_prefix.then_some(if is_same { Likeness::Same } else { Likeness::Similar }),
             aliases: term.aliases.clone(),
-            stems: language.filter(|_| !term.is_literal).and_then(|language| Stems::of(&term.word, analyzer, language)),
+            stems: stems(&term.word),
+            compound: term.compound.as_deref().and_then(stems).map(Box::new),
         }
     }
 
@@ -95,7 +99,7 @@ impl Forms {
     pub fn ranges(&self) -> Vec<WordRange> {
         let mut ranges = vec![WordRange { word: self.word.clone(), is_prefix: self.completions.is_some() }];
         ranges.extend(self.aliases.iter().map(WordRange::word));
-        ranges.extend(self.stems.iter().flat_map(|stems| &stems.ranges).cloned());
+        ranges.extend(self.stems.iter().chain(self.compound.as_deref()).flat_map(|stems| &stems.ranges).cloned());
         WordRange::disjoint(ranges)
     }
 
@@ -105,7 +109,8 @@ impl Forms {
             return Some(Likeness::Same);
         }
         let completion = self.completions.filter(|_| word.folded.starts_with(&self.word));
-        completion.or_else(|| self.aliases.contains(&word.folded).then_some(Likeness::Similar))
+        let is_joined = || self.aliases.contains(&word.folded) || self.compound.as_ref().is_some_and(|it| it.has(word));
+        completion.or_else(|| is_joined().then_some(Likeness::Similar))
     }
 
     /// Whether a word of a record is one of them.

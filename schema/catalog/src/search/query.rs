@@ -4,8 +4,9 @@
 
 use super::Language;
 use super::forms::Forms;
-use super::words::{self, Analyzer, Spelling, Text, Word, is_unspaced};
+use super::words::{self, Alias, Analyzer, Spelling, Text, Word, is_unspaced};
 use std::collections::BTreeSet;
+use std::ops::Range;
 use vivarium_storage::meter;
 
 /// These two bound the index ranges and the work for each record.
@@ -19,6 +20,8 @@ const PAIRS_PER_WORD: usize = 4;
 const PREFIX_MIN: usize = 2;
 /// A word that is repeated has other neighbours each time, and each alias is a range.
 const ALIASES_MAX: usize = 4;
+/// A shorter end of a compound may pass for an ending: `vitamine` has the stem of `vitamin`.
+const LAST_PART_MIN: usize = 3;
 /// The most text of one record whose words are kept for further conditions. They take up to 50 times as much.
 const ANALYSED_BYTES_MAX: usize = 32 << 10;
 
@@ -50,6 +53,8 @@ pub struct Term {
     pub(super) is_prefix: bool,
     /// The folded words that it is a part of: `wifi` for the `wi` of `wi-fi`.
     pub(super) aliases: Vec<String>,
+    /// The compound that it is a part of, if that has other forms: `tshirts` for the `t` of `t-shirts`.
+    pub(super) compound: Option<Box<Spelling>>,
     /// How often it counts.
     pub(super) repeats: u16,
     /// It is a stop word, which only the fields without a language are searched for.
@@ -68,6 +73,8 @@ pub(super) struct Grammar<'a> {
     pub(super) has_operators: bool,
     /// The last word may be unfinished. It is then no stop word.
     pub(super) is_unfinished: bool,
+    /// A record needs every word. No part of a compound is then a stop word, and a number is a phrase.
+    pub(super) needs_all_words: bool,
 }
 
 /// The condition `matches` on one field.
@@ -92,6 +99,8 @@ pub(super) type Analysed = (Text, Option<Language>);
 /// What stands between quotes, or else between spaces.
 struct Token {
     text: Text,
+    /// The positions of the words of each number outside quotes, such as `1.5`.
+    numbers: Vec<Range<usize>>,
     is_quoted: bool,
     is_excluded: bool,
 }
@@ -101,6 +110,8 @@ struct Typed {
     term: Term,
     /// The position of the first word of its code.
     code: Option<usize>,
+    /// The same for its number.
+    number: Option<usize>,
 }
 
 impl Grammar<'_> {
@@ -115,11 +126,11 @@ impl Grammar<'_> {
         let is_open = tokens.last().is_some_and(|token| !token.is_quoted && !token.is_excluded);
         let last = typed.last_mut().filter(|last| self.is_unfinished && is_open && !is_cut && !last.term.is_literal);
         let mut initial = None;
-        if let Some(Typed { term, code }) = last {
+        if let Some(Typed { term, code, number }) = last {
             if term.word.folded.chars().count() >= PREFIX_MIN {
                 (term.is_prefix, term.is_stop_word) = (true, false);
             } else {
-                (initial, *code) = (Some(term.clone()), None);
+                (initial, *code, *number) = (Some(term.clone()), None, None);
             }
         }
         if !self.analyzer.is_first() {
@@ -142,7 +153,7 @@ impl Grammar<'_> {
         Ok(self.query(&tokens, self.typed(&tokens)))
     }
 
-    /// The tokens that have words. A quote that is not closed runs to the end.
+    /// The tokens that have words. A quote that is not closed runs to the end. One after a digit is an inch.
     fn tokens(self, text: &str) -> Vec<Token> {
         // Phones type these for a quote.
         let text = text.replace(['“', '”', '„', '"'], if self.has_operators { "\"" } else { " " });
@@ -156,19 +167,23 @@ impl Grammar<'_> {
                 None => token.split_at(token.find(|it: char| it == '"' || it.is_whitespace()).unwrap_or(token.len())),
             };
             let (is_quoted, is_excluded) = (token.starts_with('"'), excluded.is_some());
-            tokens.push(Token { text: self.analyzer.split(inner), is_quoted, is_excluded });
-            rest = after.trim_start();
+            let (text, has_numbers) = (self.analyzer.split(inner), !is_quoted && !self.analyzer.is_first());
+            let numbers = if has_numbers { text.numbers(inner) } else { Vec::new() };
+            tokens.push(Token { text, numbers, is_quoted, is_excluded });
+            let may_have_inches = has_numbers && inner.ends_with(|last: char| last.is_ascii_digit());
+            rest = after.strip_prefix('"').filter(|_| may_have_inches).unwrap_or(after).trim_start();
         }
         tokens.retain(|token| !token.text.words.is_empty());
         tokens
     }
 
-    /// Drops the words beyond the limit, if there are any. Outside operators, stop words and repeats do not count.
+    /// Drops the words beyond the limit, if there are any. Outside phrases and exclusions, stop words and repeats do not count.
     fn cut(self, tokens: &mut Vec<Token>) -> bool {
         let (mut seen, mut total) = (BTreeSet::new(), 0);
         let beyond = tokens.iter().enumerate().find_map(|(at, token)| {
             let kept = token.text.words.iter().position(|word| {
-                let is_plain = !token.is_quoted && !token.is_excluded;
+                let has_phrase = token.is_quoted || self.needs_all_words && !token.numbers.is_empty();
+                let is_plain = !has_phrase && !token.is_excluded;
                 if !is_plain || !self.is_stop_word(&word.spelling) && seen.insert(word.spelling.clone()) {
                     total += size(word);
                 }
@@ -194,17 +209,21 @@ impl Grammar<'_> {
 
     fn typed(self, tokens: &[Token]) -> Vec<Typed> {
         let mut typed = Vec::new();
-        for Token { text, is_quoted, .. } in tokens.iter().filter(|token| !token.is_excluded) {
+        for Token { text, numbers, is_quoted, .. } in tokens.iter().filter(|token| !token.is_excluded) {
             let first = typed.len();
             for (at, word) in text.words.iter().enumerate().filter(|(_, word)| !word.is_tail) {
                 let aliases = || text.aliases.iter().filter(|alias| !is_quoted && alias.parts.contains(&at));
+                let compound = aliases().find(|alias| alias.is_compound);
+                let is_needed = *is_quoted || self.needs_all_words && compound.is_some();
                 let term = Term {
                     aliases: aliases().map(|alias| alias.spelling.folded.clone()).collect(),
-                    is_stop_word: !is_quoted && self.is_stop_word(&word.spelling),
+                    compound: compound.filter(|it| has_forms(text, it)).map(|it| Box::new(it.spelling.clone())),
+                    is_stop_word: !is_needed && self.is_stop_word(&word.spelling),
                     ..Term::new(&word.spelling, *is_quoted)
                 };
                 let code = aliases().find(|alias| alias.is_code).map(|alias| first + alias.parts.start);
-                typed.push(Typed { term, code });
+                let number = numbers.iter().find(|parts| parts.contains(&at)).map(|parts| first + parts.start);
+                typed.push(Typed { term, code: code.or(number), number });
             }
         }
         typed
@@ -212,16 +231,24 @@ impl Grammar<'_> {
 
     fn query(self, tokens: &[Token], typed: Vec<Typed>) -> Query {
         let mut query = Query { analyzer: self.analyzer, ..Query::default() };
-        for Token { text, is_quoted, is_excluded } in tokens.iter().filter(|it| it.is_quoted || it.is_excluded) {
+        for Token { text, is_quoted, is_excluded, .. } in tokens.iter().filter(|it| it.is_quoted || it.is_excluded) {
             let is_phrase = *is_quoted || text.words.len() > 1;
             let all = Vec::from_iter(text.words.iter().map(|word| Term::new(&word.spelling, is_phrase)));
             let list = if *is_excluded { &mut query.exclusions } else { &mut query.phrases };
             list.push(all);
+            let whole =
+                text.aliases.iter().find(|it| !is_quoted && it.is_compound && it.parts == (0..text.words.len()));
+            list.extend(whole.map(|whole| vec![Term::new(&whole.spelling, !has_forms(text, whole))]));
+        }
+        for parts in typed.chunk_by(|one, next| one.number.is_some() && one.number == next.number) {
+            if self.needs_all_words && parts.len() > 1 {
+                query.phrases.push(parts.iter().map(|part| part.term.clone()).collect());
+            }
         }
         let has_others = typed.iter().any(|typed| !typed.term.is_stop_word);
         let keeps_stop_words = !self.analyzer.is_first() && self.languages.contains(&None);
         let mut last_code = None;
-        for Typed { mut term, code } in typed {
+        for Typed { mut term, code, .. } in typed {
             term.is_stop_word &= has_others;
             // Each candidate may be tested for each code.
             let has_room = code == last_code || query.codes.len() < WORDS_MAX;
@@ -276,6 +303,8 @@ impl Query {
         let known = &mut self.terms[at];
         known.repeats += u16::from(!self.analyzer.is_first());
         known.is_part &= term.is_part;
+        known.is_stop_word &= term.is_stop_word;
+        known.compound = known.compound.take().or(term.compound);
         term.aliases.into_iter().for_each(|alias| known.add_alias(alias));
         at
     }
@@ -290,6 +319,7 @@ impl Term {
             // A single character is indexed as the start of a pair, or as the end of its run.
             is_prefix: is_unspaced && word.folded.chars().count() == 1,
             aliases: Vec::new(),
+            compound: None,
             repeats: 1,
             is_stop_word: false,
             is_part: false,
@@ -313,8 +343,9 @@ impl TextMatch {
     /// # Errors
     /// A sentence, if the text is too long.
     pub fn new(text: &str, analyzer: Analyzer, language: Option<Language>) -> Result<TextMatch, String> {
-        let query =
-            Grammar { analyzer, languages: &[language], has_operators: true, is_unfinished: false }.filter(text)?;
+        let languages = &[language];
+        let grammar = Grammar { analyzer, languages, has_operators: true, is_unfinished: false, needs_all_words: true };
+        let query = grammar.filter(text)?;
         let forms = query.terms.iter().map(|term| Forms::of(term, analyzer, language)).collect();
         Ok(TextMatch { forms, query, language })
     }
@@ -373,6 +404,11 @@ fn size(word: &Word) -> usize {
     }
 }
 
+/// Whether a compound also stands for the words with its stem.
+fn has_forms(text: &Text, compound: &Alias) -> bool {
+    text.words[compound.parts.end - 1].spelling.folded.chars().count() >= LAST_PART_MIN
+}
+
 /// Lets `log in` find `login`. `in formation` does not find `information`, nor `1 5` the number 15.
 fn join_neighbours(typed: &mut [Typed]) {
     for at in 1..typed.len() {
@@ -391,8 +427,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const PLAIN: Grammar<'static> =
-        Grammar { analyzer: Analyzer::Words2, languages: &[None], has_operators: true, is_unfinished: false };
+    const PLAIN: Grammar<'static> = Grammar {
+        analyzer: Analyzer::Words2,
+        languages: &[None],
+        has_operators: true,
+        is_unfinished: false,
+        needs_all_words: false,
+    };
 
     /// The verdict on which both analyzers agree.
     fn matches(query: &str, text: &str) -> bool {
@@ -421,6 +462,27 @@ mod tests {
         assert!(matches("“shock wave”", "a shock wave") && !matches("“wave shock”", "a shock wave"));
         for nothing in ["", " \"\" - ?", "-wing"] {
             assert!(!matches(nothing, "shock"), "{nothing}");
+        }
+    }
+
+    #[test]
+    fn a_compound_or_a_number_is_needed_whole_by_the_second_analyzer() {
+        for (query, text, verdicts) in [
+            ("t-shirts", "Men shirt", [true, false]),
+            ("t-shirts", "Red T-shirt", [true, true]),
+            ("t-shirts", "tshirt", [false, true]),
+            ("in-ear", "over-ear", [true, false]),
+            ("vitamin-e", "vitamin", [false, false]),
+            ("men's shirt", "shirt for men", [true, true]),
+            ("shirt -t-shirts", "Red T-shirt", [true, false]),
+            ("shirt -t-shirts", "Men shirt", [true, true]),
+            ("1.5", "5.1 speaker", [true, false]),
+            ("1,5 3/4", "3/4 of 1.5 l", [true, true]),
+            ("55\" televisions", "television of 55 inches", [false, true]),
+            ("\"of 55\" televisions", "television of 55 inches", [true, true]),
+        ] {
+            let holds = |analyzer| TextMatch::new(query, analyzer, Language::named("en")).unwrap().holds(&[text]);
+            assert_eq!([Analyzer::Words1, Analyzer::Words2].map(holds), verdicts, "{query} in {text}");
         }
     }
 
@@ -471,7 +533,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_is_an_error_in_any_language(text in "[-\" a-e1#ßяйال东\u{301}]{0,20}") {
+        fn no_text_is_an_error_in_any_language(text in "[-\" a-e1.#ßяйال东\u{301}]{0,20}") {
             for (code, analyzer) in Language::codes().flat_map(|it| [(it, Analyzer::Words1), (it, Analyzer::Words2)]) {
                 TextMatch::new(&text, analyzer, Language::named(code)).unwrap().holds(&[&text]);
             }

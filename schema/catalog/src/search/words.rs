@@ -61,6 +61,8 @@ pub(super) struct Alias {
     pub(super) parts: Range<usize>,
     /// Signs join the parts, and one has a digit: `AB-1234-X`.
     pub(super) is_code: bool,
+    /// Signs join the parts, and none is an apostrophe: `T-shirt`, but not `men's`.
+    pub(super) is_compound: bool,
 }
 
 /// An analysed text.
@@ -156,6 +158,22 @@ impl Text {
         self.words.iter().map(|word| &word.spelling).chain(self.aliases.iter().map(|alias| &alias.spelling))
     }
 
+    /// The positions of the words of each number that has several: `1.5`, `1,000` or `3/4`.
+    pub(super) fn numbers(&self, text: &str) -> Vec<Range<usize>> {
+        let is_digit = |character: char| character.is_ascii_digit();
+        let are_one = |one: &Word, next: &Word| {
+            matches!(text.get(one.span.end..next.span.start), Some("." | "," | "/"))
+                && one.spelling.folded.ends_with(is_digit)
+                && next.spelling.folded.starts_with(is_digit)
+        };
+        let (mut numbers, mut start) = (Vec::new(), 0);
+        for parts in self.words.chunk_by(are_one) {
+            numbers.extend((parts.len() > 1).then_some(start..start + parts.len()));
+            start += parts.len();
+        }
+        numbers
+    }
+
     /// Gives `C++` and `C#` their signs.
     fn add_signs(&mut self, text: &str) {
         for at in 0..self.words.len() {
@@ -174,7 +192,7 @@ impl Text {
             let plain = std::mem::replace(spelling, signed);
             span.end += sign.len();
             if plain.folded.len() > 1 {
-                self.aliases.push(Alias { spelling: plain, parts: at..at + 1, is_code: false });
+                self.aliases.push(Alias { spelling: plain, parts: at..at + 1, is_code: false, is_compound: false });
             }
         }
     }
@@ -189,13 +207,15 @@ impl Text {
             JOINERS.contains(&gap) && !is_fraction && !is_unspaced(one) && !is_unspaced(next)
         };
         let (mut aliases, mut start) = (Vec::new(), 0);
-        let mut join = |parts: Range<usize>, is_code: bool| {
+        let join = |parts: Range<usize>| {
             let written = self.words[parts.clone()].iter().flat_map(|word| word.spelling.written().chars());
-            aliases.push(Alias { spelling: Spelling::of(written), parts, is_code });
+            Alias { spelling: Spelling::of(written), parts, is_code: false, is_compound: false }
         };
         for chain in self.words.chunk_by(are_joined) {
             if chain.len() > 1 {
-                join(start..start + chain.len(), chain.iter().any(|word| word.spelling.folded.contains(is_digit)));
+                let is_code = chain.iter().any(|word| word.spelling.folded.contains(is_digit));
+                let is_compound = chain.windows(2).all(|pair| !matches!(gap(&pair[0], &pair[1]), "'" | "\u{2019}"));
+                aliases.push(Alias { is_code, is_compound, ..join(start..start + chain.len()) });
             }
             start += chain.len();
         }
@@ -203,7 +223,7 @@ impl Text {
             let (name, number) = (&pair[0].spelling.folded, &pair[1].spelling.folded);
             let is_number = number.len() <= MODEL_DIGITS_MAX && number.chars().all(is_digit);
             if is_number && gap(&pair[0], &pair[1]) == " " && !name.ends_with(is_digit) && !is_unspaced(name) {
-                join(at..at + 2, false);
+                aliases.push(join(at..at + 2));
             }
         }
         self.aliases.append(&mut aliases);

@@ -71,6 +71,26 @@ async fn the_record_whose_name_is_typed_comes_first() {
 }
 
 #[tokio::test]
+async fn compounds_and_numbers_are_not_found_by_a_part() {
+    let schema = ITEMS.replace("@search shelf", r#"@search(language: "en") shelf"#);
+    let names = ["Red T-shirt", "Men shirt", "Blue tee", "5.1 speaker", "1.5l bottle", "1.5 m cable", "1.55 m pole"];
+    let Host { main: db, .. } = &items(&schema, &names).await;
+    for (members, shelves) in [
+        (r#"text: "t-shirts", words: ALL"#, "0 2"),
+        (r#"text: "t-shirts""#, "0 1 2"),
+        (r#"text: "shirt -t-shirts""#, "1"),
+        (r#"text: "2.5""#, ""),
+        (r#"text: "1.5", words: ALL"#, "5"),
+        (r#"text: "1.5 l", words: ALL"#, "4"),
+        (r#"text: "1.55", words: ALL, prefix: true"#, "6"),
+        (r#"text: "55\" speakers""#, "3 6"),
+    ] {
+        let list = format!("items(search: {{ {members} }}, orderBy: {{ shelf: ASC }}) {{ nodes {{ shelf }} }}");
+        assert_eq!(read(db, &list).await, shelves, "{members}");
+    }
+}
+
+#[tokio::test]
 async fn typos_are_decided_without_the_filter_and_reported() {
     let Host { main: db, .. } = &items(ITEMS, &["red boat", "blue coat", "TypeScript", "Necessary"]).await;
     for (arguments, expected) in [
