@@ -266,7 +266,12 @@ pub(super) fn fold(written: &str) -> String {
             'ł' => plain.push('l'),
             'đ' | 'ð' => plain.push('d'),
             'ħ' => plain.push('h'),
-            '\u{649}' => plain.push('\u{64A}'),
+            '\u{649}' | '\u{6CC}' => plain.push('\u{64A}'),
+            '\u{6A9}' => plain.push('\u{643}'),
+            // Both rows of Arabic digits begin at a multiple of 16.
+            '\u{660}'..='\u{669}' | '\u{6F0}'..='\u{6F9}' => {
+                plain.extend(char::from_digit(u32::from(character) % 16, 10))
+            }
             _ => plain.push(character),
         }
     }
@@ -426,6 +431,13 @@ mod tests {
     }
 
     #[test]
+    fn arabic_digits_and_persian_letters_are_folded() {
+        let folded = |text: &str| Words2.single_word(text).unwrap().folded;
+        assert_eq!(["\u{661}\u{665}", "\u{6F1}\u{6F5}"].map(folded), ["15", "15"]);
+        assert_eq!(folded("\u{6A9}\u{6CC}\u{641}"), "\u{643}\u{64A}\u{641}");
+    }
+
+    #[test]
     fn signs_and_marks_hide_no_word() {
         assert_eq!(
             split(Words2, "Windows™ 11 ⚠️Warning ❤️ Ver\u{AD}sion a\u{200B}b"),
@@ -479,7 +491,7 @@ mod tests {
         let all =
             Vec::from_iter(('\0'..='\u{1FFFF}').chain('\u{2F800}'..='\u{2FA1F}').chain('\u{E0000}'..='\u{E0FFF}'));
         let of_word = |characters: &[char]| split(Words2, &format!("x{}", String::from_iter(characters)));
-        assert_eq!(hash(all.chunks(16).map(of_word)), 0xCD6B_9106_4903_D52D);
+        assert_eq!(hash(all.chunks(16).map(of_word)), 0x6826_2CE7_5A0E_FC30);
     }
 
     proptest! {
