@@ -75,7 +75,25 @@ impl ConfigFile {
         let text = std::fs::read_to_string(path).map_err(|error| SettingsError::unreadable(path, &error))?;
         // Only an error in the text has a line and a column.
         toml::from_str::<ConfigFile>(&text).and_then(|_| toml::from_str(&text)).map_err(|error| {
-            SettingsError::invalid(format!("The configuration file {} is invalid:\n{error}", path.display()))
+            let reason = describe(error, &text);
+            SettingsError::invalid(format!("The configuration file {} is invalid: {reason}", path.display()))
         })
     }
+}
+
+/// The place and the reason of an error. A secret may have been written there by mistake, so it quotes neither the line
+/// nor a string of the wrong type.
+fn describe(mut error: toml::de::Error, text: &str) -> String {
+    let line = error.span().map(|span| text.bytes().take(span.start).filter(|byte| *byte == b'\n').count() + 1);
+    // Without its input, an error shows its keys after its message.
+    error.set_input(None);
+    let (shown, message) = (error.to_string(), error.message());
+    let keys = shown.strip_prefix(message).map(str::trim).filter(|keys| !keys.is_empty());
+    let mut parts = Vec::from_iter(line.map(|line| format!("line {line}")));
+    parts.extend(keys.map(str::to_owned));
+    parts.push(match message.strip_prefix("invalid type: string ").and_then(|rest| rest.rsplit_once(", expected ")) {
+        Some((_, expected)) => format!("invalid type: string, expected {expected}"),
+        None => message.to_owned(),
+    });
+    parts.join(": ")
 }

@@ -32,6 +32,21 @@ fn a_wrong_entry_is_named_with_its_place() {
 }
 
 #[test]
+fn a_secret_that_was_written_into_the_file_is_not_quoted() {
+    for (text, place) in [
+        ("[backup]\nsecret_access_key = \"hidden\"", "line 2: in `backup`: unknown field `secret_access_key`"),
+        ("[backup]\n\nsecret_file = \"hidden", "line 3: "),
+        (
+            "[functions.destinations.pay]\nheader_files = \"hidden\"",
+            "pay.header_files`: invalid type: string, expected",
+        ),
+    ] {
+        let failure = with_file(text, ServeFlags::default()).unwrap_err().to_string();
+        assert!(failure.contains(place) && !failure.contains("hidden"), "{failure}");
+    }
+}
+
+#[test]
 fn the_mark_of_an_admin_mutation_is_no_setting() {
     let failure = with_file("[limits]\nis_for_admin_mutation = true", ServeFlags::default()).unwrap_err();
     assert!(failure.to_string().contains("unknown field `is_for_admin_mutation`"), "{failure}");

@@ -144,7 +144,9 @@ impl DestinationSettings {
         let url = self.url()?;
         let mut headers = HeaderMap::new();
         for (name, path) in &self.header_files {
-            if headers.insert(header_name(name)?, read_header(path)?).is_some() {
+            let header = header_name(name)?;
+            let value = read_header(path).map_err(|reason| format!("{reason} (header_files.{header})"))?;
+            if headers.insert(header, value).is_some() {
                 return Err(format!("header_files has {name} twice"));
             }
         }

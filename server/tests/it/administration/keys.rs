@@ -167,8 +167,10 @@ fn a_token_in_place_of_a_path_or_name_is_neither_echoed_nor_logged() {
     ] {
         instance.cli(&format!("{command} {token}")).fail(code, text);
     }
-    instance.dir.write("wrong.toml", &format!("admin_key = {token:?}"));
-    instance.cli("serve --data data --listen 127.0.0.1:0 --config wrong.toml").fail(2, "[redacted]");
+    for (line, text) in [(format!("admin_key = {token:?}"), "`admin_key`"), (format!("{token:?} = 1"), "[redacted]")] {
+        instance.dir.write("wrong.toml", &line);
+        instance.cli("serve --data data --listen 127.0.0.1:0 --config wrong.toml").fail(2, text);
+    }
     assert!(!instance.stop().path(&token).exists());
 }
 
