@@ -117,8 +117,8 @@ impl Question {
         !matches!(self.condition, Condition::NearestPlaces(_) | Condition::NearestVectors(_))
     }
 
-    /// What the oracle finds among these posts.
-    fn hits(&self, mut posts: Vec<Value>) -> Hits {
+    /// What the oracle finds among these posts, if the body is searched `per` team or not.
+    fn hits(&self, mut posts: Vec<Value>, is_per_team: bool) -> Hits {
         posts.retain(|post| self.caller.may_read(post));
         let visible = posts.clone();
         posts.retain(|post| self.team.is_none_or(|team| post["team"] == team));
@@ -133,7 +133,7 @@ impl Question {
                 let (fields, weights): (Vec<_>, _) = WEIGHTS.into_iter().filter(is_searched).unzip();
                 let values = |post: &Value| Vec::from_iter(fields.iter().map(|field| texts(post, field)));
                 // The body's `per` keeps the decision on typos within the team.
-                let wider = if fields.contains(&"body") { &posts } else { &visible };
+                let wider = if is_per_team && fields.contains(&"body") { &posts } else { &visible };
                 let values = [&posts, wider].map(|posts| Vec::from_iter(posts.iter().map(values)));
                 let [records, wider] = values.each_ref().map(|posts| {
                     Vec::from_iter(posts.iter().map(|fields| Vec::from_iter(fields.iter().map(|it| english(it)))))
@@ -159,7 +159,7 @@ impl Question {
             Condition::Hybrid(text, origin) => {
                 let condition =
                     Condition::Search { text, needs_all_words: false, prefix: false, typos: true, field: None };
-                let by_text = Question { condition, ..*self }.hits(posts.clone());
+                let by_text = Question { condition, ..*self }.hits(visible, is_per_team);
                 fused(&posts, [by_text, by_vector(&posts, &origin).filter(|hit| hit.1.is_some()).collect()])
             }
         }
@@ -228,30 +228,31 @@ impl Writes {
         posts
     }
 
-    /// Judges an answer. No write may be under way.
+    /// Judges an answer. No write may be under way. With a backfill, the body gets its `per` at some time of the run.
     ///
     /// # Errors
     /// Its posts, their order, a score, a distance or the count is not the oracle's.
-    pub fn check(&self, answer: &Answer) -> Result<(), Violation> {
+    pub fn check(&self, answer: &Answer, has_backfill: bool) -> Result<(), Violation> {
         let Answer { question, version, present_min, list } = answer;
         // A read of the past hides what its caller may not read now, and does not tell which version that is.
         let presents = match present_min.filter(|_| question.caller == Caller::User) {
             Some(least) => Vec::from_iter(self.0.range(least..).map(|(present, _)| *present)),
             None => vec![*version],
         };
-        let expected = |present: u64| {
+        let expected = |present: u64, is_per_team: bool| {
             let (mut posts, mut hidden) = (self.posts_at(*version), self.posts_at(present));
             hidden.retain(|post| !question.caller.may_read(post));
             posts.retain(|post| hidden.iter().all(|other| other["id"] != post["id"]));
-            question.hits(posts)
+            question.hits(posts, is_per_team)
         };
         // No score or distance is -0 or NaN, so equal ones have equal bits.
         let found = answer.hits();
         let has_count = list["totalCount"] == json!(question.is_counted().then_some(found.len()));
-        if has_count && presents.iter().any(|present| expected(*present) == found) {
+        let is_right = |is_per_team| presents.iter().any(|present| expected(*present, is_per_team) == found);
+        if has_count && (is_right(true) || has_backfill && is_right(false)) {
             return Ok(());
         }
-        let (count, right) = (&list["totalCount"], presents.first().map(|present| expected(*present)));
+        let (count, right) = (&list["totalCount"], presents.first().map(|present| expected(*present, true)));
         let when = if present_min.is_some() { "as of" } else { "at" };
         let detail = format!("{question:?} {when} {version} counts {count} and finds {found:?}; the oracle: {right:?}");
         Err(violation("answer", detail))
@@ -315,23 +316,27 @@ mod tests {
         Answer { question: Question { caller: Caller::User, team: None, condition }, version, present_min: None, list }
     }
 
+    fn check(answer: &Answer) -> Result<(), Violation> {
+        writes().check(answer, false)
+    }
+
     fn right(version: u64) -> Hits {
-        answer(version, &Vec::new()).question.hits(writes().posts_at(version))
+        answer(version, &Vec::new()).question.hits(writes().posts_at(version), true)
     }
 
     #[test]
     fn an_answer_is_wrong_by_its_version_its_count_or_one_bit() {
-        assert_eq!(writes().check(&answer(15, &right(10))), Ok(()));
-        assert!(writes().check(&answer(20, &right(10))).is_err());
-        assert!(writes().check(&answer(20, &vec![(1, right(20)[0].1.map(f64::next_up))])).is_err());
+        assert_eq!(check(&answer(15, &right(10))), Ok(()));
+        assert!(check(&answer(20, &right(10))).is_err());
+        assert!(check(&answer(20, &vec![(1, right(20)[0].1.map(f64::next_up))])).is_err());
         let mut miscounted = answer(20, &right(20));
         miscounted.list["totalCount"] = json!(2);
-        assert!(writes().check(&miscounted).is_err());
+        assert!(check(&miscounted).is_err());
     }
 
     #[test]
     fn the_past_lacks_what_is_hidden_now() {
-        let past = |present_min, hits| writes().check(&Answer { present_min: Some(present_min), ..answer(10, &hits) });
+        let past = |present_min, hits| check(&Answer { present_min: Some(present_min), ..answer(10, &hits) });
         assert_eq!(past(10, right(10)).and(past(10, right(20))).and(past(20, right(20))), Ok(()));
         assert!(past(20, right(10)).is_err());
     }

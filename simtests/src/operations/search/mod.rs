@@ -27,7 +27,7 @@ use watcher::Watcher;
 
 const NAME: &str = "blog";
 const SCHEMA: &str = include_str!("schema.graphql");
-/// What the schema lacks until a backfill. None changes an answer.
+/// What the schema lacks until a backfill. Only `per` changes an answer: which words are typos.
 const LATE_INDEXES: [&str; 3] = [" @index(kind: TRIGRAM)", " @index(kind: GEO)", r#", per: "team""#];
 /// Those of [`LIST`].
 const VARIABLES: &str =
@@ -265,7 +265,7 @@ impl Blog {
     }
 
     fn check(&self, answers: &[Answer]) -> Result<(), Violation> {
-        answers.iter().try_for_each(|answer| self.state.writes.borrow().check(answer))
+        answers.iter().try_for_each(|answer| self.state.writes.borrow().check(answer, self.has_backfill))
     }
 
     /// The data of the first response that is not the error of a fault, and its version.
