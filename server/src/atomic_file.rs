@@ -1,6 +1,8 @@
-//! Deletes the unfinished files of [`vivarium_backup::atomic_file`] when SIGTERM or SIGINT ends a command.
+//! Deletes the unfinished files of [`vivarium_backup::atomic_file`], and temporary folders, when SIGTERM or SIGINT ends a
+//! command.
 
 use crate::shutdown::ShutdownSignal;
+use crate::temporary_folder;
 use crate::terminal::{CliError, Exit};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -48,7 +50,7 @@ fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), CliE
         {
             let _ = runtime.block_on(async { runtime::timeout(grace, ends.next()).await });
         }
-        let _frozen = delete_unfinished();
+        let _frozen = (delete_unfinished(), temporary_folder::delete_all());
         // The shell's exit code for a program killed by this signal.
         std::process::exit(if signal == "SIGINT" { 130 } else { 143 });
     });

@@ -22,6 +22,7 @@ mod serve;
 mod shutdown;
 mod sql_port;
 mod startup_keys;
+mod temporary_folder;
 mod terminal;
 
 fn main() -> std::process::ExitCode {

@@ -4,6 +4,7 @@
 //! modified.
 
 use crate::serve::{database_failure, folder_failure};
+use crate::temporary_folder::TemporaryFolder;
 use crate::terminal::{CliError, Exit, output, sentence};
 use clap::Args;
 use serde::Serialize;
@@ -124,8 +125,7 @@ impl Check {
         if folder.leftovers().is_none() && matches!(folder.identity(), Ok(None)) {
             return Err(self.empty());
         }
-        let copy = tempfile::tempdir()
-            .map_err(|error| CliError::new(Exit::File, format!("Cannot create a folder: {error}.")))?;
+        let copy = TemporaryFolder::new("check")?;
         folder.shadow(copy.path()).map_err(|error| {
             let message =
                 format!("Cannot copy to {}: {error}. Set TMPDIR to use another folder.", copy.path().display());

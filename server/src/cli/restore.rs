@@ -5,6 +5,7 @@ use super::restore_collections::{CollectionArgs, Verbosity};
 use super::restore_erasures::ErasureArgs;
 use super::undrop::fail_for_losses;
 use crate::backup::{Identities, locate};
+use crate::temporary_folder::TemporaryFolder;
 use crate::terminal::{CliError, Exit, output};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -91,10 +92,8 @@ impl Restore {
     }
 
     /// Replaces the data folder with one that is deleted when the result is dropped.
-    fn use_temporary_folder(&mut self) -> Result<tempfile::TempDir, CliError> {
-        let temporary = tempfile::Builder::new().prefix("vivarium-restore-").tempdir().map_err(|error| {
-            CliError::new(Exit::File, format!("Cannot create a folder: {error}. Set TMPDIR to use another place."))
-        })?;
+    fn use_temporary_folder(&mut self) -> Result<TemporaryFolder, CliError> {
+        let temporary = TemporaryFolder::new("restore")?;
         self.data = temporary.path().join("data");
         if !self.quiet {
             output::print_info(&format!("Unpacking the backup into {}.", temporary.path().display()));

@@ -10,6 +10,7 @@ use super::server_args::ServerArgs;
 use super::survivors::{self, Survivors};
 use crate::backup::{Identities, Recipients, locate, open_destination};
 use crate::serve::folder_failure;
+use crate::temporary_folder::TemporaryFolder;
 use crate::terminal::{self, CliError, Exit, output};
 use clap::{Args, Subcommand};
 use coverage::Coverage;
@@ -19,7 +20,6 @@ use std::io::Read;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tempfile::TempDir;
 use vivarium_backup::{BackupWriter, Contents, DecodeError, Error as BackupError, ErrorKind, KeySummary};
 use vivarium_consensus::{Error, Node, recover_with};
 use vivarium_http::backup::{BackupSource, BackupStream};
@@ -250,10 +250,10 @@ async fn back_up_node(
 
 /// Recovers a shadow copy of the first folder, which lacks shards or waits for its replacement. Also returns the locked
 /// original, whose files the copy links to.
-async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(TempDir, DataFolder), CliError> {
+async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(TemporaryFolder, DataFolder), CliError> {
     let dir = folders.first;
     let folder = DataFolder::open(dir).map_err(|error| folder_failure(dir, &error.into()))?;
-    let copy = tempfile::tempdir().map_err(|error| CliError::file("write to", &std::env::temp_dir(), &error))?;
+    let copy = TemporaryFolder::new("backup")?;
     folder.shadow(copy.path()).map_err(|error| folder_failure(dir, &error.into()))?;
     let recovered = recover_with(&offline_settings(copy.path())?.node(), folders.others, true).await;
     let report = recovered.map_err(|error| {

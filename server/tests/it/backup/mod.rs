@@ -417,6 +417,24 @@ fn a_signal_leaves_no_unfinished_backup() {
 }
 
 #[test]
+fn a_signal_leaves_no_unpacked_backup() {
+    let (test_dir, temporary) = (TestDir::new(), TestDir::new());
+    let server = test_dir.serve();
+    let folder = || Some(std::fs::read_dir(temporary.path("")).unwrap().next()?.unwrap().path());
+    for (signal, code) in [("TERM", 143), ("INT", 130)] {
+        let mut restore = vivarium();
+        restore.args(["restore", "-", "--collection", "Any", "--url", &server.url]).env("TMPDIR", temporary.path(""));
+        let mut restoring = restore.stdin(Stdio::piped()).spawn().unwrap();
+        // It waits for its backup while this is open.
+        let _input = restoring.stdin.take();
+        std::fs::write(until("it has a temporary folder", folder).join("records"), "secret").unwrap();
+        let sent = std::process::Command::new("kill").args([format!("-{signal}"), restoring.id().to_string()]).status();
+        assert!(sent.unwrap().success());
+        assert_eq!((restoring.wait().unwrap().code(), folder()), (Some(code), None));
+    }
+}
+
+#[test]
 fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
     let test_dir = TestDir::new();
     let whole = std::fs::read(backup(&test_dir)).unwrap();
