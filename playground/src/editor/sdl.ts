@@ -60,7 +60,12 @@ export const DIRECTIVES: Directive[] = [
     info: 'A rule that every record must satisfy.',
     args: ['expr', 'message', 'sql', 'condition'],
   },
-  { name: 'search', on: ['field'], info: 'Its words can be searched.', args: ['language', 'weight', 'per', 'analyzer'] },
+  {
+    name: 'search',
+    on: ['field'],
+    info: 'Its words can be searched.',
+    args: ['language', 'weight', 'per', 'analyzer'],
+  },
   { name: 'synonyms', on: ['type'], given: '(words: [])', info: 'Words that find each other.', args: ['words'] },
   {
     name: 'vector',
@@ -250,7 +255,7 @@ const INTERVALS = ['PT1M', 'PT15M', 'PT1H', 'P1D', 'P7D'];
 const KEYWORDS = ['type', 'enum', 'interface', 'union', 'input', 'extend type', 'extend schema'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
-const COLUMN_TYPES = 'smallint real numeric varchar char timestamp timestamptz time json jsonb enum inet'.split(' ');
+const COLUMN_TYPES = 'smallint real numeric varchar char timestamp timestamptz time json jsonb enum inet halfvec';
 const STRINGS_AND_COMMENTS = /"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|#.*/g;
 
 /** Names of the types that a text declares, and that a field can have. */
@@ -316,7 +321,7 @@ export function completeSdl(context: CompletionContext): CompletionResult | null
   if (variable) return { from: context.pos - variable.length, options: options(['$user.id', '$jwt.sub'], 'variable') };
   // An SQL default such as "now()" has parentheses that do not end the directive.
   const call = before.replace(STRINGS_AND_COMMENTS, '""');
-  if (/@column\([^()]*\btype:\s*"\w*$/.test(call)) return { from, options: options(COLUMN_TYPES, 'enum') };
+  if (/@column\([^()]*\btype:\s*"\w*$/.test(call)) return { from, options: options(COLUMN_TYPES.split(' '), 'enum') };
   const within = /@(\w+)\((?:[^()]*,)?\s*\w*$/.exec(call);
   if (within) {
     const known = DIRECTIVES.find(one => one.name === within[1]);
