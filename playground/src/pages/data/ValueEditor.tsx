@@ -1,7 +1,7 @@
 //! The editor of a value, by its type, in cells, forms and filters. It holds text: what is no value stays as it was typed.
 
 import type { TargetedKeyboardEvent } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { type Input, isUpload } from '../../collection';
 import { indent, parseJson } from '../../json';
 import { localTime, parseMoment } from '../../moment';
@@ -139,7 +139,8 @@ function TextEditor(props: EditorProps) {
 /** A second press brings back what the first one took. Where it took nothing, a text becomes the empty string. */
 function NullButton({ input, cell, hint, isLocked, onChange }: EditorProps) {
   const [taken, setTaken] = useState<Cell>();
-  useEffect(() => {
+  // An effect after the paint could follow the next press, and forget what that one took.
+  useLayoutEffect(() => {
     if (!cell.empty) setTaken(undefined);
   }, [cell.empty]);
   const other = taken ?? (input.type === 'String' && !input.list ? { text: '', empty: false } : undefined);
