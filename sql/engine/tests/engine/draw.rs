@@ -146,11 +146,10 @@ impl Draw {
             _ => {}
         }
         self.visible = hidden;
-        format!(
-            "SELECT {}{} FROM {from}{condition}{grouping}",
-            self.pick(&["", "", "", "DISTINCT "]),
-            outputs.join(", ")
-        )
+        let distinct = self.pick(&["", "", "", "DISTINCT "]);
+        // If a condition fixes the grouped column, PostgreSQL 15 takes a total for a duplicate of its group. 18 does not.
+        let distinct = if grouping.contains("ROLLUP") && !condition.is_empty() { "" } else { distinct };
+        format!("SELECT {distinct}{} FROM {from}{condition}{grouping}", outputs.join(", "))
     }
 
     fn from(&mut self, depth: usize) -> String {
