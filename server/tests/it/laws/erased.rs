@@ -436,11 +436,14 @@ impl History {
     }
 }
 
-/// No four letters in a row are in another canary, so compression keeps the first occurrence whole.
+/// No four letters in a row are in another canary, so compression keeps the first occurrence whole. Nor are its first
+/// or last three, which the equal bytes around two values would extend to a match.
 fn unshared_text(rng: &mut Rng, letters: &[u8], others: &[Canary]) -> String {
     loop {
         let text = String::from_iter((0..16).map(|_| char::from(*rng.pick(letters))));
-        if !others.iter().any(|other| (0..=12).any(|at| other.text.contains(&text[at..at + 4]))) {
+        let shares_end = |other: &str| other.starts_with(&text[..3]) || other.ends_with(&text[13..]);
+        let shares_run = |other: &str| (0..=12).any(|at| other.contains(&text[at..at + 4]));
+        if !others.iter().any(|other| shares_end(&other.text) || shares_run(&other.text)) {
             return text;
         }
     }
