@@ -54,9 +54,19 @@ def measure(run: Run, postgres: Postgres, folder: Path) -> None:
                 run.add(Row(f"ranking, {case}", Unit.NDCG, figures, GIN, 1))
     if (folder / "cisi").is_dir():
         _cisi(run, postgres, folder / "cisi")
-    for code in SNOWBALL:
+    else:
+        skip(run, "the ranking on CISI", "the search data has no `cisi/`")
+    for code, name in SNOWBALL.items():
         if (path := folder / f"words.{code}.txt").exists():
             _forms(run, postgres, code, path.read_text().split()[: 20_000 // run.size.divisor])
+        else:
+            skip(run, f"the forms of {name} words", f"the search data has no `{path.name}`")
+
+
+def skip(run: Run, what: str, reason: str) -> None:
+    """Says on the terminal and on the page that a case has not run."""
+    run.notes.append(f"Not measured: {what}, because {reason}.")
+    print(f"  {run.notes[-1]}", flush=True)
 
 
 def _cisi(run: Run, postgres: Postgres, folder: Path) -> None:

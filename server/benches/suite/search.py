@@ -46,6 +46,8 @@ def measure(run: Run) -> None:
                     _write_at_once(run, node, case)
     if run.search_data:
         relevance.measure(run, postgres, run.search_data)
+    else:
+        relevance.skip(run, "ranking and the forms of words", "no search data was given")
     versions = "select name || ' ' || default_version from pg_available_extensions where name in ('vector', 'postgis')"
     extensions, version = " and ".join(sql(postgres.url, versions)), output(programs / "postgres", "--version")
     run.notes.append(f"The peers are PostgreSQL {version.split()[2]} with {extensions}.")
